@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdtui.refusals import Refusal
-from etcdtui.way_on import WayOn
+from etcdtui.guidance.next_step import NextStep
+from etcdtui.guidance.refusals import Refusal
 
 
 class EtcdTuiError(Exception):
@@ -30,7 +30,7 @@ class ConfigError(EtcdTuiError):
     """A file or an option that the user supplied is invalid."""
 
 
-def advise_extra(name: str) -> str:
+def suggest_installing_extra(name: str) -> str:
     """Return the hint for a missing optional package.
 
     It does not say "pip install", which would miss etcdtui's environment under pipx or uv.
@@ -42,7 +42,7 @@ class Unreachable(EtcdTuiError):
     """A host, a port or the API cannot be reached."""
 
 
-class KubeletSilent(Unreachable):
+class KubeletUnreachable(Unreachable):
     """The API responds, but the kubelet of the node does not."""
 
 
@@ -50,7 +50,7 @@ class TimedOut(Unreachable):
     """There was no response within the timeout. The message says how far the connection got."""
 
 
-class Unanswered(TimedOut):
+class RequestTimedOut(TimedOut):
     """The API accepted a request but did not respond in time."""
 
 
@@ -58,11 +58,11 @@ class ConnectionRefused(Unreachable):
     """The host responded that nothing is listening on that port."""
 
 
-class NameUnknown(Unreachable):
+class NameNotResolved(Unreachable):
     """The host name could not be resolved."""
 
 
-class Dropped(Unreachable):
+class ConnectionDropped(Unreachable):
     """The connection was closed prematurely."""
 
 
@@ -82,9 +82,9 @@ class HostKeyUnknown(EtcdTuiError):
     """An SSH host has no entry in any known_hosts file. ``fingerprint`` has the form ``SHA256:…``."""
 
     def __init__(self, host: str, port: int, key_type: str, fingerprint: str, line: str) -> None:
-        where = host if port == 22 else f"{host}:{port}"
+        address = host if port == 22 else f"{host}:{port}"
         super().__init__(
-            f"{where} presented an SSH host key that is not in known_hosts: {key_type} {fingerprint}.",
+            f"{address} presented an SSH host key that is not in known_hosts: {key_type} {fingerprint}.",
             "Compare the fingerprint with the host's own before trusting it.",
         )
         self.host, self.port, self.key_type, self.fingerprint = host, port, key_type, fingerprint
@@ -107,7 +107,7 @@ class TlsFailed(EtcdTuiError):
     """A TLS handshake failed: wrong CA, dates or names."""
 
 
-class OwnCertificateFailed(TlsFailed):
+class ClientCertificateInvalid(TlsFailed):
     """The query host has no valid client certificate. This says nothing about the member being queried."""
 
 
@@ -115,12 +115,12 @@ class CommandFailed(EtcdTuiError):
     """A command failed. ``status`` is its exit code, and ``stderr`` is the end of its error output."""
 
     def __init__(
-        self, message: str, hint: str = "", *, argv: Sequence[str] = (), status: int = -1, said: str = ""
+        self, message: str, hint: str = "", *, argv: Sequence[str] = (), status: int = -1, stderr: str = ""
     ) -> None:
         super().__init__(message, hint)
         self.argv = tuple(argv)
         self.status = status
-        self.said = said
+        self.stderr = stderr
 
 
 class UnexpectedOutput(EtcdTuiError):
@@ -130,9 +130,9 @@ class UnexpectedOutput(EtcdTuiError):
 class Forbidden(EtcdTuiError):
     """The API knows the user but does not permit the request. ``permission`` is the missing one, if known."""
 
-    def __init__(self, message: str, hint: str = "", *, right: str = "") -> None:
+    def __init__(self, message: str, hint: str = "", *, permission: str = "") -> None:
         super().__init__(message, hint)
-        self.right = right
+        self.permission = permission
 
 
 class NotFound(EtcdTuiError):
@@ -151,7 +151,7 @@ class AlreadyExists(Conflict):
     """An object with this name already exists."""
 
 
-class Invalid(EtcdTuiError):
+class InvalidObject(EtcdTuiError):
     """The API rejected the object that was written. The message includes its reason."""
 
 
@@ -162,10 +162,15 @@ class NotAllowed(EtcdTuiError):
     """
 
     def __init__(
-        self, message: str, hint: str = "", *, code: Refusal = Refusal.UNSPECIFIED, way: WayOn | None = None
+        self,
+        message: str,
+        hint: str = "",
+        *,
+        code: Refusal = Refusal.UNSPECIFIED,
+        next_step: NextStep | None = None,
     ) -> None:
-        super().__init__(message, hint or (way.sentence if way else ""))
-        self.code, self.way = code, way
+        super().__init__(message, hint or (next_step.message if next_step else ""))
+        self.code, self.next_step = code, next_step
 
 
 class NothingToDo(NotAllowed):

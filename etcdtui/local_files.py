@@ -19,22 +19,22 @@ from pathlib import Path
 from typing import Protocol
 
 from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
-from etcdtui.refusals import Refusal
-from etcdtui.text import size as bytes_text
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.text import format_size
 
-PART = ".part"
-BLOCK = 1024 * 1024
+PART_SUFFIX = ".part"
+BLOCK_BYTES = 1024 * 1024
 """Size in bytes of the blocks that are read, written and hashed."""
 
-_FULL = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG}
-_NO_LINKS = {errno.EPERM, errno.EOPNOTSUPP, errno.ENOSYS, errno.EMLINK, errno.EACCES}
-_NUDGE = 32 * BLOCK
-_MOMENT = 10.0  # seconds; by then another process must have written its small file
-_OFTEN = 0.1  # seconds between progress updates
-_RECENT = 5.0  # seconds over which the rate is averaged
+_DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG}
+_LINK_UNSUPPORTED_ERRNOS = {errno.EPERM, errno.EOPNOTSUPP, errno.ENOSYS, errno.EMLINK, errno.EACCES}
+_WRITEBACK_BYTES = 32 * BLOCK_BYTES
+_LOCK_TIMEOUT = 10.0  # seconds; by then another process must have written its small file
+_PROGRESS_INTERVAL = 0.1  # seconds between progress updates
+_RATE_WINDOW_SECONDS = 5.0  # seconds over which the rate is averaged
 
 
-class Cancel(Protocol):
+class CancelEvent(Protocol):
     """A flag that is set when the user cancels, for example a ``threading.Event``."""
 
     def is_set(self) -> bool: ...
@@ -43,7 +43,7 @@ class Cancel(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Moved:
+class TransferProgress:
     """The progress of a transfer in bytes.
 
     ``rate`` is in bytes per second. It and ``seconds_left`` are None if unknown. ``note`` names the current
@@ -54,81 +54,81 @@ class Moved:
     done: int
     total: int
     rate: float | None = None
-    left: float | None = None
+    seconds_left: float | None = None
     note: str = ""
 
 
-Progress = Callable[[Moved], None]
+TransferCallback = Callable[[TransferProgress], None]
 
 
-class LocalFault(EtcdTuiError):
+class LocalFileError(EtcdTuiError):
     """A local file could not be read or written."""
 
-    def __init__(self, message: str, hint: str = "", *, full: bool = False) -> None:
+    def __init__(self, message: str, hint: str = "", *, disk_full: bool = False) -> None:
         super().__init__(message, hint)
-        self.full = full
+        self.disk_full = disk_full
 
 
-class Meter:
+class ProgressMeter:
     """Converts byte counts into progress updates, at most ten per second."""
 
-    def __init__(self, name: str, total: int, tell: Progress | None) -> None:
-        self._name, self._total, self._tell = name, total, tell
-        self._seen: deque[tuple[float, int]] = deque()
-        self._last = 0.0
+    def __init__(self, name: str, total: int, on_progress: TransferCallback | None) -> None:
+        self._name, self._total, self._on_progress = name, total, on_progress
+        self._samples: deque[tuple[float, int]] = deque()
+        self._last_report_time = 0.0
 
-    def at(self, done: int, note: str = "") -> None:
+    def update(self, done: int, note: str = "") -> None:
         """Report ``done`` bytes. A ``note`` restarts the measurement of the rate."""
         now = time.monotonic()
         if note:
-            self._seen.clear()
-        elif now - self._last < _OFTEN and done != self._total:
+            self._samples.clear()
+        elif now - self._last_report_time < _PROGRESS_INTERVAL and done != self._total:
             return
-        self._last = now
-        self._seen.append((now, done))
-        while len(self._seen) > 2 and now - self._seen[0][0] > _RECENT:
-            self._seen.popleft()
-        if self._tell is None:
+        self._last_report_time = now
+        self._samples.append((now, done))
+        while len(self._samples) > 2 and now - self._samples[0][0] > _RATE_WINDOW_SECONDS:
+            self._samples.popleft()
+        if self._on_progress is None:
             return
-        began, before = self._seen[0]
-        rate = (done - before) / (now - began) if now > began and done > before else None
-        left = (self._total - done) / rate if rate else None
-        self._tell(Moved(self._name, done, self._total, rate, left, note))
+        first_time, first_count = self._samples[0]
+        rate = (done - first_count) / (now - first_time) if now > first_time and done > first_count else None
+        seconds_left = (self._total - done) / rate if rate else None
+        self._on_progress(TransferProgress(self._name, done, self._total, rate, seconds_left, note))
 
 
-class Landing:
+class PartialFile:
     """The file ``<target>.part``, opened and locked, including whatever an earlier attempt wrote to it.
 
     Raises NotAllowed if another etcdtui is writing it, and LocalFileError for disk errors.
     """
 
     def __init__(self, target: Path) -> None:
-        self.target, self.part = target, target.with_name(target.name + PART)
-        self._nudged = 0
-        with faults(f"{self.part} cannot be written"):
+        self.target, self.part_path = target, target.with_name(target.name + PART_SUFFIX)
+        self._writeback_offset = 0
+        with translate_os_errors(f"{self.part_path} cannot be written"):
             self._fd = self._open()
         self.length = os.fstat(self._fd).st_size
 
     def _open(self) -> int:
         while True:
-            fd = os.open(self.part, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+            fd = os.open(self.part_path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
             try:
                 if not stat.S_ISREG(os.fstat(fd).st_mode):
                     raise NotAllowed(
-                        f"{self.part} is not a regular file.",
+                        f"{self.part_path} is not a regular file.",
                         "Check what it is, and move it out of the way.",
                         code=Refusal.UNSAFE_FILE,
                     )
                 # On a share without locks the digest at the end is still verified.
-                if not _locked(fd):
+                if not _try_lock(fd):
                     raise NotAllowed(
-                        f"Another etcdtui process is writing {self.part}.",
+                        f"Another etcdtui process is writing {self.part_path}.",
                         "Wait for it to finish, or stop it.",
                         code=Refusal.BUSY,
                     )
                 # If it was renamed between opening and locking, the lock is not on the .part file.
                 with contextlib.suppress(FileNotFoundError):
-                    if os.path.samestat(os.fstat(fd), os.stat(self.part, follow_symlinks=False)):
+                    if os.path.samestat(os.fstat(fd), os.stat(self.part_path, follow_symlinks=False)):
                         with contextlib.suppress(PermissionError):  # a share may not support modes
                             os.fchmod(fd, 0o600)
                         return fd
@@ -137,7 +137,7 @@ class Landing:
                 raise
             os.close(fd)
 
-    def __enter__(self) -> Landing:
+    def __enter__(self) -> PartialFile:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -149,120 +149,121 @@ class Landing:
             return
         try:
             if self.length == 0:
-                self._drop()
+                self._unlink_part()
         finally:
             fd, self._fd = self._fd, -1
             os.close(fd)
 
-    def take_up(self, length: int, cancelled: Cancel | None = None) -> hashlib._Hash:
+    def resume_at(self, length: int, cancelled: CancelEvent | None = None) -> hashlib._Hash:
         """Keep the first ``length`` bytes, truncate the rest, and return their running digest."""
         digest = hashlib.sha256()
-        with faults(f"{self.part} cannot be read"):
+        with translate_os_errors(f"{self.part_path} cannot be read"):
             os.ftruncate(self._fd, length)
             os.lseek(self._fd, 0, os.SEEK_SET)
-            self.length, self._nudged = length, length
-            left = length
-            while left and (block := os.read(self._fd, min(BLOCK, left))):
+            self.length, self._writeback_offset = length, length
+            remaining = length
+            while remaining and (block := os.read(self._fd, min(BLOCK_BYTES, remaining))):
                 digest.update(block)
-                left -= len(block)
+                remaining -= len(block)
                 if cancelled and cancelled.is_set():
-                    raise Cancelled(f"Reading {self.part} was cancelled. The file has been kept.")
+                    raise Cancelled(f"Reading {self.part_path} was cancelled. The file has been kept.")
         return digest
 
     def write(self, block: bytes) -> None:
         """Append a block. Raises LocalFileError, in which case what was already written is kept."""
         view = memoryview(block)
-        with faults(f"{self.part} cannot be written"):
+        with translate_os_errors(f"{self.part_path} cannot be written"):
             while len(view):
                 written = os.write(self._fd, view)
                 view = view[written:]
                 self.length += written
-            if sys.platform == "linux" and self.length - self._nudged >= _NUDGE:
+            if sys.platform == "linux" and self.length - self._writeback_offset >= _WRITEBACK_BYTES:
                 # Start writeback now without blocking, so that the final sync has less to do.
-                os.posix_fadvise(self._fd, self._nudged, _NUDGE, os.POSIX_FADV_DONTNEED)
-                self._nudged += _NUDGE
+                os.posix_fadvise(self._fd, self._writeback_offset, _WRITEBACK_BYTES, os.POSIX_FADV_DONTNEED)
+                self._writeback_offset += _WRITEBACK_BYTES
 
     def sync(self) -> None:
         """Wait until the content is on disk. Raises LocalFileError."""
-        with faults(f"{self.part} cannot be written"):
+        with translate_os_errors(f"{self.part_path} cannot be written"):
             os.fsync(self._fd)
 
     def discard(self) -> None:
         """Delete the ``.part`` file."""
         self.length = 0
-        with faults(f"{self.part} cannot be removed"):
+        with translate_os_errors(f"{self.part_path} cannot be removed"):
             self.close()
 
-    def settle(self) -> None:
+    def commit(self) -> None:
         """Give the synced file its final name. Raises NotAllowed if that name is taken."""
-        with faults(f"{self.target} cannot be written"):
+        with translate_os_errors(f"{self.target} cannot be written"):
             try:
                 # Unlike a rename, a link never replaces an existing file.
-                os.link(self.part, self.target)
-                self._drop()
+                os.link(self.part_path, self.target)
+                self._unlink_part()
             except FileExistsError as exc:
-                raise taken(self.target) from exc
+                raise make_file_exists_error(self.target) from exc
             except OSError as exc:
-                if exc.errno not in _NO_LINKS:
+                if exc.errno not in _LINK_UNSUPPORTED_ERRNOS:
                     raise
                 if os.path.lexists(self.target):
-                    raise taken(self.target) from exc
-                os.rename(self.part, self.target)
-            sync_folder(self.target.parent)
+                    raise make_file_exists_error(self.target) from exc
+                os.rename(self.part_path, self.target)
+            sync_directory(self.target.parent)
         fd, self._fd = self._fd, -1
         os.close(fd)
 
-    def _drop(self) -> None:
+    def _unlink_part(self) -> None:
         # Call this only once, while holding the lock. Afterwards the name may belong to another etcdtui.
         with contextlib.suppress(FileNotFoundError):
-            os.unlink(self.part)
+            os.unlink(self.part_path)
 
 
-def landed(target: Path) -> bool:
+def is_fully_written(target: Path) -> bool:
     """Return whether the file exists under its final name.
 
     A crash in ``PartialFile.commit`` can leave a ``.part`` link to the same file, which would mark it as
     incomplete forever. Such a link is removed.
     """
-    part = target.with_name(target.name + PART)
+    part_path = target.with_name(target.name + PART_SUFFIX)
     with contextlib.suppress(OSError):
-        if part.samefile(target):
-            part.unlink()
+        if part_path.samefile(target):
+            part_path.unlink()
     return target.exists()
 
 
-def own_folder(folder: Path) -> None:
+def ensure_private_directory(directory: Path) -> None:
     """Create the directory with mode 0700, or check that others cannot access it.
 
     Raises NotAllowed or LocalFileError.
     """
-    with faults(f"{folder} cannot be created"):
-        missing = [p for p in (folder, *folder.parents) if not p.exists()]
-        for each in reversed(missing):
-            each.mkdir(mode=0o700, exist_ok=True)
-            sync_folder(each.parent)
-        mode = stat.S_IMODE(folder.stat().st_mode)
+    with translate_os_errors(f"{directory} cannot be created"):
+        missing = [path for path in (directory, *directory.parents) if not path.exists()]
+        for new_directory in reversed(missing):
+            new_directory.mkdir(mode=0o700, exist_ok=True)
+            sync_directory(new_directory.parent)
+        mode = stat.S_IMODE(directory.stat().st_mode)
     if mode & 0o077:
         raise NotAllowed(
-            f"{folder} is accessible to others (mode {mode:o}), but a backup contains all of the cluster's "
+            f"{directory} is accessible to others (mode {mode:o}), "
+            "but a backup contains all of the cluster's "
             "secrets.",
-            f"Choose another directory, or run: chmod 700 {folder}",
+            f"Choose another directory, or run: chmod 700 {directory}",
             code=Refusal.UNSAFE_FILE,
         )
 
 
 @contextlib.contextmanager
-def alone_in(folder: Path) -> Iterator[None]:
+def lock_directory(directory: Path) -> Iterator[None]:
     """Hold an exclusive lock on a directory.
 
     Raises NotAllowed if another etcdtui holds it, and LocalFileError.
     """
-    with faults(f"{folder} cannot be opened"):
-        fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    with translate_os_errors(f"{directory} cannot be opened"):
+        fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        if not _locked(fd):
+        if not _try_lock(fd):
             raise NotAllowed(
-                f"Another etcdtui process is working on the backup in {folder}.",
+                f"Another etcdtui process is working on the backup in {directory}.",
                 "Wait for it to finish, then try again.",
                 code=Refusal.BUSY,
             )
@@ -272,19 +273,19 @@ def alone_in(folder: Path) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def alone_at(file: Path) -> Iterator[None]:
+def lock_file(file: Path) -> Iterator[None]:
     """Hold an exclusive lock on ``file`` while data that belongs to it is read, changed and written.
 
     Other processes wait for the lock. Does nothing if the file does not exist. Raises NotAllowed if the lock
     is not released in time, and LocalFileError.
     """
-    until = time.monotonic() + _MOMENT
+    deadline = time.monotonic() + _LOCK_TIMEOUT
     with contextlib.ExitStack() as stack:
-        with faults(f"{file} cannot be opened"), contextlib.suppress(FileNotFoundError):
+        with translate_os_errors(f"{file} cannot be opened"), contextlib.suppress(FileNotFoundError):
             fd = os.open(file, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
             stack.callback(os.close, fd)
-            while not _locked(fd):
-                if time.monotonic() > until:
+            while not _try_lock(fd):
+                if time.monotonic() > deadline:
                     raise NotAllowed(
                         f"Another etcdtui process is working on {file}.",
                         "Wait for it to finish, then try again.",
@@ -294,7 +295,7 @@ def alone_at(file: Path) -> Iterator[None]:
         yield
 
 
-def _locked(fd: int) -> bool:
+def _try_lock(fd: int) -> bool:
     """Try to take the lock and return whether that worked. Always True on network shares without locks."""
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -305,36 +306,36 @@ def _locked(fd: int) -> bool:
     return True
 
 
-def sha256_of(path: Path, cancelled: Cancel | None = None) -> str:
+def compute_sha256(path: Path, cancelled: CancelEvent | None = None) -> str:
     """Return the SHA-256 of a local file in hex. Raises LocalFileError or Cancelled."""
     digest = hashlib.sha256()
-    with faults(f"{path} cannot be read"), path.open("rb", buffering=0) as file:
-        while block := file.read(BLOCK):
+    with translate_os_errors(f"{path} cannot be read"), path.open("rb", buffering=0) as file:
+        while block := file.read(BLOCK_BYTES):
             digest.update(block)
             if cancelled and cancelled.is_set():
                 raise Cancelled(f"Reading {path} was cancelled.")
     return digest.hexdigest()
 
 
-def replace_small(target: Path, content: bytes) -> None:
+def write_file_atomically(target: Path, content: bytes) -> None:
     """Write a small file atomically, replacing its previous version. Raises LocalFileError.
 
     Each process uses its own ``.part`` file, so that it never renames another process's partial file.
     """
-    part = target.with_name(f"{target.name}.{os.getpid()}{PART}")
-    with faults(f"{target} cannot be written"):
+    part_path = target.with_name(f"{target.name}.{os.getpid()}{PART_SUFFIX}")
+    with translate_os_errors(f"{target} cannot be written"):
         with contextlib.suppress(FileNotFoundError):
-            part.unlink()
-        fd = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
+            part_path.unlink()
+        fd = os.open(part_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
         with os.fdopen(fd, "wb") as file:
             file.write(content)
             file.flush()
             os.fsync(file.fileno())
-        os.replace(part, target)
-        sync_folder(target.parent)
+        os.replace(part_path, target)
+        sync_directory(target.parent)
 
 
-def taken(path: Path) -> NotAllowed:
+def make_file_exists_error(path: Path) -> NotAllowed:
     return NotAllowed(
         f"{path} already exists and will not be overwritten.",
         "Move the existing file out of the way if you no longer need it.",
@@ -342,19 +343,21 @@ def taken(path: Path) -> NotAllowed:
     )
 
 
-def room_for(folder: Path, count: int, hint: str = "Free up space, or choose another directory.") -> None:
+def require_free_space(
+    directory: Path, needed_bytes: int, hint: str = "Free up space, or choose another directory."
+) -> None:
     """Raise LocalFileError if the disk of ``directory`` has less than ``needed_bytes`` free."""
-    with faults(f"The free space in {folder} cannot be checked"):
-        room = os.statvfs(folder)
-    free = room.f_bavail * room.f_frsize
-    if free < count:
-        text = f"{folder} has {bytes_text(free)} free, but {bytes_text(count)} is needed."
-        raise LocalFault(text, hint, full=True)
+    with translate_os_errors(f"The free space in {directory} cannot be checked"):
+        stats = os.statvfs(directory)
+    free = stats.f_bavail * stats.f_frsize
+    if free < needed_bytes:
+        message = f"{directory} has {format_size(free)} free, but {format_size(needed_bytes)} is needed."
+        raise LocalFileError(message, hint, disk_full=True)
 
 
-def sync_folder(folder: Path) -> None:
+def sync_directory(directory: Path) -> None:
     """Make changed names in ``directory`` survive a power failure. Raises OSError."""
-    fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         os.fsync(fd)
     except OSError as exc:
@@ -366,15 +369,15 @@ def sync_folder(folder: Path) -> None:
 
 
 @contextlib.contextmanager
-def faults(what: str) -> Iterator[None]:
+def translate_os_errors(message_prefix: str) -> Iterator[None]:
     """Convert an OSError in the block into a LocalFileError whose message starts with ``message_prefix``."""
     try:
         yield
     except OSError as exc:
-        full = exc.errno in _FULL
+        disk_full = exc.errno in _DISK_FULL_ERRNOS
         reason = os.strerror(exc.errno) if exc.errno else str(exc)
-        raise LocalFault(
-            f"{what}: {reason}.",
-            "Free up space and try again." if full else "Check the directory and its owner.",
-            full=full,
+        raise LocalFileError(
+            f"{message_prefix}: {reason}.",
+            "Free up space and try again." if disk_full else "Check the directory and its owner.",
+            disk_full=disk_full,
         ) from exc

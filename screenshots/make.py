@@ -14,16 +14,16 @@ from pathlib import Path
 
 from textual.pilot import Pilot
 
-from etcdtui.config import clusters as config
-from etcdtui.drill.demo import BACKUPS, Demo, find_in_demo
+from etcdtui.config import clusters
+from etcdtui.drill.demo import INITIAL_BACKUP_COUNT, Demo, collect_demo_findings
 from etcdtui.lab.demo import Lab
-from etcdtui.model.cluster.health import Level
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.procedure.screen import ProcedureScreen
-from etcdtui.ui.restore.advice_page import RestoreScreen
+from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
 
 DASHBOARD, DIAGNOSIS, PLAN = (130, 40), (100, 23), (100, 20)
 HISTORY = 110.0  # seconds for the graphs to fill
@@ -69,7 +69,7 @@ def is_calm(app: EtcdTui) -> bool:
 
 def find_gate(app: EtcdTui) -> GateKind | None:
     """What the running procedure waits for."""
-    run = app.control.run
+    run = app.controller.run
     steps = run.procedure.steps if run else ()
     return next((s.gate.kind for s in steps if run and run.records[s.key].state is StepState.WAITING), None)
 
@@ -78,12 +78,14 @@ async def play(camera: Camera) -> None:
     """A healthy cluster; a member with damaged data, and its replacement; a second one, and the restore."""
     app, pause = camera.app, camera.pilot.pause
     await pause(HISTORY)
-    await camera.wait_for(lambda: app.dashboard.backups.count[1] == BACKUPS and is_calm(app))
+    await camera.wait_for(
+        lambda: app.dashboard.backups.row_counts[1] == INITIAL_BACKUP_COUNT and is_calm(app)
+    )
     camera.take("dashboard")
 
     await camera.pilot.resize_terminal(*DIAGNOSIS)
-    camera.lab.do("damage-data", "masternode3")
-    await camera.wait_for(lambda: any(one.cause for one in app.look().findings))
+    camera.lab.run_action("damage-data", "masternode3")
+    await camera.wait_for(lambda: any(one.cause for one in app.read_current_state().findings))
     await pause(15)  # until it has crashed often enough to call it a loop
     await camera.press("1", "G", "enter")
     await pause(8)
@@ -96,11 +98,11 @@ async def play(camera: Camera) -> None:
     camera.take("replace-plan")
 
     app.action_home()
-    camera.lab.do("damage-data", "masternode2")
-    await camera.wait_for(lambda: app.look().health.level is Level.NO_QUORUM)
+    camera.lab.run_action("damage-data", "masternode2")
+    await camera.wait_for(lambda: app.read_current_state().health.level is HealthLevel.NO_QUORUM)
     await pause(15)
     await camera.press("R")
-    await camera.wait_for(lambda: isinstance(app.screen, RestoreScreen) and app.screen.found)
+    await camera.wait_for(lambda: isinstance(app.screen, RestoreAdviceScreen) and app.screen.survey_result)
     await camera.press("enter", "enter", "enter")
     await camera.wait_for(lambda: isinstance(app.screen, ProcedureScreen))
     while find_gate(app) is not GateKind.PHRASE:
@@ -113,11 +115,11 @@ async def play(camera: Camera) -> None:
 
 async def show(lab: Lab, folder: Path) -> None:
     """Run the program in front of the lab."""
-    state, configured = lab.directory / "state", config.load(lab.config).cluster(None)
+    state, configured = lab.directory / "state", clusters.load_config(lab.config).get_cluster(None)
     with Demo(lab, configured, state) as demo:
         cluster = Cluster(configured, state)
-        cluster.keep_diagnosing()
-        app = EtcdTui(cluster, demo.operate(cluster), find_in_demo)
+        cluster.start_diagnosing()
+        app = EtcdTui(cluster, demo.create_operations(cluster), collect_demo_findings)
         async with app.run_test(size=DASHBOARD) as pilot:
             await play(Camera(lab, app, pilot, folder))
 
@@ -125,7 +127,7 @@ async def show(lab: Lab, folder: Path) -> None:
 def main() -> None:
     folder = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).parent
     folder.mkdir(parents=True, exist_ok=True)
-    with Lab(progress=print) as lab:
+    with Lab(on_progress=print) as lab:
         asyncio.run(show(lab, folder))
     print(f"The pictures are in {folder}.")
 

@@ -7,13 +7,13 @@ from typing import Any
 
 import yaml
 
-from etcdtui.manual.pages import page
+from etcdtui.manual.pages import find_page
 
 PAGE = "cronjob"
 
 
 def objects() -> list[dict[str, Any]]:
-    blocks = re.findall(r"^```yaml\n(.*?)^```", page(PAGE).text, re.DOTALL | re.MULTILINE)
+    blocks = re.findall(r"^```yaml\n(.*?)^```", find_page(PAGE).text, re.DOTALL | re.MULTILINE)
     return [found for block in blocks for found in yaml.safe_load_all(block)]
 
 

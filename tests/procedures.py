@@ -11,10 +11,10 @@ from typing import Any, cast
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.cluster.probe import Probe
+from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.space import Space
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.engine import Engine, Intervals
@@ -29,25 +29,25 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.journal.writer import Journal, Record
+from etcdtui.procedures.journal.writer import Journal, RecordWriter
 from etcdtui.procedures.planning import PlanContext, PlanRequest, make_plan
-from etcdtui.procedures.states import Choice, GateKind, StepState
-from etcdtui.remote.jobs import Job, JobState
-from etcdtui.remote.runner import Completed, Runner, Stream
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.remote.background_jobs import Job, JobState
+from etcdtui.remote.runner import CommandResult, Runner, Stream
 from etcdtui.stores.backup_locations import BackupLocations
 from tests.views import NOW, healthy
 
 QUICK = Intervals(
-    tick=0.02,
-    look=0.01,
-    poll=0.01,
-    backoff=0.05,
-    answer=1.0,
-    again=1.0,
-    stale=0.5,
-    end=1.0,
-    lift=0.2,
-    rollout=0.0,
+    progress_interval=0.02,
+    job_poll_interval=0.01,
+    goal_poll_interval=0.01,
+    max_backoff=0.05,
+    request_timeout=1.0,
+    refresh_timeout=1.0,
+    max_precheck_age=0.5,
+    cancel_timeout=1.0,
+    lock_release_timeout=0.2,
+    rollout_timeout=0.0,
 )
 JOIN = 10.0  # seconds after which a test fails
 
@@ -62,7 +62,7 @@ class FakeRunner:
     def __init__(self, host: str = "masternode2") -> None:
         self._host = host
         self.ran: list[tuple[str, ...]] = []
-        self._answers: list[tuple[Callable[[tuple[str, ...]], bool], Callable[[], Completed]]] = []
+        self._answers: list[tuple[Callable[[tuple[str, ...]], bool], Callable[[], CommandResult]]] = []
 
     @property
     def host(self) -> str:
@@ -79,16 +79,16 @@ class FakeRunner:
     ) -> None:
         """Register a response to commands with all these words. The latest match counts."""
 
-        def answer() -> Completed:
+        def answer() -> CommandResult:
             if does is not None:
                 does()
             if raises is not None:
                 raise raises
-            return Completed(words, status, out.encode(), err.encode())
+            return CommandResult(words, status, out.encode(), err.encode())
 
         self._answers.insert(0, (lambda argv: all(w in argv for w in words), answer))
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         assert timeout > 0
         command = tuple(argv)
         for fits, answer in self._answers:
@@ -122,14 +122,14 @@ class FakeWorld:
     def view(self) -> ClusterView:
         return self.shown
 
-    def look_again(self, timeout: float) -> ClusterView:
+    def refresh_view(self, timeout: float) -> ClusterView:
         self.looked += 1
         return self.shown
 
-    def look_at_places(self, timeout: float) -> ClusterView:
+    def refresh_backup_listings(self, timeout: float) -> ClusterView:
         return self.shown
 
-    def layout_of(self, host: str) -> Layout:
+    def get_layout(self, host: str) -> Layout:
         return self.layout
 
     def runner(self, host: str) -> Runner:
@@ -138,34 +138,36 @@ class FakeWorld:
     def now(self) -> float:
         return NOW
 
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
-        return self.shown.speaking, ClientAccess()
+    def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
+        return self.shown.query_host, ClientAccess()
 
-    def objects(self) -> KubernetesApi:
+    def get_api_client(self) -> KubernetesApi:
         raise ConfigError("No API is configured.")
 
-    def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
-        return Probe()
+    def probe_member(
+        self, member_id: int, on_progress: Callable[[MemberProbeResult], None]
+    ) -> MemberProbeResult:
+        return MemberProbeResult()
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
-    ) -> Space:
+    ) -> SpaceUsage:
         raise Unreachable("No snapshot is sent.")
 
-    def sentence_of(self, step: str) -> str:
+    def get_step_message(self, step: str) -> str:
         return self.ended[step].reason if step in self.ended else ""
 
-    def fact(self, step: str, name: str) -> Any:
+    def get_fact(self, step: str, name: str) -> Any:
         return self.ended[step].facts.get(name) if step in self.ended else None
 
-    def output_of(self, step: str) -> str:
+    def get_step_output(self, step: str) -> str:
         return self.printed.get(step, "")
 
 
-def plan_of(request: PlanRequest, world: FakeWorld, view: ClusterView | None = None) -> Procedure:
+def plan_of(request: PlanRequest, context: FakeWorld, view: ClusterView | None = None) -> Procedure:
     """The plan of a cluster whose journal is empty."""
     return make_plan(
-        request, PlanContext(cast(Cluster, world), view or world.shown, Journal(Path("/nowhere")), NOW)
+        request, PlanContext(cast(Cluster, context), view or context.shown, Journal(Path("/nowhere")), NOW)
     )
 
 
@@ -203,7 +205,7 @@ class FakeJobs:
         if trouble is not None:
             raise trouble
 
-    def start(self, runner: Runner, job: Job, timeout: float) -> str:
+    def start_job(self, runner: Runner, job: Job, timeout: float) -> str:
         self._maybe("before start")
         if job.id in self.lying:
             return "already"
@@ -212,39 +214,42 @@ class FakeJobs:
         self._maybe("start")
         return "started"
 
-    def look(
+    def poll_job(
         self,
         runner: Runner,
         job: Job,
-        offset_out: int = 0,
-        offset_err: int = 0,
-        measure: str | None = None,
+        stdout_offset: int = 0,
+        stderr_offset: int = 0,
+        measure_prefix: str | None = None,
         timeout: float = 10.0,
     ) -> JobState:
         self._maybe("look")
         lying = self.lying.get(job.id)
         if lying is None:
-            return JobState("absent", measured=self.measured if measure else None)
+            return JobState("absent", measured_bytes=self.measured if measure_prefix else None)
         lying.looks += 1
         if lying.vanished:
-            return JobState("vanished", offset_out=offset_out, offset_err=offset_err)
+            return JobState("vanished", stdout_offset=stdout_offset, stderr_offset=stderr_offset)
         if lying.status is None and lying.looks > self.needs and not self.endless:
             lying.status = self.status
             self.on_end()
         share = len(self.out) if lying.status is not None else min(len(self.out), lying.looks * 2)
-        out, err = self.out[offset_out:share], self.err[offset_err:] if lying.status is not None else b""
+        out, err = (
+            self.out[stdout_offset:share],
+            self.err[stderr_offset:] if lying.status is not None else b"",
+        )
         return JobState(
             "running" if lying.status is None else "ended",
             lying.status,
             out,
             err,
-            offset_out + len(out),
-            offset_err + len(err),
+            stdout_offset + len(out),
+            stderr_offset + len(err),
             elapsed=float(lying.looks),
-            measured=None if self.measured is None else self.measured + lying.looks * 10,
+            measured_bytes=None if self.measured is None else self.measured + lying.looks * 10,
         )
 
-    def cancel(self, runner: Runner, job: Job, timeout: float) -> JobState:
+    def cancel_job(self, runner: Runner, job: Job, timeout: float) -> JobState:
         self._maybe("cancel")
         self.cancelled.append(job.id)
         lying = self.lying[job.id]
@@ -252,7 +257,7 @@ class FakeJobs:
             lying.status = 143
         return JobState("ended", lying.status)
 
-    def forget(self, runner: Runner, job: Job, timeout: float) -> None:
+    def remove_job_record(self, runner: Runner, job: Job, timeout: float) -> None:
         self.forgotten.append(job.id)
 
 
@@ -300,14 +305,14 @@ class Human:
 
 
 def go(text: str = "") -> UserAnswer:
-    return UserAnswer(Choice.GO, text)
+    return UserAnswer(UserChoice.PROCEED, text)
 
 
 def run(
     procedure: Procedure,
     journal: Journal,
     *answers: UserAnswer | Callable[[], None],
-    world: FakeWorld | None = None,
+    context: FakeWorld | None = None,
     jobs: FakeJobs | None = None,
     human: Human | None = None,
     pace: Intervals = QUICK,
@@ -315,7 +320,7 @@ def run(
 ) -> tuple[Finished, Human]:
     """Run it in a thread, so that a hanging test fails."""
     who = human or Human(*answers)
-    engine = Engine(procedure, world or FakeWorld(), journal, who, jobs=jobs or FakeJobs(), pace=pace)
+    engine = Engine(procedure, context or FakeWorld(), journal, who, jobs=jobs or FakeJobs(), intervals=pace)
     who.engine = engine
     ended: list[Finished] = []
     broke: list[BaseException] = []
@@ -338,22 +343,22 @@ def run(
 
 
 def yes(reason: str = "It is so.", **facts: object) -> Callable[[StepContext], CheckResult]:
-    return lambda world: CheckResult(True, reason, facts)
+    return lambda context: CheckResult(True, reason, facts)
 
 
 def no(reason: str = "It is not so.") -> Callable[[StepContext], CheckResult]:
-    return lambda world: CheckResult(False, reason)
+    return lambda context: CheckResult(False, reason)
 
 
 def make_step(action: Any, **changes: Any) -> Step:
     """A step with this action. ``changes`` are fields of the action, or else of the step."""
     own = {field.name: changes.pop(field.name) for field in fields(action) if field.name in changes}
-    return Step(**{"why": "Because.", "action": replace(action, **own), **changes})
+    return Step(**{"explanation": "Because.", "action": replace(action, **own), **changes})
 
 
 def job_step(**changes: Any) -> Step:
-    job = HostJob(("sudo", "-n", "long-thing"), measure=ProgressFiles("/backup", "snapshot_"))
-    base = {"key": "long", "title": "Do the long thing", "cancel": "The long thing would be ended."}
+    job = HostJob(("sudo", "-n", "long-thing"), progress_files=ProgressFiles("/backup", "snapshot_"))
+    base = {"key": "long", "title": "Do the long thing", "cancel_note": "The long thing would be ended."}
     return make_step(job, **{**base, "host": "masternode2", **changes})
 
 
@@ -363,11 +368,11 @@ def command_step(**changes: Any) -> Step:
 
 
 def check_step(**changes: Any) -> Step:
-    return Step(**{"key": "check", "title": "Check", "why": "Because.", **changes})
+    return Step(**{"key": "check", "title": "Check", "explanation": "Because.", **changes})
 
 
 def limit_patience(step: Step, seconds: float) -> Step:
-    return replace(step, verify=step.verify and replace(step.verify, timeout=seconds))
+    return replace(step, goal=step.goal and replace(step.goal, timeout=seconds))
 
 
 @dataclass(frozen=True)
@@ -392,8 +397,8 @@ class CutJournal(Journal):
         super().__init__(directory)
         self.cut, self.how = cut, how
 
-    def _open(self, path: Path, run: str, *, create: bool = True) -> Record:
-        record = super()._open(path, run, create=create)
+    def _open_record(self, path: Path, run_id: str, *, create: bool = True) -> RecordWriter:
+        record = super()._open_record(path, run_id, create=create)
         append = record._append
 
         def counted(data: bytes) -> None:

@@ -9,37 +9,37 @@ from typing import Any
 
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.lab.metadata import condition, written
+from etcdtui.lab.metadata import build_condition, format_timestamp
 from etcdtui.model.cluster.platform import (
-    OPERATORS,
-    Condition,
+    CONTROL_PLANE_OPERATORS,
     NodeFacts,
+    OperatorCondition,
     OperatorFacts,
-    OperatorWord,
+    OperatorMemberReport,
     PodFacts,
 )
-from etcdtui.model.cluster.probe import HostSeen, Port, Probe, Try
+from etcdtui.model.cluster.probe import ConnectionAttempt, HostInspection, MemberProbeResult, Port
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import Member, MemberList
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
-from etcdtui.openshift.api_objects import ETCD, NODES, VERSION
-from etcdtui.openshift.machines import MACHINE_SETS, MACHINES
-from etcdtui.openshift.operator_activity import LEASE
-from etcdtui.openshift.operators import SECRETS, secret_names
-from etcdtui.openshift.quorum_guard import GUARD
+from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, NODES_PATH
+from etcdtui.openshift.machine_api import MACHINE_SETS_PATH, MACHINES_PATH
+from etcdtui.openshift.operator_activity import LEASE_PATH
+from etcdtui.openshift.operators import SECRETS_PATH, list_node_secret_names
+from etcdtui.openshift.quorum_guard import OVERRIDE_KEY
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.replace import plan as guide
-from etcdtui.procedures.states import Choice
-from etcdtui.remote.runner import Completed
-from etcdtui.shell import script
+from etcdtui.procedures.replace import replace_plan
+from etcdtui.procedures.states import UserChoice
+from etcdtui.remote.runner import CommandResult
+from etcdtui.shell import load_script
 from tests.procedures import FakeWorld, Human
 from tests.views import NAMES, NOW, api, endpoint, gone, healthy, host, member
 
 DEAD = 0xA3
 NEW = 0xB4
-WORD = OperatorWord(2, 3, "2 of 3 members are available, masternode3 is unhealthy", NOW - 60)
+WORD = OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy", NOW - 60)
 
 
 def one_down(*, crashing: bool = False, **changes: object) -> ClusterView:
@@ -52,14 +52,14 @@ def one_down(*, crashing: bool = False, **changes: object) -> ClusterView:
     base = healthy(
         endpoints=(endpoint(1), endpoint(2), gone(3)),
         hosts=(host(1), host(2), third),
-        api=api(nodes=nodes, pods=(*pods, *((crashed,) if crashing else ())), word=WORD),
+        api=api(nodes=nodes, pods=(*pods, *((crashed,) if crashing else ())), member_report=WORD),
     )
     return replace(base, **changes)  # type: ignore[arg-type]
 
 
-def tried(by: str, answered: bool = False) -> Try:
+def tried(by: str, answered: bool = False) -> ConnectionAttempt:
     silent = Problem(Fault.REFUSED, "connection refused")
-    return Try(
+    return ConnectionAttempt(
         by, Port.CLIENT, "192.168.50.12:2379", connected=answered, problem=None if answered else silent
     )
 
@@ -79,14 +79,16 @@ class FakeApi:
 
     @classmethod
     def openshift(cls, version: str = "4.16.3", *, machines: bool = True, sets: bool = False) -> FakeApi:
-        made = cls({ETCD: {"spec": {}}, VERSION: {"status": {"desired": {"version": version}}}})
+        made = cls(
+            {ETCD_PATH: {"spec": {}}, CLUSTER_VERSION_PATH: {"status": {"desired": {"version": version}}}}
+        )
         for name in SECRET_NAMES:
-            made.objects[f"{SECRETS}/{name}"] = {"metadata": {"name": name, "uid": f"uid-{name}"}}
-        made.objects[f"{NODES}/masternode3"] = make_dead_node("masternode3")
+            made.objects[f"{SECRETS_PATH}/{name}"] = {"metadata": {"name": name, "uid": f"uid-{name}"}}
+        made.objects[f"{NODES_PATH}/masternode3"] = make_dead_node("masternode3")
         for number in range(3) if machines else ():
-            made.objects[f"{MACHINES}/prod-master-{number}"] = machine(number)
+            made.objects[f"{MACHINES_PATH}/prod-master-{number}"] = machine(number)
         if sets:
-            made.objects[f"{MACHINE_SETS}/cluster"] = {
+            made.objects[f"{MACHINE_SETS_PATH}/cluster"] = {
                 "metadata": {"name": "cluster"},
                 "spec": {"state": "Active"},
             }
@@ -138,10 +140,10 @@ class FakeApi:
         return self.objects[whole]
 
     def delete(
-        self, path: str, body: Mapping[str, Any] | None = None, *, dry: bool = False
+        self, path: str, body: Mapping[str, Any] | None = None, *, dry_run: bool = False
     ) -> dict[str, Any]:
         self._answer()
-        if dry:
+        if dry_run:
             self.tried.append(path.rpartition("/")[2])
             return {}
         found = self.objects.pop(path)
@@ -155,7 +157,9 @@ class FakeApi:
 
     @property
     def guard_off(self) -> bool:
-        return bool((self.objects[ETCD]["spec"].get("unsupportedConfigOverrides") or {}).get(GUARD))
+        return bool(
+            (self.objects[ETCD_PATH]["spec"].get("unsupportedConfigOverrides") or {}).get(OVERRIDE_KEY)
+        )
 
 
 def make_dead_node(name: str) -> dict[str, Any]:
@@ -190,16 +194,16 @@ def machine(number: int) -> dict[str, Any]:
 class Hosts:
     """Passes commands of all hosts to the shared state of the cluster."""
 
-    def __init__(self, world: Situation, name: str) -> None:
-        self.world, self.name = world, name
+    def __init__(self, context: Situation, name: str) -> None:
+        self.context, self.name = context, name
 
     @property
     def host(self) -> str:
         return self.name
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         assert timeout > 0
-        return self.world.run(self.name, tuple(argv))
+        return self.context.run(self.name, tuple(argv))
 
     def close(self) -> None:
         pass
@@ -213,7 +217,7 @@ class Situation(FakeWorld):
         self.api_ = FakeApi.openshift() if objects is None else objects
         self.ran: list[tuple[str, ...]] = []
         self.lying = {"manifest", "data", "running"}
-        self.seen = Probe(tries=(tried("masternode1"), tried("masternode2")), took=0.1)
+        self.seen = MemberProbeResult(attempts=(tried("masternode1"), tried("masternode2")), duration=0.1)
         self.examined = self.renewals = 0
         self.refuses: dict[str, str] = {}  # error messages of etcd by a word of the command
         self.api_.on_write = self._operate
@@ -226,37 +230,39 @@ class Situation(FakeWorld):
     def runner(self, host: str) -> Any:
         return Hosts(self, host)
 
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
+    def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
         return "masternode1", ClientAccess("/ca", "/crt", "/key")
 
-    def objects(self) -> Any:
+    def get_api_client(self) -> Any:
         """With an operator that works, and has finished its rollout to the nodes of the view."""
         facts = self.shown.api.value
-        if ETCD in self.api_.objects and facts is not None:
+        if ETCD_PATH in self.api_.objects and facts is not None:
             self.renewals += 1
-            self.api_.objects[LEASE] = {"spec": {"renewTime": written(NOW + self.renewals)}}
-            self.api_.objects[ETCD]["status"] = {
+            self.api_.objects[LEASE_PATH] = {"spec": {"renewTime": format_timestamp(NOW + self.renewals)}}
+            self.api_.objects[ETCD_PATH]["status"] = {
                 "latestAvailableRevision": 7,
                 "nodeStatuses": [{"nodeName": node.name, "currentRevision": 7} for node in facts.nodes],
                 "conditions": [
-                    condition("NodeInstallerProgressing", False, "AllNodesAtLatestRevision", "", "")
+                    build_condition("NodeInstallerProgressing", False, "AllNodesAtLatestRevision", "", "")
                 ],
             }
         return self.api_
 
-    def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
+    def probe_member(
+        self, member_id: int, on_progress: Callable[[MemberProbeResult], None]
+    ) -> MemberProbeResult:
         self.examined += 1
         return self.seen
 
-    def look_at_places(self, timeout: float) -> ClusterView:
+    def refresh_backup_listings(self, timeout: float) -> ClusterView:
         return self.shown
 
     # -- effects of commands
 
-    def run(self, host: str, argv: tuple[str, ...]) -> Completed:
+    def run(self, host: str, argv: tuple[str, ...]) -> CommandResult:
         for word, said in self.refuses.items():
             if word in argv:
-                return Completed(argv, 1, b"", said.encode())
+                return CommandResult(argv, 1, b"", said.encode())
         if "etcdtui-lock" in argv:
             return _good(argv, self._lock(host, argv[argv.index("sh") :]))
         if "etcdtui-hostname" in argv:
@@ -293,7 +299,7 @@ class Situation(FakeWorld):
     def _lock(self, host: str, argv: tuple[str, ...]) -> str:
         """Locks on hosts: one run for each host."""
         run, known = argv[5], self.locked.get(host)
-        verbs = {script(f"locks/{verb}"): verb for verb in ("take", "lift", "break")}
+        verbs = {load_script(f"locks/{verb}"): verb for verb in ("take", "lift", "break")}
         verb = verbs.get(argv[2], "refresh")
         word = "held" if known not in (None, run) else "gone" if known is None else "mine"
         if verb == "break" or (verb == "take" and known is None):
@@ -333,41 +339,49 @@ class Situation(FakeWorld):
             status=Reading(replace(endpoint(1).status.value, member_id=NEW), NOW - 0.5),  # type: ignore[type-var]
         )
         names = [m.name for m in (*rest, made)]
-        for secret in secret_names(name):
-            self.api_.objects.setdefault(f"{SECRETS}/{secret}", {"metadata": {"name": secret, "uid": "new"}})
+        for secret in list_node_secret_names(name):
+            self.api_.objects.setdefault(
+                f"{SECRETS_PATH}/{secret}", {"metadata": {"name": secret, "uid": "new"}}
+            )
         facts = api(
             nodes=tuple(NodeFacts(n, "192.168.50.1", True) for n in names),
             pods=tuple(PodFacts(f"etcd-{n}", n, 4, 4, "Running") for n in names),
-            operators=tuple(OperatorFacts(name, True, False, False) for name in OPERATORS),
-            word=OperatorWord(3, 3, "3 members are available", NOW),
-            conditions=(Condition("NodeInstallerProgressing", "False", "AllNodesAtLatestRevision"),),
+            operators=tuple(OperatorFacts(name, True, False, False) for name in CONTROL_PLANE_OPERATORS),
+            member_report=OperatorMemberReport(3, 3, "3 members are available", NOW),
+            conditions=(OperatorCondition("NodeInstallerProgressing", "False", "AllNodesAtLatestRevision"),),
         )
         self.shown = replace(self.shown, endpoints=(*self.shown.endpoints, new), api=facts)
 
     def _operate(self, verb: str, path: str) -> None:
         """Immediate actions of the etcd operator and the machine controller."""
-        if verb == "create" and path.startswith(MACHINES):
+        if verb == "create" and path.startswith(MACHINES_PATH):
             self.joined(self.comes)
-        if verb == "patch" and "forceRedeploymentReason" in self.api_.objects[ETCD]["spec"]:
+        if verb == "patch" and "forceRedeploymentReason" in self.api_.objects[ETCD_PATH]["spec"]:
             self.joined(self.comes)
-        if verb == "delete" and path.startswith(MACHINES) and MACHINE_SETS in "".join(self.api_.objects):
+        if (
+            verb == "delete"
+            and path.startswith(MACHINES_PATH)
+            and MACHINE_SETS_PATH in "".join(self.api_.objects)
+        ):
             self.joined(self.comes)
 
     # -- plans
 
     def plan(self, member_id: int = DEAD, **more: Any) -> Procedure:
-        return guide.plan(self.shown, member_id, self, procedure_id="replace-1", now=NOW, **more)
+        return replace_plan.plan_replacement(
+            self.shown, member_id, self, procedure_id="replace-1", now=NOW, **more
+        )
 
 
 def reply(question: Any, phrases: Mapping[str, str]) -> UserAnswer:
     """Confirms questions with the required text, declines a backup or skips it with a reason."""
-    if Choice.NO in question.choices:
-        return UserAnswer(Choice.NO, step=question.step)
+    if UserChoice.NO in question.choices:
+        return UserAnswer(UserChoice.NO, step=question.step)
     if question.step == "backup":
-        return UserAnswer(Choice.SKIP, "the last one is good enough", question.step)
-    if Choice.GO in question.choices:
-        return UserAnswer(Choice.GO, phrases.get(question.step, ""), question.step)
-    return UserAnswer(Choice.STOP, step=question.step)
+        return UserAnswer(UserChoice.SKIP, "the last one is good enough", question.step)
+    if UserChoice.PROCEED in question.choices:
+        return UserAnswer(UserChoice.PROCEED, phrases.get(question.step, ""), question.step)
+    return UserAnswer(UserChoice.STOP, step=question.step)
 
 
 PHRASES = {"remove": "masternode3", "machine old": "prod-master-2"}
@@ -386,12 +400,12 @@ def willing() -> Willing:
     return Willing()
 
 
-def own(**changes: Any) -> HostSeen:
-    return HostSeen("masternode3", runtime=True, **changes)
+def own(**changes: Any) -> HostInspection:
+    return HostInspection("masternode3", runtime_responded=True, **changes)
 
 
-def _good(argv: tuple[str, ...], out: str = "") -> Completed:
-    return Completed(argv, 0, out.encode(), b"")
+def _good(argv: tuple[str, ...], out: str = "") -> CommandResult:
+    return CommandResult(argv, 0, out.encode(), b"")
 
 
 def _listing(members: Sequence[Member]) -> str:

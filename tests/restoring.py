@@ -12,22 +12,21 @@ from functools import cached_property
 from pathlib import Path
 
 from etcdtui.errors import Unreachable
-from etcdtui.etcd.snapshot.bbolt import Unreadable
-from etcdtui.model.backups.manifest import File
+from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
+from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore.change_report import in_short
-from etcdtui.procedures.restore.decision import PODS, ChosenBackup, Master, RestoreDecision
-from etcdtui.procedures.restore.steps.run_script import run_steps
-from etcdtui.procedures.restore.steps.stop_hosts import stop_steps
-from etcdtui.procedures.states import Choice, GateKind, StepState
-from etcdtui.remote.jobs import Job, JobState
-from etcdtui.remote.runner import Completed, Stream
-from tests.procedures import FakeWorld, Human
-from tests.procedures import run as run_one
+from etcdtui.procedures.restore.change_report import summarise_changes
+from etcdtui.procedures.restore.decision import STATIC_PODS, ChosenBackup, ControlPlaneNode, RestoreDecision
+from etcdtui.procedures.restore.steps.run_script import make_restore_script_steps
+from etcdtui.procedures.restore.steps.stop_hosts import make_stop_other_hosts_steps
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.remote.background_jobs import Job, JobState
+from etcdtui.remote.runner import CommandResult, Stream
+from tests.procedures import FakeWorld, Human, run
 from tests.views import gone, healthy, leaderless
 
 WITHIN = 60.0  # seconds for one run; it usually takes one
@@ -37,8 +36,11 @@ OLD, RESTORED = "of before", "of the backup"
 
 def decided() -> RestoreDecision:
     """masternode1 is restored, masternode2 is stopped before."""
-    masters = [Master(f"masternode{n}", f"masternode{n}", Layout(sudo=()), "") for n in (1, 2)]
-    files = (File("snapshot_x.db", 1, "ab" * 32), File("static_kuberesources_x.tar.gz", 1, "cd" * 32))
+    masters = [ControlPlaneNode(f"masternode{n}", f"masternode{n}", Layout(sudo=()), "") for n in (1, 2)]
+    files = (
+        ManifestFile("snapshot_x.db", 1, "ab" * 32),
+        ManifestFile("static_kuberesources_x.tar.gz", 1, "cd" * 32),
+    )
     return RestoreDecision(
         cluster="prod",
         stamp="20260921-143000",
@@ -66,7 +68,7 @@ class Node:
 
     def stands(self) -> Node:
         """Reset to the state before a restore."""
-        self.paths = {f"/etc/kubernetes/manifests/{pod}-pod.yaml": OLD for pod in PODS}
+        self.paths = {f"/etc/kubernetes/manifests/{pod}-pod.yaml": OLD for pod in STATIC_PODS}
         self.paths["/var/lib/etcd/member"] = OLD
         return self
 
@@ -80,7 +82,7 @@ class Node:
     def hostname(self) -> str:
         return self.host
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if self.silent:
             self.silent -= 1
             raise Unreachable(f"{self.host}: the connection was reset.")
@@ -88,7 +90,7 @@ class Node:
         if self.dropped:
             self.dropped -= 1
             raise Unreachable(f"{self.host}: the connection was reset.")
-        return Completed(tuple(argv), status, out.encode(), b"")
+        return CommandResult(tuple(argv), status, out.encode(), b"")
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
         raise AssertionError("no stream is expected")
@@ -120,7 +122,7 @@ class Node:
             case ("mv", *flags, "--", source, target) if "-n" in flags:
                 return self.move(source, target), ""
         if any("etcdtui-page" in word or "member/snap/db" in word or "etcdtui" in word for word in argv):
-            raise Unreadable("The database cannot be read here.")
+            raise UnreadableDatabase("The database cannot be read here.")
         raise AssertionError(f"nobody said what {argv} answers")
 
     def move(self, source: str, target: str) -> int:
@@ -159,7 +161,7 @@ class NodeJobs:
     # point at which the script fails: after the move of "manifests" or "data", or "late" after etcd's start
     fail: str = ""
 
-    def start(self, runner: object, job: Job, timeout: float) -> str:
+    def start_job(self, runner: object, job: Job, timeout: float) -> str:
         if job.id in self.ended:
             return "already"
         node = runner
@@ -169,13 +171,13 @@ class NodeJobs:
         self.ended[job.id] = self._run(node, job)
         return "started"
 
-    def look(
+    def poll_job(
         self,
         runner: object,
         job: Job,
-        offset_out: int = 0,
-        offset_err: int = 0,
-        measure: str | None = None,
+        stdout_offset: int = 0,
+        stderr_offset: int = 0,
+        measure_prefix: str | None = None,
         timeout: float = 10.0,
     ) -> JobState:
         assert isinstance(runner, Node)
@@ -183,19 +185,19 @@ class NodeJobs:
         if job.id not in self.ended:
             return JobState("absent")
         status, said = self.ended[job.id]
-        out = said.encode()[offset_out:]
-        return JobState("ended", status, out, b"", offset_out + len(out), offset_err, elapsed=1.0)
+        out = said.encode()[stdout_offset:]
+        return JobState("ended", status, out, b"", stdout_offset + len(out), stderr_offset, elapsed=1.0)
 
-    def cancel(self, runner: object, job: Job, timeout: float) -> JobState:
+    def cancel_job(self, runner: object, job: Job, timeout: float) -> JobState:
         return JobState("ended", self.ended[job.id][0])
 
-    def forget(self, runner: object, job: Job, timeout: float) -> None:
+    def remove_job_record(self, runner: object, job: Job, timeout: float) -> None:
         pass
 
     def _run(self, node: Node, job: Job) -> tuple[int, str]:
         if "etcdtui-put-back" in job.argv:
             done = node.run(job.argv, timeout=1)
-            return done.status, done.out()
+            return done.status, done.stdout_text()
         return self._safe(node) if "etcdtui-safety-copy" in job.argv else self._restore(node)
 
     def _safe(self, node: Node) -> tuple[int, str]:
@@ -206,7 +208,7 @@ class NodeJobs:
     def _restore(self, node: Node) -> tuple[int, str]:
         node.did.append(("cluster-restore.sh",))
         said = ""
-        for pod in PODS:
+        for pod in STATIC_PODS:
             said += f"...stopping {pod}-pod.yaml\n"
             manifest = f"/etc/kubernetes/manifests/{pod}-pod.yaml"
             if manifest in node.paths:
@@ -220,7 +222,7 @@ class NodeJobs:
             return 1, f"{said}Error: failed to create restore pod yaml. Exiting!\n"
         said += "starting restore-etcd static pod\n"
         node.paths["/var/lib/etcd/member"] = RESTORED
-        for pod in PODS[:1] if self.fail == "late" else PODS:
+        for pod in STATIC_PODS[:1] if self.fail == "late" else STATIC_PODS:
             node.paths[f"/etc/kubernetes/manifests/{pod}-pod.yaml"] = RESTORED
         if self.fail == "late":
             return 1, f"{said}kube-apiserver-pod.yaml does not exist in /b/static_kuberesources_x.tar.gz\n"
@@ -233,8 +235,8 @@ class Restoring:
     def __init__(self, directory: Path) -> None:
         self.decided = decided()
         self.one, self.two = Node("masternode1").stands(), Node("masternode2").stands()
-        self.world = FakeWorld(healthy(endpoints=(gone(1), gone(2), leaderless(3))))
-        self.world.runners = {n.host: n for n in (self.one, self.two)}  # type: ignore[misc]
+        self.context = FakeWorld(healthy(endpoints=(gone(1), gone(2), leaderless(3))))
+        self.context.runners = {n.host: n for n in (self.one, self.two)}  # type: ignore[misc]
         self.jobs = NodeJobs({n.host: n for n in (self.one, self.two)}, self.decided)
         self.directory = directory
         self.journal = Journal(directory)
@@ -242,7 +244,7 @@ class Restoring:
     @property
     def procedure(self) -> Procedure:
         told = self.decided
-        steps = (*stop_steps(told), *run_steps(told))
+        steps = (*make_stop_other_hosts_steps(told), *make_restore_script_steps(told))
         return Procedure(
             "restore",
             "restore-1",
@@ -251,7 +253,7 @@ class Restoring:
             told,
             steps,
             lockless=True,
-            changed=in_short,
+            describe_changes=summarise_changes,
         )
 
     def run(
@@ -259,10 +261,10 @@ class Restoring:
     ) -> tuple[Finished, Human]:
         made = procedure or self.procedure
         who = human or Typist(made)
-        return run_one(
+        return run(
             made,
             journal or self.journal,
-            world=self.world,
+            context=self.context,
             jobs=self.jobs,  # type: ignore[arg-type]
             human=who,
             within=WITHIN,
@@ -306,13 +308,15 @@ class Typist(Human):
             return
         if not event.choices:
             return
-        step: Step = self.procedure.step(event.step)
-        if Choice.GO in event.choices and event.state is StepState.WAITING:
+        step: Step = self.procedure.get_step(event.step)
+        if UserChoice.PROCEED in event.choices and event.state is StepState.WAITING:
             text = step.gate.phrase if step.gate.kind is GateKind.PHRASE else ""
-            engine.answer(UserAnswer(Choice.GO, text, step.key))
+            engine.answer(UserAnswer(UserChoice.PROCEED, text, step.key))
             return
-        self.stuck.append(f"{event.step}: {event.sentence}")
-        choice = Choice.RETRY if Choice.RETRY in event.choices and len(self.stuck) < 4 else Choice.STOP
+        self.stuck.append(f"{event.step}: {event.message}")
+        choice = (
+            UserChoice.RETRY if UserChoice.RETRY in event.choices and len(self.stuck) < 4 else UserChoice.STOP
+        )
         engine.answer(UserAnswer(choice, "", step.key))
 
 

@@ -9,15 +9,15 @@ import tarfile
 from datetime import UTC, datetime
 from pathlib import Path
 
-from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.etcd.snapshot.verify_resources import PODS, prove_resources
-from etcdtui.model.backups.file_names import folder_name
-from etcdtui.model.backups.grouping import join_places
-from etcdtui.model.backups.host_files import BackupSet, FoundFile
-from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, Location, LocationKind
-from etcdtui.model.backups.manifest import Copy, File, Manifest
-from etcdtui.model.members import Member
-from etcdtui.procedures.backup.manifests import keep
+from etcdtui.etcd.snapshot.resources_archive import STATIC_PODS, verify_resources
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.model.backups.file_names import format_backup_directory_name
+from etcdtui.model.backups.grouping import group_copies_into_backups
+from etcdtui.model.backups.host_files import BackupSet, ListedFile
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
+from etcdtui.model.backups.manifest import Manifest, ManifestFile, RecordedCopy
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.backup.manifests import save_manifest
 from tests.snapshotfiles import OPENSHIFT, REAL
 
 TAKEN = datetime(2026, 11, 23, 2, 0, 4, tzinfo=UTC)
@@ -27,7 +27,9 @@ def packed() -> bytes:
     """Resources of the static pods as packed by cluster-backup.sh: the same bytes whenever it is asked."""
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as archive:
-        names = [f"static-pod-resources/{pod}-pod-{9 + n}/{pod}-pod.yaml" for n, pod in enumerate(PODS)]
+        names = [
+            f"static-pod-resources/{pod}-pod-{9 + n}/{pod}-pod.yaml" for n, pod in enumerate(STATIC_PODS)
+        ]
         for name in [*names, "static-pod-resources/etcd-certs/configmaps/restore-etcd-pod/pod.yaml"]:
             entry = tarfile.TarInfo(name)
             entry.size = 5
@@ -35,13 +37,13 @@ def packed() -> bytes:
     return gzip.compress(out.getvalue(), 0, mtime=0)
 
 
-def found(folder: Path, host: str = "here") -> tuple[FoundFile, ...]:
+def found(folder: Path, host: str = "here") -> tuple[ListedFile, ...]:
     """Files of one backup in ``folder``."""
     out = []
     for path in sorted(folder.iterdir()):
         seen = path.stat()
         mode = stat.S_IMODE(seen.st_mode)
-        out.append(FoundFile(host, str(folder), path.name, seen.st_size, seen.st_mtime, mode))
+        out.append(ListedFile(host, str(folder), path.name, seen.st_size, seen.st_mtime, mode))
     return tuple(out)
 
 
@@ -56,7 +58,7 @@ def placed(
     cluster: str = "prod",
 ) -> BackupCopy:
     """A local copy with real files."""
-    folder = root / folder_name(stamp, "masternode1")
+    folder = root / format_backup_directory_name(stamp, "masternode1")
     folder.mkdir(mode=0o700)
     snapshot, packed_ = folder / f"snapshot_{stamp}.db", folder / f"static_kuberesources_{stamp}.tar.gz"
     snapshot.write_bytes(OPENSHIFT if version == "openshift" else REAL[version])
@@ -68,24 +70,24 @@ def placed(
     manifest = None
     if proven:
         manifest = manifest_of(snapshot, packed_ if resources else None, stamp, members, cluster)
-        keep(folder, made, manifest)
-    return BackupCopy(HERE, made, manifest)
+        save_manifest(folder, made, manifest)
+    return BackupCopy(LOCAL_MACHINE, made, manifest)
 
 
 def manifest_of(
     snapshot: Path, resources: Path | None, stamp: str, members: tuple[Member, ...] | None, cluster: str
 ) -> Manifest:
-    proof = prove(snapshot)
-    tar = prove_resources(resources) if resources else None
+    proof = verify_snapshot(snapshot)
+    tar = verify_resources(resources) if resources else None
     facts = proof.facts
     assert facts is not None
     taken = datetime.strptime(stamp, "%Y-%m-%d_%H%M%S").replace(tzinfo=UTC)
     return Manifest(
-        etcdtui="0.3.0",
-        taken=taken,
-        proven=taken.replace(minute=1),
-        snapshot=File(proof.name, proof.size, proof.sha256),
-        resources=File(tar.name, tar.size, tar.sha256) if tar else None,
+        etcdtui_version="0.3.0",
+        taken_at=taken,
+        verified_at=taken.replace(minute=1),
+        snapshot=ManifestFile(proof.name, proof.size, proof.sha256),
+        resources=ManifestFile(tar.name, tar.size, tar.sha256) if tar else None,
         cluster=cluster,
         members=facts.members if members is None else members,
         revision=facts.revision,
@@ -98,29 +100,31 @@ def manifest_of(
         member="masternode1",
         host="core@masternode1",
         resource_revisions=tar.revisions if tar else (),
-        copies=(Copy("here", str(snapshot.parent), taken, "sha256"),),
+        copies=(RecordedCopy("here", str(snapshot.parent), taken, "sha256"),),
     )
 
 
 def shelved(root: Path, stamp: str, version: str, *, resources: bool = True, proven: bool = True) -> Backup:
     """The same as a backup with one copy."""
-    (backup,) = join_places([placed(root, stamp, version, resources=resources, proven=proven)])
+    (backup,) = group_copies_into_backups([placed(root, stamp, version, resources=resources, proven=proven)])
     return backup
 
 
 def on_host(stamp: str, host: str = "masternode1") -> Backup:
     """A backup that exists only on a host."""
     files = tuple(
-        FoundFile(host, "/home/core/assets/backup", name, size, 0.0)
+        ListedFile(host, "/home/core/assets/backup", name, size, 0.0)
         for name, size in ((f"snapshot_{stamp}.db", 49184), (f"static_kuberesources_{stamp}.tar.gz", 700))
     )
     made = BackupSet(host, "/home/core/assets/backup", stamp, files)
-    (backup,) = join_places([BackupCopy(Location(LocationKind.HOST, host), made)])
+    (backup,) = group_copies_into_backups([BackupCopy(Location(LocationKind.HOST, host), made)])
     return backup
 
 
 def encrypted(root: Path) -> Backup:
     """A backup whose local files are encrypted."""
     whole = placed(root, "2026-11-21_020000", "3.5.1")
-    (backup,) = join_places([BackupCopy(HERE, whole.set, whole.manifest, encrypted=True)])
+    (backup,) = group_copies_into_backups(
+        [BackupCopy(LOCAL_MACHINE, whole.file_set, whole.manifest, encrypted=True)]
+    )
     return backup

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.model.backups.host_files import FoundFile
+from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
     ApiFacts,
@@ -13,13 +13,13 @@ from etcdtui.model.cluster.platform import (
     HostFacts,
     NodeFacts,
     OperatorFacts,
-    OperatorWord,
+    OperatorMemberReport,
     PodFacts,
 )
-from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView, Transport
-from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView, HostView
+from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 
 NOW = 1_790_000_000.0
 NAMES = ("masternode1", "masternode2", "masternode3")
@@ -62,7 +62,7 @@ def endpoint(number: int, **changes: object) -> EndpointView:
         linearizable=LatencySeries((0.002,) * 10),
         serializable=LatencySeries((0.001,) * 10),
         metrics=Reading(DiskMetrics(0.004, 0.008, 0.002, 1, 8 * 1024 * MIB, 10.0), NOW - 5),
-        way=Transport.PIPE,
+        transport=EndpointTransport.PIPE,
     )
     return replace(base, **changes)  # type: ignore[arg-type]
 
@@ -81,7 +81,7 @@ def host(number: int, **changes: object) -> HostView:
         data_disk=DiskSpace("/var", 100 * 1024 * MIB, 50 * 1024 * MIB),
         backup_disk=DiskSpace("/var", 100 * 1024 * MIB, 50 * 1024 * MIB),
         backups=tuple(backup_files(number)) if number == 2 else (),
-        backup_script=True,
+        has_backup_script=True,
         etcdctl="path",
         openssl=True,
     )
@@ -95,11 +95,11 @@ def host(number: int, **changes: object) -> HostView:
     return replace(base, **changes)  # type: ignore[arg-type]
 
 
-def backup_files(number: int, stamp: str = "2026-09-21_020000") -> list[FoundFile]:
+def backup_files(number: int, stamp: str = "2026-09-21_020000") -> list[ListedFile]:
     where = (f"masternode{number}", "/home/core/backup")
     return [
-        FoundFile(*where, f"snapshot_{stamp}.db", 92 * MIB + 32, NOW - 7200),
-        FoundFile(*where, f"static_kuberesources_{stamp}.tar.gz", 70_000, NOW - 7200),
+        ListedFile(*where, f"snapshot_{stamp}.db", 92 * MIB + 32, NOW - 7200),
+        ListedFile(*where, f"static_kuberesources_{stamp}.tar.gz", 70_000, NOW - 7200),
     ]
 
 
@@ -109,7 +109,7 @@ def api(**changes: object) -> Reading[ApiFacts]:
         nodes=tuple(NodeFacts(name, "192.168.50.1", True) for name in NAMES),
         pods=tuple(PodFacts(f"etcd-{name}", name, 4, 4, "Running") for name in NAMES),
         operators=(OperatorFacts("etcd", True, False, False),),
-        word=OperatorWord(3, 3, "3 members are available", NOW - 9000),
+        member_report=OperatorMemberReport(3, 3, "3 members are available", NOW - 9000),
     )
     return Reading(replace(base, **changes), NOW - 4)  # type: ignore[arg-type]
 
@@ -123,7 +123,7 @@ def healthy(**changes: object) -> ClusterView:
         hosts=tuple(host(n) for n in (1, 2, 3)),
         api=api(),
         api_configured=True,
-        speaking="masternode1",
+        query_host="masternode1",
         started=NOW - 60,
     )
     return replace(base, **changes)  # type: ignore[arg-type]

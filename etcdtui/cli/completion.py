@@ -6,12 +6,12 @@ import argparse
 import re
 from typing import cast
 
-from etcdtui.cli.options import Commands, Shared
+from etcdtui.cli.options import Commands, SharedOptions
 
-_PATHS = re.compile("FILE|PATH|DIR|BACKUP")
+_PATH_METAVAR_PATTERN = re.compile("FILE|PATH|DIR|BACKUP")
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``completion`` command."""
     command = commands.add_parser(
         "completion",
@@ -27,28 +27,28 @@ def register(commands: Commands, shared: Shared) -> None:
 def _print_script(commands: Commands, shell: str) -> int:
     import shtab
 
-    from etcdtui.lab.__main__ import _parser
+    from etcdtui.lab.__main__ import build_lab_parser
 
     parser = commands.build_all()
-    lab = _parser("etcdtui lab")
-    lab.description = "run the demo cluster without the dashboard"
-    cast(dict[str, object], parser.commands)["lab"] = lab  # it has its own command line
-    _offer_values(parser, shtab.FILE)
+    lab_parser = build_lab_parser("etcdtui lab")
+    lab_parser.description = "run the demo cluster without the dashboard"
+    cast(dict[str, object], parser.commands)["lab"] = lab_parser  # it has its own command line
+    _add_value_completions(parser, shtab.FILE)
     print(shtab.complete(parser, shell))
     return 0
 
 
-def _offer_values(parser: argparse.ArgumentParser, files: object) -> None:
+def _add_value_completions(parser: argparse.ArgumentParser, file_completion: object) -> None:
     from etcdtui.lab.faults.actions import ACTIONS
-    from etcdtui.manual.pages import pages
+    from etcdtui.manual.pages import list_pages
 
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             for command in action.choices.values():
-                _offer_values(command, files)
+                _add_value_completions(command, file_completion)
         elif action.metavar == "TOPIC":
-            action.choices = [page.topic for page in pages()]
+            action.choices = [page.topic for page in list_pages()]
         elif action.metavar == "ACTION":
             action.choices = list(ACTIONS)
-        elif _PATHS.search(str(action.metavar)):
-            vars(action)["complete"] = files
+        elif _PATH_METAVAR_PATTERN.search(str(action.metavar)):
+            vars(action)["complete"] = file_completion

@@ -9,15 +9,15 @@ from dataclasses import dataclass, replace
 from functools import partial
 from urllib.parse import urlsplit
 
-from etcdtui.cli.cluster import cluster_of, read_configured
-from etcdtui.config.cluster_names import ApiServer, name_cluster
+from etcdtui.cli.cluster import make_cluster, read_configured_clusters
+from etcdtui.config.cluster_names import KubeconfigServer, derive_cluster_name
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.config.kube_contexts import find_server, read_contexts
-from etcdtui.config.selection import select_configured, select_listed_context
-from etcdtui.config.user import configuration_file
+from etcdtui.config.selection import select_configured_cluster, select_listed_context
+from etcdtui.config.user import get_config_path
 from etcdtui.errors import ConfigError
 from etcdtui.monitoring import Cluster
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 from etcdtui.ui.ports import MenuEntry
 
 
@@ -35,87 +35,98 @@ class Contexts:
     to another cluster while the dashboard is open.
     """
 
-    def __init__(self, options: argparse.Namespace, first: ClusterConfig) -> None:
-        given = vars(options)
-        self._first = first
-        self._read_only = bool(given.get("read_only"))
-        self._file = given.get("config") or configuration_file()
-        self._kubeconfig: str | None = given.get("kubeconfig")
-        from_file = os.path.exists(self._file) and not given.keys() & {"ssh", "kubeconfig", "context"}
-        self._first_from_file = from_file
-        self._first_api = "" if from_file else _name_api_cluster(first)
-        self.current = first.name
+    def __init__(self, options: argparse.Namespace, initial_config: ClusterConfig) -> None:
+        flags = vars(options)
+        self._initial_config = initial_config
+        self._read_only = bool(flags.get("read_only"))
+        self._config_path = flags.get("config") or get_config_path()
+        self._kubeconfig: str | None = flags.get("kubeconfig")
+        from_file = os.path.exists(self._config_path) and not flags.keys() & {"ssh", "kubeconfig", "context"}
+        self._initial_is_from_file = from_file
+        self._initial_api_cluster = "" if from_file else _find_api_cluster_name(initial_config)
+        self.current = initial_config.name
         self._prepared: dict[str, Cluster] = {}
 
     def list_entries(self) -> tuple[list[MenuEntry], list[str]]:
         """Return the clusters, and an error message for each file that could not be read."""
         targets, problems = self._find_targets()
-        return [MenuEntry(name, one.origin, name == self.current) for name, one in targets.items()], problems
+        return [
+            MenuEntry(name, target.origin, name == self.current) for name, target in targets.items()
+        ], problems
 
     def prepare(self, name: str) -> None:
         """Prepare the cluster for ``switch_to`` without connecting to it. Raises EtcdTuiError."""
         targets, problems = self._find_targets()
         if name not in targets:
             hint = " ".join([*problems, "Run :ctx to list them."])
-            raise ConfigError(f"There is no cluster or context {clean(name, 80)!r}.", hint)
-        self._prepared[name] = cluster_of(self._restrict(targets[name].configure()))
+            raise ConfigError(f"There is no cluster or context {sanitize(name, 80)!r}.", hint)
+        self._prepared[name] = make_cluster(self._apply_read_only(targets[name].configure()))
 
-    def take(self, name: str) -> Cluster:
+    def switch_to(self, name: str) -> Cluster:
         """Make the prepared cluster the current one and return it."""
         cluster, self._prepared, self.current = self._prepared[name], {}, name
         return cluster
 
-    def _restrict(self, config: ClusterConfig) -> ClusterConfig:
+    def _apply_read_only(self, config: ClusterConfig) -> ClusterConfig:
         return replace(config, read_only=True) if self._read_only else config
 
     def _find_targets(self) -> tuple[dict[str, _Target], list[str]]:
-        configured, problem = read_configured(self._file)
+        configured, problem = read_configured_clusters(self._config_path)
         problems = [problem] if problem else []
-        servers: dict[str, ApiServer] = {}
+        servers: dict[str, KubeconfigServer] = {}
         try:
             servers = read_contexts(self._kubeconfig).servers
         except ConfigError as error:
             problems.append(str(error))
         targets: dict[str, _Target] = {}
 
-        def add(kind: str, name: str, target: _Target) -> None:
+        def add_target(kind: str, name: str, target: _Target) -> None:
             while name in targets:
                 name = f"{kind}/{name}"
             targets[name] = target
 
         def configure_context(name: str) -> ClusterConfig:
             if not servers[name].host:
-                message = f"The context {clean(name, 80)} has no server."
+                message = f"The context {sanitize(name, 80)} has no server."
                 raise ConfigError(message, "Log in again with oc login.")
             config = select_listed_context(self._kubeconfig, name, configured)
             return replace(config, read_only=True) if problem else config
 
-        if not (self._first_from_file and any(one.name == self._first.name for one in configured)):
-            add("", self._first.name, _Target("as started", self._configure_first))
-        for one in configured:
-            add("config", one.name, _Target(self._file.name, partial(select_configured, one, configured)))
+        if not (
+            self._initial_is_from_file
+            and any(cluster_config.name == self._initial_config.name for cluster_config in configured)
+        ):
+            add_target("", self._initial_config.name, _Target("as started", self._configure_initial_cluster))
+        for cluster_config in configured:
+            add_target(
+                "config",
+                cluster_config.name,
+                _Target(
+                    self._config_path.name, partial(select_configured_cluster, cluster_config, configured)
+                ),
+            )
         for name, server in servers.items():
             origin = urlsplit(server.url).netloc.rpartition("@")[2]
-            add("context", name, _Target(origin, partial(configure_context, name)))
+            add_target("context", name, _Target(origin, partial(configure_context, name)))
         return targets, problems
 
-    def _configure_first(self) -> ClusterConfig:
+    def _configure_initial_cluster(self) -> ClusterConfig:
         """Return the initial configuration, unless its context now points to another cluster.
 
         That cluster must not be opened under the initial cluster's name.
         """
-        first = self._first
-        if self._first_api and _name_api_cluster(first) != self._first_api:
+        initial_config = self._initial_config
+        if self._initial_api_cluster and _find_api_cluster_name(initial_config) != self._initial_api_cluster:
             raise ConfigError(
-                f"The kubeconfig's context no longer points to {first.name}.",
+                f"The kubeconfig's context no longer points to {initial_config.name}.",
                 "Run :ctx to list the contexts, and choose one by name.",
             )
-        return first
+        return initial_config
 
 
-def _name_api_cluster(config: ClusterConfig) -> str:
+def _find_api_cluster_name(config: ClusterConfig) -> str:
     """Return the name of the cluster that the API login reaches, or "" if it is not known."""
     if config.kubeconfig is None:
         return ""
     _, server = find_server(config.kubeconfig, config.context)
-    return name_cluster(server) if server.host else ""
+    return derive_cluster_name(server) if server.host else ""

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.dashboard import open_dashboard
-from etcdtui.cli.options import Commands, Shared, local_path
+from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -18,11 +18,11 @@ if TYPE_CHECKING:
     from etcdtui.lab.demo import Lab
     from etcdtui.monitoring import Cluster
 
-NODES = 3
+DEFAULT_NODE_COUNT = 3
 
 
-def register(commands: Commands, shared: Shared) -> None:
-    """Add the ``demo`` command, and the ``lab`` command, which parses its own arguments."""
+def register(commands: Commands, shared: SharedOptions) -> None:
+    """Add the ``demo`` command, and the ``run_lab_command`` command, which parses its own arguments."""
     demo = commands.add_parser(
         "demo",
         description="Start a simulated OpenShift control plane with real etcd on this machine, and open "
@@ -35,8 +35,12 @@ def register(commands: Commands, shared: Shared) -> None:
         },
     )
     demo.add_argument("--drill", metavar="NAME", help="an incident to practise; “list” names them all")
-    demo.add_argument("--nodes", type=int, metavar="N", help=f"number of nodes (default: {NODES})")
-    demo.add_argument("--etcd-dir", type=local_path, metavar="DIR", help="use the etcd in this directory")
+    demo.add_argument(
+        "--nodes", type=int, metavar="N", help=f"number of nodes (default: {DEFAULT_NODE_COUNT})"
+    )
+    demo.add_argument(
+        "--etcd-dir", type=parse_local_path, metavar="DIR", help="use the etcd in this directory"
+    )
     release_help = "OpenShift release to simulate: 4.5, 4.10, 4.12, 4.16 (default), 4.19 or newest"
     demo.add_argument("--release", dest="era", default="4.16", metavar="RELEASE", help=release_help)
     demo.add_argument("--era", default=argparse.SUPPRESS, help=argparse.SUPPRESS)  # its former name
@@ -55,60 +59,66 @@ def register(commands: Commands, shared: Shared) -> None:
     )
     demo.add_argument("--no-mouse", action="store_true", help=argparse.SUPPRESS)
 
-    demo.set_defaults(run=_run)
+    demo.set_defaults(run=_run_demo_command)
 
-    own = commands.add_parser("lab", add_help=False)
-    own.add_argument("words", nargs=argparse.REMAINDER)
-    own.set_defaults(run=lab)
+    lab_parser = commands.add_parser("lab", add_help=False)
+    lab_parser.add_argument("words", nargs=argparse.REMAINDER)
+    lab_parser.set_defaults(run=run_lab_command)
 
 
-def lab(options: argparse.Namespace) -> int:
+def run_lab_command(options: argparse.Namespace) -> int:
     from etcdtui.lab.__main__ import main
 
     return main(options.words, "etcdtui lab")
 
 
-def _run(options: argparse.Namespace) -> int:
+def _run_demo_command(options: argparse.Namespace) -> int:
     if options.drill is None:
-        return _demo(options)
-    from etcdtui.cli.drill import drill
+        return _run_demo(options)
+    from etcdtui.cli.drill import run_drill
 
-    return drill(options, lambda nodes: running_lab(options, nodes))
+    return run_drill(options, lambda nodes: start_lab(options, nodes))
 
 
-def _demo(options: argparse.Namespace) -> int:
+def _run_demo(options: argparse.Namespace) -> int:
     from dataclasses import replace
 
-    from etcdtui.config.user import state_directory
-    from etcdtui.drill.demo import MENU, Demo, find_in_demo
+    from etcdtui.config.user import get_state_directory
+    from etcdtui.drill.demo import FAULT_MENU, Demo, collect_demo_findings
     from etcdtui.ui.demo import DemoTui
 
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise ConfigError(
             "The demo's dashboard needs a terminal.", "To start only the cluster, run: etcdtui lab up DIR"
         )
-    with running_lab(options, NODES if options.nodes is None else options.nodes) as (lab, cluster):
+    with start_lab(options, DEFAULT_NODE_COUNT if options.nodes is None else options.nodes) as (lab, cluster):
         if vars(options).get("read_only"):
             cluster = replace(cluster, read_only=True)
         print("taking and verifying a backup")
-        with Demo(lab, cluster, state_directory()) as demo:
+        with Demo(lab, cluster, get_state_directory()) as demo:
 
-            def make_app(opened: Cluster) -> DemoTui:
-                return DemoTui(opened, demo.operate(opened), find_in_demo, MENU, demo.apply)
+            def make_app(monitored_cluster: Cluster) -> DemoTui:
+                return DemoTui(
+                    monitored_cluster,
+                    demo.create_operations(monitored_cluster),
+                    collect_demo_findings,
+                    FAULT_MENU,
+                    demo.apply_fault,
+                )
 
             return open_dashboard(cluster, make_app, mouse=not options.no_mouse)
 
 
 @contextmanager
-def running_lab(options: argparse.Namespace, nodes: int) -> Iterator[tuple[Lab, ClusterConfig]]:
+def start_lab(options: argparse.Namespace, nodes: int) -> Iterator[tuple[Lab, ClusterConfig]]:
     """Start a lab and yield it with its cluster's configuration.
 
     The state directory is moved into the lab, so that the journal of the demo stays there.
     """
-    from etcdtui.config import clusters as config
+    from etcdtui.config import clusters
     from etcdtui.lab.demo import Lab
 
-    programs, server = options.etcd_dir, options.ssh_server
-    with Lab(nodes=nodes, etcd_dir=programs, ssh=server, era=options.era, progress=print) as lab:
+    etcd_dir, ssh_server = options.etcd_dir, options.ssh_server
+    with Lab(nodes=nodes, etcd_dir=etcd_dir, ssh=ssh_server, release=options.era, on_progress=print) as lab:
         os.environ["XDG_STATE_HOME"] = str(lab.directory / "state")
-        yield lab, config.load(lab.config).cluster(None)
+        yield lab, clusters.load_config(lab.config).get_cluster(None)

@@ -8,23 +8,31 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import cluster_config, cluster_of
-from etcdtui.cli.options import UNKNOWN, Commands, Shared
-from etcdtui.cli.session import GOOD, LONGEST, SETTLE, SHORT, await_sources, list_members, member_called
-from etcdtui.model.hints import name_command
-from etcdtui.terminal_output import fitted
-from etcdtui.text import clean, listed
+from etcdtui.cli.cluster import load_cluster_config, make_cluster
+from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
+from etcdtui.cli.session import (
+    ETCD_CONNECT_TIMEOUT,
+    EXIT_OK,
+    EXIT_PARTIAL,
+    SOURCES_TIMEOUT,
+    find_member,
+    list_members,
+    wait_for_sources,
+)
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.terminal_output import wrap_for_terminal
+from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.view import ClusterView
-    from etcdtui.model.diagnosis.report import Examination
+    from etcdtui.model.diagnosis.report import DiagnosisReport
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``diagnose`` command."""
     command = commands.add_parser(
         "diagnose",
-        parents=[shared.where, shared.json],
+        parents=[shared.cluster, shared.json],
         description="Find out why a member is down or slow, and show the evidence and the next step.",
         examples=("etcdtui diagnose", "etcdtui diagnose masternode3"),
         codes={0: "no problem was found", 1: "a problem was found", 3: "the state is unknown"},
@@ -33,105 +41,138 @@ def register(commands: Commands, shared: Shared) -> None:
     command.add_argument(
         "--audit", action="store_true", help="read the audit log to find the account behind large requests"
     )
-    command.set_defaults(run=_run, error_exit_code=UNKNOWN)
+    command.set_defaults(run=_run_diagnose_command, error_exit_code=EXIT_UNKNOWN)
 
 
-def _run(options: argparse.Namespace) -> int:
-    from etcdtui.model.cluster.member_state import member_rows
-    from etcdtui.model.cluster.probe import Probe
+def _run_diagnose_command(options: argparse.Namespace) -> int:
+    from etcdtui.model.cluster.member_state import build_member_rows
+    from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-    from etcdtui.model.diagnosis.report import Cause, Sure, examine
+    from etcdtui.model.diagnosis.report import Cause, Confidence, diagnose_member
     from etcdtui.monitoring.diagnoses import diagnose_members
 
-    cluster = cluster_of(cluster_config(options))
+    cluster = make_cluster(load_cluster_config(options))
     cluster.start()
     try:
-        await_sources(cluster, SETTLE, LONGEST)
+        wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
         view = cluster.view()
-        members = [member_called(view, options.node)] if options.node else list_members(view)
+        members = [find_member(view, options.node)] if options.node else list_members(view)
         # Profile first, because the processes of the other probes would show up as load.
-        cluster.profile()
+        cluster.collect_profile()
         if options.audit:
             cluster.read_audit()
         view = cluster.view()
-        explained = {
+        explained_ids = {
             member_id
             for member_id, bottleneck in find_bottlenecks(view).items()
-            if bottleneck.sure is not Sure.UNSURE
+            if bottleneck.confidence is not Confidence.UNSURE
         }
         # A slow cluster is slow to answer probes, so skip them if the profile explains every symptom.
-        if not explained or not all(row.well or row.member.id in explained for row in member_rows(view)):
-            view = diagnose_members(cluster, also=[member.id for member in members])
+        if not explained_ids or not all(
+            row.is_healthy or row.member.id in explained_ids for row in build_member_rows(view)
+        ):
+            view = diagnose_members(cluster, extra_ids=[member.id for member in members])
     finally:
         cluster.close()
-    unprobed = Probe(began=view.profile.at if view.profile else view.now, took=0.0)
-    view = replace(view, probes={**{member.id: unprobed for member in members}, **view.probes})
-    found = [examine(view, member.id, view.probes[member.id]) for member in members]
-    found = [_doubt_unmeasured(view, one) for one in found]
-    found.sort(key=lambda one: (not one.ails, one.cause is Cause.WAITS, one.name))
+    empty_probe = MemberProbeResult(started_at=view.profile.at if view.profile else view.now, duration=0.0)
+    view = replace(view, probes={**{member.id: empty_probe for member in members}, **view.probes})
+    diagnoses = [diagnose_member(view, member.id, view.probes[member.id]) for member in members]
+    diagnoses = [_mark_unsure_if_unmeasured(view, diagnosis) for diagnosis in diagnoses]
+    diagnoses.sort(
+        key=lambda diagnosis: (
+            not diagnosis.has_problem,
+            diagnosis.cause is Cause.WAITING_FOR_MEMBER,
+            diagnosis.name,
+        )
+    )
     if options.json:
         print(
-            json.dumps({"cluster": view.name, "diagnoses": [_encode(view, one) for one in found]}, indent=2)
+            json.dumps(
+                {
+                    "cluster": view.name,
+                    "diagnoses": [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses],
+                },
+                indent=2,
+            )
         )
     else:
-        for line in (line for one in found for line in _describe(view, one)):
-            print(fitted(clean(line, 1000)))
-    if any(one.ails and one.cause not in (Cause.ASKING, Cause.UNASKED) for one in found):
-        return SHORT
-    return UNKNOWN if any(one.ails or one.sure is Sure.UNSURE for one in found) else GOOD
+        for line in (line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)):
+            print(wrap_for_terminal(sanitize(line, 1000)))
+    if any(
+        diagnosis.has_problem and diagnosis.cause not in (Cause.STILL_PROBING, Cause.CANNOT_PROBE)
+        for diagnosis in diagnoses
+    ):
+        return EXIT_PARTIAL
+    return (
+        EXIT_UNKNOWN
+        if any(diagnosis.has_problem or diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses)
+        else EXIT_OK
+    )
 
 
-def _doubt_unmeasured(view: ClusterView, seen: Examination) -> Examination:
+def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) -> DiagnosisReport:
     """Mark a healthy diagnosis as unsure if the member's performance could not be measured."""
-    from etcdtui.model.diagnosis.causes import Sure
+    from etcdtui.model.diagnosis.causes import Confidence
 
-    profile = view.profile.member(seen.member_id) if view.profile else None
-    if seen.ails or profile is None or profile.problem is None:
-        return seen
-    what = f"{seen.name} is responding, but its speed could not be measured"
-    return replace(seen, what=what, sure=Sure.UNSURE, because=(profile.problem.message,))
+    profile = view.profile.find_member(diagnosis.member_id) if view.profile else None
+    if diagnosis.has_problem or profile is None or profile.problem is None:
+        return diagnosis
+    summary = f"{diagnosis.name} is responding, but its speed could not be measured"
+    return replace(
+        diagnosis, summary=summary, confidence=Confidence.UNSURE, reasons=(profile.problem.message,)
+    )
 
 
-def _word_step(view: ClusterView, seen: Examination) -> str:
-    from etcdtui.model.advice.next_step import advise_member
-    from etcdtui.model.cluster.health import judge
-    from etcdtui.model.diagnosis.causes import BY_CLIENTS, word_step
-    from etcdtui.way_on import WayKind
+def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
+    from etcdtui.guidance.next_step import NextStepKind
+    from etcdtui.model.advice.next_step import choose_next_step
+    from etcdtui.model.cluster.health import assess_cluster_health
+    from etcdtui.model.diagnosis.causes import CLIENT_LOAD_CAUSES, format_default_step
 
-    health = judge(view)
-    row = health.member(seen.member_id)
-    if row is None or not seen.ails:
+    health = assess_cluster_health(view)
+    row = health.find_member(diagnosis.member_id)
+    if row is None or not diagnosis.has_problem:
         return ""
-    if seen.cause in BY_CLIENTS and view.audit is None:
-        return word_step(seen.cause)
-    way = advise_member(view, health, row)
-    if way.kind is WayKind.REPAIR and (first := health.member(way.member_id or 0)) is row:
-        return f"{seen.step}. To see the plan, run: {name_command('fix', first.member.label, '--dry-run')}"
-    return way.sentence
+    if diagnosis.cause in CLIENT_LOAD_CAUSES and view.audit is None:
+        return format_default_step(diagnosis.cause)
+    next_step = choose_next_step(view, health, row)
+    if (
+        next_step.kind is NextStepKind.REPAIR
+        and (member_to_repair := health.find_member(next_step.member_id or 0)) is row
+    ):
+        return (
+            f"{diagnosis.step}. To see the plan, run: "
+            f"{format_cli_command('fix', member_to_repair.member.label, '--dry-run')}"
+        )
+    return next_step.message
 
 
-def _encode(view: ClusterView, seen: Examination) -> dict[str, Any]:
+def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[str, Any]:
     return {
-        "member": seen.name,
-        "id": format(seen.member_id, "x"),
-        "cause": seen.cause,
-        "certainty": seen.sure,
-        "summary": seen.trouble,
-        "evidence": seen.because,
-        "culprits": [{"kind": one.kind, "name": one.name} for one in seen.culprits],
-        "rivals": seen.rivals,
-        "next_step": _word_step(view, seen),
+        "member": diagnosis.name,
+        "id": format(diagnosis.member_id, "x"),
+        "cause": diagnosis.cause,
+        "certainty": diagnosis.confidence,
+        "summary": diagnosis.headline,
+        "evidence": diagnosis.reasons,
+        "culprits": [{"kind": culprit.kind, "name": culprit.name} for culprit in diagnosis.culprits],
+        "rivals": diagnosis.alternative_causes,
+        "next_step": _describe_next_step(view, diagnosis),
     }
 
 
-def _describe(view: ClusterView, seen: Examination) -> Iterator[str]:
-    from etcdtui.model.diagnosis.causes import Sure
+def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator[str]:
+    from etcdtui.model.diagnosis.causes import Confidence
 
-    if not seen.ails:
-        yield f"? {seen.trouble}: {seen.because[0]}" if seen.sure is Sure.UNSURE else f"● {seen.trouble}"
+    if not diagnosis.has_problem:
+        yield (
+            f"? {diagnosis.headline}: {diagnosis.reasons[0]}"
+            if diagnosis.confidence is Confidence.UNSURE
+            else f"● {diagnosis.headline}"
+        )
         return
-    yield f"✗ {seen.trouble} ({seen.sure})"
-    yield f"  → {_word_step(view, seen)}"
-    yield from (f"    {why}" for why in seen.because)
-    if seen.rivals:
-        yield f"    not ruled out: {listed([cause.words for cause in seen.rivals])}"
+    yield f"✗ {diagnosis.headline} ({diagnosis.confidence})"
+    yield f"  → {_describe_next_step(view, diagnosis)}"
+    yield from (f"    {evidence}" for evidence in diagnosis.reasons)
+    if diagnosis.alternative_causes:
+        yield f"    not ruled out: {join_with_and([cause.label for cause in diagnosis.alternative_causes])}"

@@ -11,101 +11,118 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.cli.cluster import cluster_config, cluster_of
-from etcdtui.cli.options import UNKNOWN, Commands, Shared, list_where
-from etcdtui.procedures.doctor.results import Result, State, choose_exit_code
-from etcdtui.terminal_output import Ticker, fitted
-from etcdtui.text import clean, listed
+from etcdtui.cli.cluster import load_cluster_config, make_cluster
+from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, list_cluster_options
+from etcdtui.procedures.doctor.results import DoctorResult, DoctorState, choose_exit_code
+from etcdtui.terminal_output import StatusLine, wrap_for_terminal
+from etcdtui.text import join_with_and, sanitize
 
-DETAILS = 3  # per result
-_SIGNS = {State.OK: "✓", State.FAILED: "✗", State.UNCHECKED: "?", State.UNCONFIGURED: "–"}
-_WORDS = {
-    State.FAILED: "failed",
-    State.UNCHECKED: "not checked",
-    State.UNCONFIGURED: "not set up",
-    State.OK: "ok",
+MAX_DETAIL_LINES = 3  # per result
+_SYMBOLS = {
+    DoctorState.OK: "✓",
+    DoctorState.FAILED: "✗",
+    DoctorState.UNCHECKED: "?",
+    DoctorState.UNCONFIGURED: "–",
+}
+_STATE_LABELS = {
+    DoctorState.FAILED: "failed",
+    DoctorState.UNCHECKED: "not checked",
+    DoctorState.UNCONFIGURED: "not set up",
+    DoctorState.OK: "ok",
 }
 _INDENT = " " * 12
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``doctor`` command."""
     command = commands.add_parser(
         "doctor",
-        parents=[shared.where, shared.json],
+        parents=[shared.cluster, shared.json],
         description="Check that you could back up, repair and restore this cluster right now. Tests logins, "
         "permissions, hosts, stores, keys and backups, and changes nothing.",
         examples=("etcdtui doctor",),
         codes={0: "no check failed", 1: "a check failed", 3: "a check got no response"},
     )
-    command.set_defaults(run=_run, error_exit_code=UNKNOWN)
+    command.set_defaults(run=_run_doctor_command, error_exit_code=EXIT_UNKNOWN)
 
 
-def _run(options: argparse.Namespace) -> int:
-    from etcdtui.config.user import state_directory
-    from etcdtui.procedures.doctor.checkup import check_all
-    from etcdtui.procedures.doctor.hosts import explain_hostless
+def _run_doctor_command(options: argparse.Namespace) -> int:
+    from etcdtui.config.user import get_state_directory
+    from etcdtui.procedures.doctor.checkup import run_all_checks
+    from etcdtui.procedures.doctor.hosts import explain_members_without_host
 
-    config = cluster_config(options)
+    config = load_cluster_config(options)
     # Read-only, because it would otherwise delete leftover debug pods.
-    cluster = cluster_of(replace(config, read_only=True))
-    ticker = Ticker(sys.stderr)
-    ticker.over(f"Checking {clean(config.name, 60)}…")
+    cluster = make_cluster(replace(config, read_only=True))
+    ticker = StatusLine(sys.stderr)
+    ticker.update(f"Checking {sanitize(config.name, 60)}…")
     cluster.start()
     try:
-        found = check_all(cluster, config, state_directory())
+        raw_results = run_all_checks(cluster, config, get_state_directory())
         view = cluster.view()
     finally:
         cluster.close()
-        ticker.wipe()
-    results = [_aim_commands(result, options) for result in found]
-    code = choose_exit_code(results)
+        ticker.clear()
+    results = [_add_cluster_options(result, options) for result in raw_results]
+    exit_code = choose_exit_code(results)
     if options.json:
-        checks = [_as_json(result) for result in results]
-        told = {"schema": 1, "cluster": config.name, "at": view.now, "exit_code": code, "checks": checks}
-        print(json.dumps(told, indent=2))
+        checks = [_result_to_json(result) for result in results]
+        report = {
+            "schema": 1,
+            "cluster": config.name,
+            "at": view.now,
+            "exit_code": exit_code,
+            "checks": checks,
+        }
+        print(json.dumps(report, indent=2))
     else:
         # Without the full list of hosts, no result can be said to apply to all of them.
-        hosts = () if explain_hostless(view) else {host.name for host in view.hosts}
+        hosts = () if explain_members_without_host(view) else {host.name for host in view.hosts}
         for line in format_results(config.name, results, hosts):
             print(line)
-    return code
+    return exit_code
 
 
-def _aim_commands(result: Result, options: argparse.Namespace) -> Result:
+def _add_cluster_options(result: DoctorResult, options: argparse.Namespace) -> DoctorResult:
     """Make the suggested commands target the cluster that was checked, not the default one."""
-    where = list_where(options)
-    aimed = (c + where if c[0] == "etcdtui" and c[1:2] != ("help",) else c for c in result.commands)
-    return replace(result, commands=tuple(aimed))
+    cluster_options = list_cluster_options(options)
+    commands = (
+        command + cluster_options if command[0] == "etcdtui" and command[1:2] != ("help",) else command
+        for command in result.commands
+    )
+    return replace(result, commands=tuple(commands))
 
 
-def format_results(cluster: str, results: Sequence[Result], hosts: Collection[str]) -> Iterator[str]:
+def format_results(cluster: str, results: Sequence[DoctorResult], hosts: Collection[str]) -> Iterator[str]:
     for result in results:
-        everywhere = len(hosts) > 1 and set(result.subjects) == set(hosts)
-        subject = f"All {len(hosts)} hosts" if everywhere else listed(result.subjects)
-        sentence = clean(f"{subject}: {result.sentence}" if subject else result.sentence)
-        head = f"{_SIGNS[result.state]} {result.topic:<10}"
-        yield head + fitted(_INDENT + sentence).removeprefix(_INDENT)
-        more = len(result.details) - DETAILS
-        notes = [*result.details[:DETAILS], f"and {more} more: see --json" if more > 0 else ""]
-        yield from (fitted(_INDENT + clean(note)) for note in (*notes, result.cure) if note)
-        yield from (f"{_INDENT}  {clean(shlex.join(command), 4000)}" for command in result.commands)
+        covers_all_hosts = len(hosts) > 1 and set(result.subjects) == set(hosts)
+        subject = f"All {len(hosts)} hosts" if covers_all_hosts else join_with_and(result.subjects)
+        message = sanitize(f"{subject}: {result.message}" if subject else result.message)
+        prefix = f"{_SYMBOLS[result.state]} {result.topic:<10}"
+        yield prefix + wrap_for_terminal(_INDENT + message).removeprefix(_INDENT)
+        hidden_count = len(result.details) - MAX_DETAIL_LINES
+        notes = [
+            *result.details[:MAX_DETAIL_LINES],
+            f"and {hidden_count} more: see --json" if hidden_count > 0 else "",
+        ]
+        yield from (wrap_for_terminal(_INDENT + sanitize(note)) for note in (*notes, result.remedy) if note)
+        yield from (f"{_INDENT}  {sanitize(shlex.join(command), 4000)}" for command in result.commands)
         if result.blocked:
-            yield fitted(f"{_INDENT}Skipped as a result: {', '.join(result.blocked)}.")
+            yield wrap_for_terminal(f"{_INDENT}Skipped as a result: {', '.join(result.blocked)}.")
     counts = Counter(result.state for result in results)
-    totals = ", ".join(f"{counts[state]} {word}" for state, word in _WORDS.items() if counts[state])
-    yield f"\n{clean(cluster)}: {totals}."
+    totals = ", ".join(f"{counts[state]} {label}" for state, label in _STATE_LABELS.items() if counts[state])
+    yield f"\n{sanitize(cluster)}: {totals}."
 
 
-def _as_json(result: Result) -> dict[str, Any]:
+def _result_to_json(result: DoctorResult) -> dict[str, Any]:
     return {
         "check": result.topic,
         "state": result.state,
         "code": result.code,
         "subjects": result.subjects,
         "blocked": result.blocked,
-        "sentence": result.sentence,
+        "sentence": result.message,
         "details": result.details,
-        "cure": result.cure or None,
+        "cure": result.remedy or None,
         "commands": [shlex.join(command) for command in result.commands],
     }

@@ -9,10 +9,10 @@ from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.dashboard import open_dashboard
-from etcdtui.config.user import state_directory
-from etcdtui.drill import text as words
-from etcdtui.drill.catalogue import DRILLS, drill_of
-from etcdtui.drill.debrief import debrief
+from etcdtui.config.user import get_state_directory
+from etcdtui.drill import drill_text
+from etcdtui.drill.catalogue import DRILLS, find_drill
+from etcdtui.drill.debrief import evaluate_drill
 from etcdtui.drill.run import DrillSession
 from etcdtui.errors import ConfigError, EtcdTuiError
 
@@ -22,77 +22,77 @@ if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
 
 
-REACHED, NOT_REACHED = 0, 1
-LIST = "list"
+EXIT_GOAL_REACHED, EXIT_GOAL_NOT_REACHED = 0, 1
+LIST_DRILLS = "list"
 
 
-def drill(
+def run_drill(
     options: argparse.Namespace, start_lab: Callable[[int], AbstractContextManager[tuple[Lab, ClusterConfig]]]
 ) -> int:
     """Run a drill. Return 0 if its goal was reached, otherwise 1."""
     name: str = options.drill
-    if name == LIST:
-        print("\n".join(words.listing(DRILLS)))
-        return REACHED
-    chosen = drill_of(name)
-    if options.nodes not in (None, chosen.nodes):
-        raise ConfigError(f"The drill {name} has {chosen.nodes} nodes.", "Omit --nodes.")
+    if name == LIST_DRILLS:
+        print("\n".join(drill_text.format_drill_list(DRILLS)))
+        return EXIT_GOAL_REACHED
+    selected_drill = find_drill(name)
+    if options.nodes not in (None, selected_drill.node_count):
+        raise ConfigError(f"The drill {name} has {selected_drill.node_count} nodes.", "Omit --nodes.")
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise ConfigError("A drill needs a terminal.", "Only etcdtui demo --drill list works without one.")
-    with start_lab(chosen.nodes) as (lab, cluster):
-        scene = DrillSession(chosen, lab, cluster, state_directory())
+    with start_lab(selected_drill.node_count) as (lab, cluster):
+        session = DrillSession(selected_drill, lab, cluster, get_state_directory())
         print("setting up the incident")
-        scene.set(print)
-        print("\n".join(words.briefing(chosen, lab.directory)))
+        session.prepare(print)
+        print("\n".join(drill_text.format_briefing(selected_drill, lab.directory)))
         try:
-            _run(scene, cluster, mouse=not options.no_mouse)
-            seen = debrief(chosen, scene.facts())
+            _run_session(session, cluster, mouse=not options.no_mouse)
+            report = evaluate_drill(selected_drill, session.collect_facts())
         finally:
-            scene.close()
-        print("\n".join(words.evaluation(seen)))
-        return REACHED if seen.reached else NOT_REACHED
+            session.close()
+        print("\n".join(drill_text.format_evaluation(report)))
+        return EXIT_GOAL_REACHED if report.goal_reached else EXIT_GOAL_NOT_REACHED
 
 
-def _run(scene: DrillSession, config: ClusterConfig, *, mouse: bool) -> None:
-    from etcdtui.drill.demo import find_in_lab
+def _run_session(session: DrillSession, config: ClusterConfig, *, mouse: bool) -> None:
+    from etcdtui.drill.demo import collect_lab_findings
     from etcdtui.drill.observer import ObservedCluster
     from etcdtui.procedures.service import Operations
     from etcdtui.ui.app import EtcdTui
 
     def make_app(cluster: Cluster) -> EtcdTui:
-        operations = Operations(cluster, state_directory())
-        return EtcdTui(ObservedCluster(cluster, scene.noted), operations, find_in_lab)
+        operations = Operations(cluster, get_state_directory())
+        return EtcdTui(ObservedCluster(cluster, session.record_diagnosis), operations, collect_lab_findings)
 
-    _ask("Press Enter to open etcdtui. ")
-    scene.begin()
+    _read_input("Press Enter to open etcdtui. ")
+    session.start()
     while True:
         open_dashboard(config, make_app, mouse=mouse)
         print("checking the lab")
-        lacks = scene.state().lacks(scene.drill.nodes)
-        if not lacks or not _again(scene, lacks):
+        unmet_goals = session.read_state().list_unmet_goals(session.drill.node_count)
+        if not unmet_goals or not _confirm_return_to_dashboard(session, unmet_goals):
             return
 
 
-def _again(scene: DrillSession, lacks: tuple[str, ...]) -> bool:
+def _confirm_return_to_dashboard(session: DrillSession, unmet_goals: tuple[str, ...]) -> bool:
     """Ask whether to return to the dashboard. The same prompt accepts manual actions on the machines."""
-    print("\n".join(words.unreached(lacks)))
+    print("\n".join(drill_text.format_unreached_goal(unmet_goals)))
     while True:
-        line = _ask("drill> ")
+        line = _read_input("drill> ")
         if line is None or line in {"end", "q", "quit"}:
             return False
         if not line:
             return True
         if line == "?":
-            print("\n".join(words.hands()))
+            print("\n".join(drill_text.format_manual_actions()))
             continue
         try:
-            done = scene.hand(line)
+            message = session.run_manual_action(line)
         except EtcdTuiError as error:
-            done = str(error)
-        print("\n".join(words.paragraph(done)))
+            message = str(error)
+        print("\n".join(drill_text.wrap_paragraph(message)))
 
 
-def _ask(prompt: str) -> str | None:
+def _read_input(prompt: str) -> str | None:
     """Return the line that the user types, or None at the end of input."""
     try:
         return input(prompt).strip()

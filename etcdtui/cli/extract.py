@@ -14,33 +14,39 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from etcdtui.cli.backup.verify import show_progress
-from etcdtui.cli.cluster import backup_folders
-from etcdtui.cli.options import Commands, Shared, local_path
+from etcdtui.cli.cluster import list_backup_directories
+from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import NotAllowed
-from etcdtui.local_files import Landing, taken
-from etcdtui.model.backups.contents import KeyName
-from etcdtui.model.hints import name_command
-from etcdtui.refusals import Refusal
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import PartialFile, make_file_exists_error
+from etcdtui.model.backups.contents import ObjectName
 from etcdtui.stores.search import open_backup
-from etcdtui.terminal_output import say
-from etcdtui.text import clean, counted
+from etcdtui.terminal_output import print_line
+from etcdtui.text import format_count, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.openshift.objects.backup_objects import StoredObject
 
-WHOLE, INCOMPLETE = 0, 1
-NAMED: Final = 5
+EXIT_COMPLETE, EXIT_INCOMPLETE = 0, 1
+MAX_NAMES_PER_MESSAGE: Final = 5
 # Other objects depend on these kinds, and oc applies a file from top to bottom.
-_FIRST: Final = ("customresourcedefinitions", "namespaces", "serviceaccounts", "secrets", "configmaps")
+_KINDS_APPLIED_FIRST: Final = (
+    "customresourcedefinitions",
+    "namespaces",
+    "serviceaccounts",
+    "secrets",
+    "configmaps",
+)
 # The API server's own records, which it does not serve.
-_INTERNAL: Final = ("", "health", "masterleases", "peerserverleases", "ranges")
+_INTERNAL_KINDS: Final = ("", "health", "masterleases", "peerserverleases", "ranges")
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``extract`` command."""
     command = commands.add_parser(
         "extract",
-        parents=[shared.where],
+        parents=[shared.cluster],
         description="Print objects from a backup as manifests for oc apply -f. No cluster is needed. "
         "Secrets are masked by default.",
         examples=("etcdtui extract snapshot.db configmaps/settings -n shop",),
@@ -60,13 +66,15 @@ def register(commands: Commands, shared: Shared) -> None:
     command.add_argument(
         "-o", "--output", choices=("yaml", "json"), default="yaml", help="output format (default: yaml)"
     )
-    command.add_argument("--file", type=local_path, metavar="FILE", help="write to a new file with mode 0600")
+    command.add_argument(
+        "--file", type=parse_local_path, metavar="FILE", help="write to a new file with mode 0600"
+    )
     command.add_argument("--with-secrets", action="store_true", help="do not mask secrets")
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_extract_command)
 
 
 @dataclass(slots=True)
-class _Extract:
+class _Extraction:
     """The rendered objects, and what to report about them.
 
     ``documents`` holds the sort rank, key and text of each object. ``omissions`` maps a message to the
@@ -74,44 +82,53 @@ class _Extract:
     """
 
     documents: list[tuple[int, str, str]] = field(default_factory=list)
-    gaps: dict[str, list[KeyName]] = field(default_factory=dict)
-    masked: int = 0
-    owned: int = 0
+    omissions: dict[str, list[ObjectName]] = field(default_factory=dict)
+    masked_count: int = 0
+    owned_count: int = 0
 
 
-def _run(options: argparse.Namespace) -> int:
-    from etcdtui.etcd.snapshot.verify import prove
+def _run_extract_command(options: argparse.Namespace) -> int:
+    from etcdtui.etcd.snapshot.verify import verify_snapshot
     from etcdtui.openshift.objects.backup_objects import read_objects
 
-    _check_target(options.file, options.with_secrets)
-    with open_backup(options.backup, lambda: backup_folders(options)) as (backup, snapshot):
-        with show_progress(lambda done, total: f"{done * 100 // max(total, 1)} % verified", snapshot) as tell:
-            proof = prove(snapshot, progress=tell)
-        if proof.failed:
-            raise NotAllowed(proof.verdict, "Use the snapshot of another backup.", code=Refusal.BAD_BACKUP)
+    _check_output_is_safe(options.file, options.with_secrets)
+    with open_backup(options.backup, lambda: list_backup_directories(options)) as (backup, snapshot):
+        with show_progress(
+            lambda done, total: f"{done * 100 // max(total, 1)} % verified", snapshot
+        ) as on_progress:
+            verification = verify_snapshot(snapshot, progress=on_progress)
+        if verification.failed_checks:
+            raise NotAllowed(
+                verification.verdict, "Use the snapshot of another backup.", code=Refusal.BAD_BACKUP
+            )
         objects = read_objects(
-            snapshot, backup.find_resources(), lambda name: is_selected(name, options.what, options.namespace)
+            snapshot,
+            backup.find_resources_file(),
+            lambda name: is_selected(name, options.what, options.namespace),
         )
-        extract = _render(objects, options.output, options.with_secrets)
-    if extract.documents:
-        _write(_join([text for _, _, text in sorted(extract.documents)], options.output), options.file)
-    for note in _list_notes(extract, options):
-        say(f"etcdtui: {clean(note, 2000)}", sys.stderr)
-    return WHOLE if extract.documents and not extract.gaps else INCOMPLETE
+        extraction = _render_objects(objects, options.output, options.with_secrets)
+    if extraction.documents:
+        _write_output(
+            _join_documents([text for _, _, text in sorted(extraction.documents)], options.output),
+            options.file,
+        )
+    for note in _list_notes(extraction, options):
+        print_line(f"etcdtui: {sanitize(note, 2000)}", sys.stderr)
+    return EXIT_COMPLETE if extraction.documents and not extraction.omissions else EXIT_INCOMPLETE
 
 
-def is_selected(name: KeyName, what: str, namespace: str) -> bool:
+def is_selected(name: ObjectName, selector: str, namespace: str) -> bool:
     """Return whether the object matches the namespace and the selector, which is ``KIND[.GROUP][/NAME]`` or
     empty.
     """
-    if (namespace and name.namespace != namespace) or (name.kind in _INTERNAL and not name.group):
+    if (namespace and name.namespace != namespace) or (name.kind in _INTERNAL_KINDS and not name.group):
         return False
-    return not what or name.matches(what)
+    return not selector or name.matches(selector)
 
 
-def _check_target(file: Path | None, with_secrets: bool) -> None:
+def _check_output_is_safe(file: Path | None, with_secrets: bool) -> None:
     if file is not None and os.path.lexists(file):
-        raise taken(file)
+        raise make_file_exists_error(file)
     with suppress(OSError):  # a stream without a file descriptor is not a file
         if with_secrets and file is None and stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode):
             raise NotAllowed(
@@ -121,72 +138,77 @@ def _check_target(file: Path | None, with_secrets: bool) -> None:
             )
 
 
-def _render(objects: Iterable[StoredObject], output: str, with_secrets: bool) -> _Extract:
+def _render_objects(objects: Iterable[StoredObject], output_format: str, with_secrets: bool) -> _Extraction:
     from etcdtui.openshift.objects.manifest import dump_yaml, mask_secrets, strip_server_fields
 
-    extract = _Extract()
-    for each in objects:
-        if each.body is None:
-            extract.gaps.setdefault(f"Left out: {each.problem}", []).append(each.name)
+    extraction = _Extraction()
+    for stored in objects:
+        if stored.body is None:
+            extraction.omissions.setdefault(f"Left out: {stored.problem}", []).append(stored.name)
             continue
-        if each.unknown:
-            gap = f"Printed without fields that etcdtui does not know: {', '.join(each.unknown)}."
-            extract.gaps.setdefault(gap, []).append(each.name)
-        manifest = strip_server_fields(each.body)
-        shown = manifest if with_secrets else mask_secrets(manifest)
-        extract.masked += shown != manifest
-        extract.owned += bool(manifest["metadata"].get("ownerReferences"))
-        rank = (*_FIRST, each.name.kind).index(each.name.kind)
-        text = dump_yaml(shown) if output == "yaml" else json.dumps(shown, indent=2) + "\n"
-        extract.documents.append((rank, each.key, text))
-    return extract
+        if stored.unknown_fields:
+            omission = (
+                f"Printed without fields that etcdtui does not know: {', '.join(stored.unknown_fields)}."
+            )
+            extraction.omissions.setdefault(omission, []).append(stored.name)
+        manifest = strip_server_fields(stored.body)
+        printable = manifest if with_secrets else mask_secrets(manifest)
+        extraction.masked_count += printable != manifest
+        extraction.owned_count += bool(manifest["metadata"].get("ownerReferences"))
+        rank = (*_KINDS_APPLIED_FIRST, stored.name.kind).index(stored.name.kind)
+        text = dump_yaml(printable) if output_format == "yaml" else json.dumps(printable, indent=2) + "\n"
+        extraction.documents.append((rank, stored.key, text))
+    return extraction
 
 
-def _join(documents: list[str], output: str) -> bytes:
+def _join_documents(documents: list[str], output_format: str) -> bytes:
     """Concatenate the documents.
 
     JSON objects are not wrapped in a List, because oc validates a List more strictly than the server does and
     rejects objects that the server itself printed.
     """
-    return ("---\n" if output == "yaml" else "").join(documents).encode()
+    return ("---\n" if output_format == "yaml" else "").join(documents).encode()
 
 
-def _write(content: bytes, file: Path | None) -> None:
+def _write_output(content: bytes, file: Path | None) -> None:
     if file is None:
         # Write UTF-8 in any locale, because a replaced character would change the value.
         sys.stdout.buffer.write(content)
         sys.stdout.buffer.flush()
         return
-    with Landing(file) as landing:
-        landing.take_up(0)
+    with PartialFile(file) as output_file:
+        output_file.resume_at(0)
         try:
-            landing.write(content)
-            landing.sync()
-            landing.settle()
+            output_file.write(content)
+            output_file.sync()
+            output_file.commit()
         except BaseException:
-            landing.discard()
+            output_file.discard()
             raise
 
 
-def _list_notes(extract: _Extract, options: argparse.Namespace) -> Iterator[str]:
-    if not (extract.documents or extract.gaps):
-        where = f" in the namespace {options.namespace}" if options.namespace else ""
+def _list_notes(extraction: _Extraction, options: argparse.Namespace) -> Iterator[str]:
+    if not (extraction.documents or extraction.omissions):
+        in_namespace = f" in the namespace {options.namespace}" if options.namespace else ""
         yield (
-            f"This backup has no {options.what or 'object'}{where}. "
-            f"To list its kinds and namespaces, run: {name_command('verify --contents', options.backup)}"
+            f"This backup has no {options.what or 'object'}{in_namespace}. "
+            "To list its kinds and namespaces, run: "
+            f"{format_cli_command('verify --contents', options.backup)}"
         )
-    if extract.documents and options.file:
-        yield f"Wrote {counted(len(extract.documents), 'object')} to {options.file}."
-    if extract.masked:
+    if extraction.documents and options.file:
+        yield f"Wrote {format_count(len(extraction.documents), 'object')} to {options.file}."
+    if extraction.masked_count:
         yield (
-            f"Secrets are masked in {counted(extract.masked, 'object')}, which the API will reject. "
+            f"Secrets are masked in {format_count(extraction.masked_count, 'object')}, "
+            "which the API will reject. "
             "To include them, add --with-secrets --file FILE"
         )
-    if extract.owned:
+    if extraction.owned_count:
         yield (
-            f"Found {counted(extract.owned, 'object')} with ownerReferences. Once applied, such an object "
+            f"Found {format_count(extraction.owned_count, 'object')} with ownerReferences. Once applied, "
+            "such an object "
             "is deleted by Kubernetes if its owner is gone or was recreated."
         )
-    for gap, names in extract.gaps.items():
-        more = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
-        yield f"{', '.join(map(str, names[:NAMED]))}{more}. {gap}"
+    for omission, names in extraction.omissions.items():
+        more = f" and {len(names) - MAX_NAMES_PER_MESSAGE} more" if len(names) > MAX_NAMES_PER_MESSAGE else ""
+        yield f"{', '.join(map(str, names[:MAX_NAMES_PER_MESSAGE]))}{more}. {omission}"

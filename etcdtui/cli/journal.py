@@ -5,50 +5,52 @@ from __future__ import annotations
 import argparse
 from contextlib import suppress
 
-from etcdtui.cli.options import Commands, Shared
+from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import ConfigError
-from etcdtui.terminal_output import fitted
+from etcdtui.terminal_output import wrap_for_terminal
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``journal`` command."""
     command = commands.add_parser(
         "journal",
-        parents=[shared.where],
+        parents=[shared.cluster],
         description="List the procedures that were run from this machine, or show one run in full.",
         examples=("etcdtui journal",),
         codes={0: "the journal was shown", 2: "the journal cannot be read"},
     )
     command.add_argument("id", nargs="?", metavar="ID", help="show this run in full")
     command.add_argument("--json", action="store_true", help="print JSON lines")
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_journal_command)
 
 
-def _attribute_runs(options: argparse.Namespace) -> None:
+def _claim_runs_under_former_names(options: argparse.Namespace) -> None:
     """Assign to the selected cluster the runs under a former name that match its last known members."""
-    from etcdtui.cli.cluster import cluster_config, recall_inventory
-    from etcdtui.config.user import state_directory
+    from etcdtui.cli.cluster import load_cluster_config, load_saved_inventory
+    from etcdtui.config.user import get_state_directory
     from etcdtui.procedures.journal.ownership import ClusterJournal
 
     with suppress(ConfigError):  # the journal also has clusters that can no longer be opened
-        config = cluster_config(options)
-        members = recall_inventory(config).members
-        ClusterJournal(state_directory() / "journal", config, lambda: members).runs()
+        config = load_cluster_config(options)
+        members = load_saved_inventory(config).members
+        ClusterJournal(get_state_directory() / "journal", config, lambda: members).list_runs()
 
 
-def _run(options: argparse.Namespace) -> int:
-    from etcdtui.config.user import state_directory
+def _run_journal_command(options: argparse.Namespace) -> int:
+    from etcdtui.config.user import get_state_directory
     from etcdtui.procedures.journal.writer import Journal
-    from etcdtui.procedures.reports.run_text import lines
+    from etcdtui.procedures.reports.run_text import format_journal
 
-    journal = Journal(state_directory() / "journal")
+    journal = Journal(get_state_directory() / "journal")
     if "cluster" in options:
-        _attribute_runs(options)
+        _claim_runs_under_former_names(options)
     column = 0
-    for line in lines(journal, options.id, cluster=vars(options).get("cluster"), as_json=options.json):
+    for line in format_journal(
+        journal, options.id, cluster=vars(options).get("cluster"), as_json=options.json
+    ):
         if options.json or options.id:
             print(line)
         else:
             column = column or max(0, line.find("WHAT"))
-            print(fitted(line, column=column))
+            print(wrap_for_terminal(line, column=column))
     return 0

@@ -22,65 +22,71 @@ from pathlib import Path
 
 from etcdtui import __version__
 from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.procedures.journal.writer import without_secrets
-from etcdtui.terminal_output import say
-from etcdtui.text import clean, reason
+from etcdtui.procedures.journal.writer import redact_secrets
+from etcdtui.terminal_output import print_line
+from etcdtui.text import describe_exception, sanitize
 
-LIMIT = 5 * 2**20  # for the log and for its one rotated copy
-AGAIN = 600.0  # seconds before the same line is logged again
-SUBJECTS = 2000  # subjects whose last line is remembered
+MAX_LOG_BYTES = 5 * 2**20  # for the log and for its one rotated copy
+REPEAT_INTERVAL = 600.0  # seconds before the same line is logged again
+MAX_TRACKED_SUBJECTS = 2000  # subjects whose last line is remembered
 
 # Messages of other exceptions may quote what was parsed, or a response with its headers.
-_HARMLESS = (EtcdTuiError, OSError, AttributeError, NameError, ImportError, ArithmeticError, IndexError)
-_TOKENS = re.compile(
+_SAFE_TO_LOG = (EtcdTuiError, OSError, AttributeError, NameError, ImportError, ArithmeticError, IndexError)
+_TOKEN_PATTERN = re.compile(
     r"sha256~[\w-]+|\beyJ[\w-]+\.[\w-]+\.[\w-]*|AGE-SECRET-KEY-\w+|\bLS0tLS1CRUdJT[\w+/=]+"
     r"|(?<=Bearer )[\w.~+/=-]+|(?:(?<=Signature=)|(?<=Credential=))[^\s&,]+"
 )
-_SECRET_NAME = re.compile("TOKEN|SECRET|PASS|_KEY", re.IGNORECASE)
+_SECRET_NAME_PATTERN = re.compile("TOKEN|SECRET|PASS|_KEY", re.IGNORECASE)
 # durations and offsets, but not digits within a name
-_FIGURE = re.compile(r"(?<![\w.:-])\d+(?:\.\d+)?(?![\w.:])")
+_NUMBER_PATTERN = re.compile(r"(?<![\w.:-])\d+(?:\.\d+)?(?![\w.:])")
 
 log = logging.getLogger("etcdtui")
 
 
 @contextmanager
-def write_log(path: Path, words: Sequence[str]) -> Iterator[None]:
+def log_to_file(path: Path, args: Sequence[str]) -> Iterator[None]:
     """Log to ``path`` inside the block, including uncaught exceptions in threads. Raises ConfigError."""
     try:
         # Resolve the path so that rotation renames the file and not a link to it, such as /dev/stderr.
-        handler = _PrivateFile(path.resolve() if path.is_file() else path, "a", LIMIT, backupCount=1)
+        handler = _PrivateFileHandler(
+            path.resolve() if path.is_file() else path, "a", MAX_LOG_BYTES, backupCount=1
+        )
     except OSError as error:
         raise ConfigError(
-            f"The log {clean(str(path))} cannot be written: {reason(error)}.",
+            f"The log {sanitize(str(path))} cannot be written: {describe_exception(error)}.",
             "Pass another path to --log-file.",
         ) from error
-    handler.setFormatter(_Formatter("%(asctime)s %(process)d %(levelname)s %(module)s: %(message)s"))
-    handler.addFilter(_Changes())
-    usual, level = threading.excepthook, log.level
+    handler.setFormatter(_RedactingFormatter("%(asctime)s %(process)d %(levelname)s %(module)s: %(message)s"))
+    handler.addFilter(_RepeatFilter())
+    previous_hook, previous_level = threading.excepthook, log.level
 
-    def log_thread(ended: threading.ExceptHookArgs) -> None:
-        log.error("thread %s failed", ended.thread.name if ended.thread else "", exc_info=ended.exc_value)
-        usual(ended)
+    def log_thread_failure(failure: threading.ExceptHookArgs) -> None:
+        log.error(
+            "thread %s failed", failure.thread.name if failure.thread else "", exc_info=failure.exc_value
+        )
+        previous_hook(failure)
 
-    threading.excepthook = log_thread
+    threading.excepthook = log_thread_failure
     log.addHandler(handler)
     log.setLevel(logging.INFO)
     system = f"Python {platform.python_version()}, {platform.system()} {platform.release()}"
-    log.info("etcdtui %s (%s) starts: %s", __version__, system, shlex.join(words))
+    log.info("etcdtui %s (%s) starts: %s", __version__, system, shlex.join(args))
     try:
         yield
     finally:
-        threading.excepthook = usual
-        log.setLevel(level)
+        threading.excepthook = previous_hook
+        log.setLevel(previous_level)
         log.removeHandler(handler)
         with suppress(OSError):  # flushing a line that failed earlier fails again
             handler.close()
-        if handler.trouble:
-            say(f"etcdtui: The log {clean(str(path))} is incomplete: {handler.trouble}.", sys.stderr)
+        if handler.write_error:
+            print_line(
+                f"etcdtui: The log {sanitize(str(path))} is incomplete: {handler.write_error}.", sys.stderr
+            )
 
 
-class _PrivateFile(RotatingFileHandler):
-    trouble = ""
+class _PrivateFileHandler(RotatingFileHandler):
+    write_error = ""
 
     def _open(self) -> TextIOWrapper:
         # Non-blocking, so that a pipe that nobody reads cannot stall a procedure.
@@ -95,10 +101,10 @@ class _PrivateFile(RotatingFileHandler):
 
     def handleError(self, record: logging.LogRecord) -> None:
         """Save the error to report it on exit, instead of printing a traceback over the screen."""
-        self.trouble = reason(sys.exception() or OSError())
+        self.write_error = describe_exception(sys.exception() or OSError())
 
 
-class _Changes(logging.Filter):
+class _RepeatFilter(logging.Filter):
     """Drops a line that repeats the previous line about the same subject.
 
     The subject is given by ``extra={"about": …}`` and defaults to the text of the line.
@@ -110,45 +116,47 @@ class _Changes(logging.Filter):
         self._last: dict[str, tuple[str, float]] = {}
 
     def filter(self, record: logging.LogRecord) -> bool:
-        line = _FIGURE.sub("#", record.getMessage()) + str(record.exc_info[0] if record.exc_info else "")
-        subject = f"{record.name} {_FIGURE.sub('#', getattr(record, 'about', line))}"
+        line = _NUMBER_PATTERN.sub("#", record.getMessage()) + str(
+            record.exc_info[0] if record.exc_info else ""
+        )
+        subject = f"{record.name} {_NUMBER_PATTERN.sub('#', getattr(record, 'about', line))}"
         with self._lock:
-            said, at = self._last.get(subject, ("", 0.0))
-            if said == line and record.created - at < AGAIN:
+            last_line, logged_at = self._last.get(subject, ("", 0.0))
+            if last_line == line and record.created - logged_at < REPEAT_INTERVAL:
                 return False
-            if len(self._last) >= SUBJECTS:
+            if len(self._last) >= MAX_TRACKED_SUBJECTS:
                 del self._last[next(iter(self._last))]
             self._last[subject] = line, record.created
         return True
 
 
-class _Formatter(logging.Formatter):
+class _RedactingFormatter(logging.Formatter):
     """Formats a record as one line plus its traceback, without secrets or terminal control characters."""
 
     def format(self, record: logging.LogRecord) -> str:
         record.message, record.asctime = record.getMessage(), self.formatTime(record)
-        lines = [clean(_hide_secrets(self.formatMessage(record)), 4000)]
+        lines = [sanitize(_redact_secrets(self.formatMessage(record)), 4000)]
         if record.exc_info:
-            trace = _hide_secrets("".join(_describe_failure(record.exc_info[1])))
-            lines += [f"  {clean(line, 4000)}" for line in trace.splitlines()]
+            trace = _redact_secrets("".join(_format_traceback(record.exc_info[1])))
+            lines += [f"  {sanitize(line, 4000)}" for line in trace.splitlines()]
         return "\n".join(lines)
 
 
-def _describe_failure(error: BaseException | None) -> Iterator[str]:
+def _format_traceback(error: BaseException | None) -> Iterator[str]:
     """Yield the traceback of the error, followed by those of its causes."""
-    seen: list[BaseException] = []
-    while error is not None and error not in seen:
-        yield "Caused by:\n" if seen else "Traceback (most recent call last):\n"
+    visited: list[BaseException] = []
+    while error is not None and error not in visited:
+        yield "Caused by:\n" if visited else "Traceback (most recent call last):\n"
         yield from traceback.format_tb(error.__traceback__)
-        yield f"{type(error).__name__}{f': {error}' if isinstance(error, _HARMLESS) else ''}\n"
-        seen.append(error)
+        yield f"{type(error).__name__}{f': {error}' if isinstance(error, _SAFE_TO_LOG) else ''}\n"
+        visited.append(error)
         # Textual wraps the error of a worker.
         inner = error.__cause__ or error.__context__ or getattr(error, "error", None)
         error = inner if isinstance(inner, BaseException) else None
 
 
-def _hide_secrets(text: str) -> str:
+def _redact_secrets(text: str) -> str:
     for name, value in os.environ.items():
-        if len(value) >= 8 and _SECRET_NAME.search(name):
+        if len(value) >= 8 and _SECRET_NAME_PATTERN.search(name):
             text = text.replace(value, "…")
-    return _TOKENS.sub("…", without_secrets(text))
+    return _TOKEN_PATTERN.sub("…", redact_secrets(text))

@@ -18,25 +18,25 @@ from itertools import groupby
 from etcdtui import __version__
 from etcdtui.cli import dashboard
 from etcdtui.cli.options import (
-    BROKEN,
-    COULD_NOT,
-    LOG_VARIABLE,
-    USAGE,
+    EXIT_ERROR,
+    EXIT_INTERNAL_ERROR,
+    EXIT_USAGE,
+    LOG_FILE_VARIABLE,
     Commands,
     Parser,
     add_log_option,
     format_introduction,
-    list_where,
-    local_path,
-    offer_log,
-    shared,
+    list_cluster_options,
+    make_shared_options,
+    parse_local_path,
+    suggest_log_file,
 )
 from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, TlsFailed, Unreachable
-from etcdtui.model.hints import word_hints
-from etcdtui.terminal_output import say, silence, tell
-from etcdtui.text import clean
+from etcdtui.guidance.hints import use_hint_style
+from etcdtui.terminal_output import print_line, print_wrapped, silence_stream
+from etcdtui.text import sanitize
 
-UNREAD = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
+EXIT_BROKEN_PIPE = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
 COMMANDS: Mapping[str, tuple[str, str]] = {
     "status": ("status", "show the cluster's health, members and findings"),
     "diagnose": ("diagnose", "find out why a member is down or slow"),
@@ -73,7 +73,7 @@ logging.getLogger("etcdtui").addHandler(logging.NullHandler())
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the command line and return the exit code."""
-    words = list(sys.argv[1:] if argv is None else argv)
+    args = list(sys.argv[1:] if argv is None else argv)
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:  # closed before the start
             setattr(sys, name, open(os.devnull, "w", encoding="utf-8"))  # noqa: SIM115
@@ -81,73 +81,75 @@ def main(argv: Sequence[str] | None = None) -> int:
         if isinstance(stream, io.TextIOWrapper):
             # a character that the terminal lacks must not prevent the output
             stream.reconfigure(errors="replace")
-    if words[:1] == ["lab"]:
-        from etcdtui.cli.demo import lab
+    if args[:1] == ["lab"]:
+        from etcdtui.cli.demo import run_lab_command
 
         # The main parser would mistake the lab's first option for one of its own.
-        ours = Parser("etcdtui lab", add_help=False, allow_abbrev=False)
-        add_log_option(ours)
-        options, rest = argparse.ArgumentParser.parse_known_args(ours, words[1:])  # the rest is unchecked
-        vars(options).update(run=lab, error_exit_code=COULD_NOT, words=rest)
+        log_parser = Parser("etcdtui lab", add_help=False, allow_abbrev=False)
+        add_log_option(log_parser)
+        options, lab_args = argparse.ArgumentParser.parse_known_args(
+            log_parser, args[1:]
+        )  # the rest is unchecked
+        vars(options).update(run=run_lab_command, error_exit_code=EXIT_ERROR, words=lab_args)
     else:
-        options = _parser(words).parse_args(words)
-    with ExitStack() as until_end:
-        until_end.enter_context(word_hints(list_where(options)))
-        code = _run(options, words, until_end)
-        log.info("ends with exit code %d", code)
-    return code
+        options = build_parser(args).parse_args(args)
+    with ExitStack() as cleanup:
+        cleanup.enter_context(use_hint_style(list_cluster_options(options)))
+        exit_code = _run_command(options, args, cleanup)
+        log.info("ends with exit code %d", exit_code)
+    return exit_code
 
 
-def _run(options: argparse.Namespace, words: Sequence[str], until_end: ExitStack) -> int:
+def _run_command(options: argparse.Namespace, args: Sequence[str], cleanup: ExitStack) -> int:
     command: Callable[[argparse.Namespace], int] = options.run
     try:
-        if path := vars(options).get("log_file") or os.environ.get(LOG_VARIABLE):
-            from etcdtui.cli.log_file import write_log
+        if path := vars(options).get("log_file") or os.environ.get(LOG_FILE_VARIABLE):
+            from etcdtui.cli.log_file import log_to_file
 
-            until_end.enter_context(write_log(local_path(str(path)), words))
-        code = command(options)
+            cleanup.enter_context(log_to_file(parse_local_path(str(path)), args))
+        exit_code = command(options)
         sys.stdout.flush()
-        return code
+        return exit_code
     except EtcdTuiError as error:
         log.info("%s", error.message, exc_info=True)
-        more = offer_log() if isinstance(error, Unreachable | AuthFailed | TlsFailed) else ""
-        tell(f"etcdtui: {clean(str(error), 4000)} {more}".rstrip(), sys.stderr)
-        return USAGE if isinstance(error, ConfigError) else options.error_exit_code
+        log_hint = suggest_log_file() if isinstance(error, Unreachable | AuthFailed | TlsFailed) else ""
+        print_wrapped(f"etcdtui: {sanitize(str(error), 4000)} {log_hint}".rstrip(), sys.stderr)
+        return EXIT_USAGE if isinstance(error, ConfigError) else options.error_exit_code
     except KeyboardInterrupt:
         return 130
     except Exception as error:
-        if isinstance(error, BrokenPipeError) and _unwritable():
-            return UNREAD
-        if isinstance(error, OSError) and (gone := _unwritable()):
+        if isinstance(error, BrokenPipeError) and _find_stdout_error():
+            return EXIT_BROKEN_PIPE
+        if isinstance(error, OSError) and (stdout_error := _find_stdout_error()):
             # A failure to write the result must not be mistaken for a verdict.
-            say(f"etcdtui: cannot write to standard output: {gone}.", sys.stderr)
-            return BROKEN
+            print_line(f"etcdtui: cannot write to standard output: {stdout_error}.", sys.stderr)
+            return EXIT_INTERNAL_ERROR
         log.exception("etcdtui itself failed")
         if os.environ.get("ETCDTUI_TRACEBACK"):
             raise
-        say(
-            f"etcdtui itself failed with {type(error).__name__}: {clean(str(error))}. This is a bug. "
+        print_line(
+            f"etcdtui itself failed with {type(error).__name__}: {sanitize(str(error))}. This is a bug. "
             "An interrupted procedure can be resumed when you start etcdtui again. Set ETCDTUI_TRACEBACK=1 "
             "to see the traceback, or add --log-file PATH to record it.",
             sys.stderr,
         )
-        return BROKEN
+        return EXIT_INTERNAL_ERROR
 
 
-def _unwritable() -> str:
+def _find_stdout_error() -> str:
     """Return why standard output cannot be written, or "" if it can."""
     try:
         print(flush=True)
     except OSError as error:
-        silence(sys.stdout)
+        silence_stream(sys.stdout)
         return os.strerror(error.errno) if error.errno else str(error)
     return ""
 
 
-def _parser(words: Collection[str] = COMMANDS) -> Parser:
+def build_parser(args: Collection[str] = COMMANDS) -> Parser:
     """Build the parser. Only the commands that appear in ``args`` get their options."""
-    given = shared()
-    parser = Parser(prog="etcdtui", parents=[given.where])
+    shared_options = make_shared_options()
+    parser = Parser(prog="etcdtui", parents=[shared_options.cluster])
     parser.introduction = format_introduction(
         "Monitor, back up, repair and restore the etcd cluster of an OpenShift control plane. Without a "
         "command, open the dashboard.",
@@ -161,12 +163,12 @@ def _parser(words: Collection[str] = COMMANDS) -> Parser:
     parser.add_argument("--version", action="version", version=f"etcdtui {__version__}")
     parser.add_argument("--no-mouse", action="store_true", help="do not capture the mouse")
     add_log_option(parser)
-    parser.set_defaults(run=dashboard.run, error_exit_code=COULD_NOT)
-    commands = Commands(parser, {name: purpose for name, (_, purpose) in COMMANDS.items()}, _parser)
-    wanted = {COMMANDS[word][0] for word in words if word in COMMANDS}
+    parser.set_defaults(run=dashboard.run_dashboard, error_exit_code=EXIT_ERROR)
+    commands = Commands(parser, {name: summary for name, (_, summary) in COMMANDS.items()}, build_parser)
+    needed_modules = {COMMANDS[arg][0] for arg in args if arg in COMMANDS}
     for module, names in groupby(COMMANDS, lambda name: COMMANDS[name][0]):
-        if module in wanted:
-            import_module(f"etcdtui.cli.{module}").register(commands, given)
+        if module in needed_modules:
+            import_module(f"etcdtui.cli.{module}").register(commands, shared_options)
         else:
             for name in names:
                 commands.add_parser(name)

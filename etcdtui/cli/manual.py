@@ -5,11 +5,11 @@ from __future__ import annotations
 import argparse
 import sys
 
-from etcdtui.cli.options import Commands, Shared
-from etcdtui.terminal_output import silence
+from etcdtui.cli.options import Commands, SharedOptions
+from etcdtui.terminal_output import silence_stream
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``help`` command."""
     command = commands.add_parser(
         "help",
@@ -18,30 +18,30 @@ def register(commands: Commands, shared: Shared) -> None:
         codes={0: "the page was shown", 64: "there is no such page"},
     )
     command.add_argument("topic", nargs="?", metavar="TOPIC", help="a topic from the list of etcdtui help")
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_help_command)
 
 
-def _run(options: argparse.Namespace) -> int:
-    from etcdtui.manual.pages import page
+def _run_help_command(options: argparse.Namespace) -> int:
+    from etcdtui.manual.pages import find_page
 
-    text = page(options.topic).text if options.topic else _contents()
+    text = find_page(options.topic).text if options.topic else _format_table_of_contents()
     try:
         print(text.rstrip(), flush=True)
     except BrokenPipeError:  # closed by head or less
-        silence(sys.stdout)
+        silence_stream(sys.stdout)
     return 0
 
 
-def _contents() -> str:
-    from etcdtui.manual.pages import pages
+def _format_table_of_contents() -> str:
+    from etcdtui.manual.pages import list_pages
 
-    known = pages()
-    wide = max(len(each.topic) for each in known)
+    all_pages = list_pages()
+    width = max(len(manual_page.topic) for manual_page in all_pages)
     return "\n".join(
         [
             "The etcdtui manual. To read a page, run: etcdtui help TOPIC",
             "",
-            *(f"  {each.topic:<{wide}}  {each.title}" for each in known),
+            *(f"  {manual_page.topic:<{width}}  {manual_page.title}" for manual_page in all_pages),
             "",
             "To see the options of a command, run: etcdtui COMMAND --help",
         ]

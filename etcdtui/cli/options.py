@@ -14,18 +14,21 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
-    from etcdtui.model.backups.retention import Rule
+    from etcdtui.model.backups.retention import RetentionRule
 
-COULD_NOT, UNKNOWN = 2, 3  # a command failed; a check could not reach a verdict
-USAGE = 64  # bad arguments or configuration; 0 to 3 are verdicts
-BROKEN = 70  # etcdtui itself failed, or its output cannot be written
-COMMON_CODES = {USAGE: "bad arguments or configuration", BROKEN: "etcdtui itself failed"}
-LOG_VARIABLE = "ETCDTUI_LOG_FILE"
+EXIT_ERROR, EXIT_UNKNOWN = 2, 3  # a command failed; a check could not reach a verdict
+EXIT_USAGE = 64  # bad arguments or configuration; 0 to 3 are verdicts
+EXIT_INTERNAL_ERROR = 70  # etcdtui itself failed, or its output cannot be written
+COMMON_EXIT_CODES = {
+    EXIT_USAGE: "bad arguments or configuration",
+    EXIT_INTERNAL_ERROR: "etcdtui itself failed",
+}
+LOG_FILE_VARIABLE = "ETCDTUI_LOG_FILE"
 HELP_WIDTH = 78  # columns
-NEAR = 0.7
+MIN_SUGGESTION_SIMILARITY = 0.7
 
 
 class Parser(argparse.ArgumentParser):
@@ -43,53 +46,53 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
-        self.exit(USAGE, f"{self.prog}: {message}\n")
+        self.exit(EXIT_USAGE, f"{self.prog}: {message}\n")
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> tuple[Any, list[str]]:
         if self.commands:  # argparse would mistake the value of an unknown option for a command
-            words = sys.argv[1:] if args is None else args
-            self._check_options(takewhile(lambda word: word not in self.commands, words))
-        found, unknown = super().parse_known_args(args, namespace)
+            arguments = sys.argv[1:] if args is None else args
+            self._check_options(takewhile(lambda argument: argument not in self.commands, arguments))
+        parsed, unknown = super().parse_known_args(args, namespace)
         self._check_options(unknown)
         # Before Python 3.12.7, argparse drops an optional positional argument that follows an option.
         for action in self._get_positional_actions():
-            if unknown and action.nargs == "?" and getattr(found, action.dest) == action.default:
-                setattr(found, action.dest, unknown.pop(0))
+            if unknown and action.nargs == "?" and getattr(parsed, action.dest) == action.default:
+                setattr(parsed, action.dest, unknown.pop(0))
         # Otherwise argparse would show the usage of etcdtui instead of this command's.
         if unknown and not self.commands:
             self.error(f"unrecognized arguments: {' '.join(unknown)}")
-        return found, unknown
+        return parsed, unknown
 
-    def _check_options(self, words: Iterable[str]) -> None:
+    def _check_options(self, arguments: Iterable[str]) -> None:
         """Reject the first unknown option. An abbreviation of a known option is accepted."""
         options = self._option_string_actions
-        for word in words:
-            name = word.partition("=")[0]
+        for argument in arguments:
+            name = argument.partition("=")[0]
             if (
                 len(name) > 1
                 and name.startswith("-")
-                and not any(known.startswith(name) for known in options)
+                and not any(option.startswith(name) for option in options)
             ):
-                self._refuse("option", name, options)
+                self._reject_unknown("option", name, options)
 
     def _check_value(self, action: argparse.Action, value: Any) -> None:
         if action.choices is self.commands and value not in self.commands:
-            self._refuse("command", value, self.commands)
+            self._reject_unknown("command", value, self.commands)
         super()._check_value(action, value)
 
-    def _refuse(self, kind: str, word: str, known: Iterable[str]) -> NoReturn:
-        near = " or ".join(closest(word, list(known)))
-        hint = f" Did you mean: {near}?" if near else ""
-        said = f"{self.prog}: There is no {kind} {clean(word, 60)!r}.{hint}"
-        self.exit(USAGE, f"{said}\nTo see all {kind}s, run: {self.prog} --help\n")
+    def _reject_unknown(self, kind: str, name: str, choices: Iterable[str]) -> NoReturn:
+        suggestions = " or ".join(find_close_matches(name, list(choices)))
+        hint = f" Did you mean: {suggestions}?" if suggestions else ""
+        message = f"{self.prog}: There is no {kind} {sanitize(name, 60)!r}.{hint}"
+        self.exit(EXIT_USAGE, f"{message}\nTo see all {kind}s, run: {self.prog} --help\n")
 
 
-def closest(word: str, known: Sequence[str]) -> list[str]:
+def find_close_matches(word: str, choices: Sequence[str]) -> list[str]:
     """Return the choices that start with ``word``, or else the most similar one, if any is close enough."""
     import difflib
 
-    begun = [name for name in known if word and name.startswith(word)]
-    return begun or difflib.get_close_matches(word, known, n=1, cutoff=NEAR)
+    completions = [name for name in choices if word and name.startswith(word)]
+    return completions or difflib.get_close_matches(word, choices, n=1, cutoff=MIN_SUGGESTION_SIMILARITY)
 
 
 def format_introduction(description: str, examples: Sequence[str]) -> str:
@@ -105,7 +108,7 @@ def format_introduction(description: str, examples: Sequence[str]) -> str:
 
 def _format_exit_codes(codes: Mapping[int, str]) -> str:
     """Format a command's exit codes together with those that all commands share."""
-    meanings = {**COMMON_CODES, **codes}
+    meanings = {**COMMON_EXIT_CODES, **codes}
     return "\n".join(["exit codes:", *(f"  {code:<3} {meanings[code]}" for code in sorted(meanings))])
 
 
@@ -116,11 +119,11 @@ class Commands:
     command has its options.
     """
 
-    def __init__(self, parser: Parser, purposes: Mapping[str, str], build_all: Callable[[], Parser]) -> None:
+    def __init__(self, parser: Parser, summaries: Mapping[str, str], build_all: Callable[[], Parser]) -> None:
         self.build_all = build_all
         self._parsers = parser.add_subparsers(title="commands", metavar="COMMAND")
         parser.commands = self._parsers.choices
-        self._purposes = purposes
+        self._summaries = summaries
 
     def add_parser(
         self,
@@ -137,7 +140,7 @@ class Commands:
         """
         command = self._parsers.add_parser(
             name,
-            help=self._purposes[name],
+            help=self._summaries[name],
             epilog=_format_exit_codes(codes) if codes else None,
             formatter_class=argparse.RawDescriptionHelpFormatter,
             **options,
@@ -151,48 +154,48 @@ class Commands:
 def add_log_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--log-file",
-        type=local_path,
+        type=parse_local_path,
         metavar="PATH",
         default=argparse.SUPPRESS,
-        help=f"log connections, commands and tracebacks to this file (or set {LOG_VARIABLE})",
+        help=f"log connections, commands and tracebacks to this file (or set {LOG_FILE_VARIABLE})",
     )
 
 
 @dataclass(frozen=True, slots=True)
-class Shared:
+class SharedOptions:
     """A parent parser for each group of shared options."""
 
-    where: Parser  # selects the cluster
+    cluster: Parser  # selects the cluster
     json: Parser  # one JSON document at the end
     events: Parser  # one JSON object per line during the run
     metrics: Parser
     keep: Parser
 
 
-def local_path(word: str) -> Path:
+def parse_local_path(argument: str) -> Path:
     """Parse a local path, expanding ``~`` even where the shell does not, as in ``--config=~/x``."""
-    return Path(os.path.expanduser(word))
+    return Path(os.path.expanduser(argument))
 
 
-def offer_log() -> str:
+def suggest_log_file() -> str:
     """Return the hint to show after a failed connection, or "" if a log is already being written."""
-    logged = logging.getLogger("etcdtui").isEnabledFor(logging.INFO)
-    return "" if logged else "To log each connection attempt, add --log-file PATH."
+    is_logging = logging.getLogger("etcdtui").isEnabledFor(logging.INFO)
+    return "" if is_logging else "To log each connection attempt, add --log-file PATH."
 
 
-def list_where(options: argparse.Namespace) -> tuple[str, ...]:
+def list_cluster_options(options: argparse.Namespace) -> tuple[str, ...]:
     """Return the options that selected the cluster, so that a suggested command can target the same one."""
-    given = vars(options)
-    names = (name for name in ("config", "cluster", "ssh", "kubeconfig", "context") if name in given)
-    return tuple(word for name in names for word in (f"--{name}", str(given[name])))
+    flags = vars(options)
+    names = (name for name in ("config", "cluster", "ssh", "kubeconfig", "context") if name in flags)
+    return tuple(argument for name in names for argument in (f"--{name}", str(flags[name])))
 
 
-def shared() -> Shared:
-    where, json, events, metrics, keep = (Parser(add_help=False) for _ in range(5))
-    group = where.add_argument_group("cluster selection")
+def make_shared_options() -> SharedOptions:
+    cluster, json, events, metrics, keep = (Parser(add_help=False) for _ in range(5))
+    group = cluster.add_argument_group("cluster selection")
     suppress = argparse.SUPPRESS
     group.add_argument(
-        "--config", type=local_path, metavar="FILE", default=suppress, help="use this clusters.toml"
+        "--config", type=parse_local_path, metavar="FILE", default=suppress, help="use this clusters.toml"
     )
     group.add_argument(
         "--cluster", metavar="NAME", default=suppress, help="use this cluster from clusters.toml"
@@ -217,25 +220,25 @@ def shared() -> Shared:
     )
     metrics.add_argument(
         "--metrics-file",
-        type=local_path,
+        type=parse_local_path,
         metavar="FILE",
         help="write metrics for node_exporter's textfile collector",
     )
     keep.add_argument(
         "--keep",
-        type=_keep,
+        type=_parse_retention_rule,
         metavar="RULE",
         help="retention rule, such as last=7,days=30,daily=7,weekly=4,monthly=6. Applies to this machine "
         "and to every location that has a rule; other locations keep everything",
     )
     keep.add_argument("--yes", action="store_true", help="remove old backups without asking")
-    return Shared(where, json, events, metrics, keep)
+    return SharedOptions(cluster, json, events, metrics, keep)
 
 
-def _keep(word: str) -> Rule:
-    from etcdtui.model.backups.retention import rule_of_words
+def _parse_retention_rule(argument: str) -> RetentionRule:
+    from etcdtui.model.backups.retention import parse_retention_rule
 
     try:
-        return rule_of_words(word)
+        return parse_retention_rule(argument)
     except ValueError as error:
         raise argparse.ArgumentTypeError(str(error)) from error

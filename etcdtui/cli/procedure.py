@@ -8,13 +8,21 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.cluster import cluster_config
-from etcdtui.cli.options import Commands, Shared
-from etcdtui.cli.runs.plan_text import show
-from etcdtui.cli.session import GOOD, NONE, SHORT, member_called, opened, print_refusal, run_to_end
+from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.options import Commands, SharedOptions
+from etcdtui.cli.runs.plan_text import print_plan
+from etcdtui.cli.session import (
+    EXIT_FAILED,
+    EXIT_OK,
+    EXIT_PARTIAL,
+    find_member,
+    open_cluster,
+    print_refusal,
+    run_to_completion,
+)
 from etcdtui.errors import NotAllowed, NothingToDo
-from etcdtui.terminal_output import fitted, tell
-from etcdtui.text import clean
+from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
@@ -22,7 +30,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.planning import PlanRequest
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``defrag`` and ``fix`` commands."""
 
     def add_command(
@@ -30,7 +38,7 @@ def register(commands: Commands, shared: Shared) -> None:
     ) -> argparse.ArgumentParser:
         command = commands.add_parser(
             name,
-            parents=[shared.where, shared.events],
+            parents=[shared.cluster, shared.events],
             description=f"{description} Without --yes, only show the plan.",
             examples=(f"{example} --dry-run", f"{example} --yes"),
             codes={
@@ -49,43 +57,49 @@ def register(commands: Commands, shared: Shared) -> None:
         return command
 
     add_command(
-        "defrag", "Defragment the members one at a time to reclaim disk space.", "etcdtui defrag", _defragment
+        "defrag",
+        "Defragment the members one at a time to reclaim disk space.",
+        "etcdtui defrag",
+        _run_defrag_command,
     )
     fix_parser = add_command(
-        "fix", "Diagnose an unhealthy member and repair it in place.", "etcdtui fix masternode3", _fix
+        "fix",
+        "Diagnose an unhealthy member and repair it in place.",
+        "etcdtui fix masternode3",
+        _run_fix_command,
     )
     fix_parser.add_argument("node", metavar="NODE", help="the node whose member needs repair")
 
 
-def _defragment(options: argparse.Namespace) -> int:
+def _run_defrag_command(options: argparse.Namespace) -> int:
     from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 
-    return _run(options, lambda cluster: DefragmentRequest())
+    return _run_with_options(options, lambda cluster: DefragmentRequest())
 
 
-def _fix(options: argparse.Namespace) -> int:
+def _run_fix_command(options: argparse.Namespace) -> int:
     from etcdtui.procedures.repair.member_plan import RepairRequest
 
-    def request(cluster: Cluster) -> PlanRequest:
-        return RepairRequest(member_called(cluster.view(), options.node).id)
+    def make_request(cluster: Cluster) -> PlanRequest:
+        return RepairRequest(find_member(cluster.view(), options.node).id)
 
-    config = cluster_config(options)
-    return run(
+    config = load_cluster_config(options)
+    return plan_and_run(
         config,
-        request,
+        make_request,
         dry_run=options.dry_run,
         yes=options.yes,
         as_json=options.json,
         verbose=options.verbose,
-        measure=True,
+        needs_metrics=True,
     )
 
 
-def _run(options: argparse.Namespace, request: Callable[[Cluster], PlanRequest]) -> int:
-    config = cluster_config(options)
-    return run(
+def _run_with_options(options: argparse.Namespace, make_request: Callable[[Cluster], PlanRequest]) -> int:
+    config = load_cluster_config(options)
+    return plan_and_run(
         config,
-        request,
+        make_request,
         dry_run=options.dry_run,
         yes=options.yes,
         as_json=options.json,
@@ -93,45 +107,47 @@ def _run(options: argparse.Namespace, request: Callable[[Cluster], PlanRequest])
     )
 
 
-def run(
+def plan_and_run(
     config: ClusterConfig,
-    request: Callable[[Cluster], PlanRequest],
+    make_request: Callable[[Cluster], PlanRequest],
     *,
     dry_run: bool,
     yes: bool,
     as_json: bool,
     verbose: bool = False,
-    measure: bool = False,
+    needs_metrics: bool = False,
 ) -> int:
     """Plan a procedure, run it if ``yes`` is set, and return the exit code.
 
     0: it is done, or the plan was shown as requested. 1: a step was skipped, or --yes is missing. 2: it is
     not done. ``needs_metrics`` means that the plan depends on the members' metrics.
     """
-    from etcdtui.monitoring.readiness import MEASURE, is_measured
+    from etcdtui.monitoring.readiness import METRICS_WAIT_TIMEOUT, has_enough_metrics
 
-    with opened(config) as (cluster, operations):
-        if measure:
-            cluster.wait(is_measured, MEASURE)
+    with open_cluster(config) as (cluster, operations):
+        if needs_metrics:
+            cluster.wait(has_enough_metrics, METRICS_WAIT_TIMEOUT)
         try:
-            procedure = operations.plan(request(cluster))
+            procedure = operations.plan(make_request(cluster))
         except NotAllowed as refusal:
             if isinstance(refusal, NothingToDo):
-                _nothing_to_do(refusal, as_json)
-                return GOOD
+                _print_nothing_to_do(refusal, as_json)
+                return EXIT_OK
             print_refusal(refusal, as_json)
-            return NONE
+            return EXIT_FAILED
         if dry_run or not yes:
-            show(procedure, as_json=as_json)
+            print_plan(procedure, as_json=as_json)
             if not dry_run:
-                tell("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
-            return GOOD if dry_run else SHORT
-        return run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+                print_wrapped("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
+            return EXIT_OK if dry_run else EXIT_PARTIAL
+        return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
 
-def _nothing_to_do(told: NothingToDo, as_json: bool) -> None:
+def _print_nothing_to_do(outcome: NothingToDo, as_json: bool) -> None:
     """Report that the goal is already reached. In JSON, this is the event that ends a successful run."""
     if as_json:
-        print(json.dumps({"event": "finished", "procedure": "", "ending": "done", "sentence": told.message}))
+        print(
+            json.dumps({"event": "finished", "procedure": "", "ending": "done", "sentence": outcome.message})
+        )
     else:
-        print(fitted(clean(str(told), 4000)))
+        print(wrap_for_terminal(sanitize(str(outcome), 4000)))

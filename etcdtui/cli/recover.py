@@ -7,22 +7,22 @@ import sys
 from typing import TYPE_CHECKING
 
 from etcdtui.cli import procedure
-from etcdtui.cli.cluster import cluster_config
-from etcdtui.cli.options import Commands, Shared
-from etcdtui.cli.session import PLACES
+from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.options import Commands, SharedOptions
+from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT
 from etcdtui.errors import ConfigError
-from etcdtui.terminal_output import tell
+from etcdtui.terminal_output import print_wrapped
 
 if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
     from etcdtui.procedures.planning import PlanRequest
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``recover`` command."""
     command = commands.add_parser(
         "recover",
-        parents=[shared.where, shared.events],
+        parents=[shared.cluster, shared.events],
         description="Recover a deleted namespace or object from a backup. Objects that are missing from the "
         "cluster are created through the API. Without --yes, only show the plan.",
         examples=(
@@ -52,23 +52,23 @@ def register(commands: Commands, shared: Shared) -> None:
     )
     command.add_argument("--dry-run", action="store_true", help="show the plan without creating anything")
     command.add_argument("--yes", action="store_true", help="create the objects")
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_recover_command)
 
 
-def _run(options: argparse.Namespace) -> int:
+def _run_recover_command(options: argparse.Namespace) -> int:
     if not options.namespace and not options.wanted.partition("/")[2]:
         raise ConfigError("Nothing was selected to recover.", "Specify a namespace with -n, or a KIND/NAME.")
 
-    def request(cluster: Cluster) -> PlanRequest:
+    def make_request(cluster: Cluster) -> PlanRequest:
         from etcdtui.procedures.recover.plan import RecoverRequest
 
-        stamp = _find_stamp(cluster, options.backup)
-        return RecoverRequest(stamp, options.namespace, wanted=options.wanted, typed=True)
+        stamp = _resolve_backup_stamp(cluster, options.backup)
+        return RecoverRequest(stamp, options.namespace, object_filter=options.wanted, name_typed=True)
 
-    config = cluster_config(options)
-    return procedure.run(
+    config = load_cluster_config(options)
+    return procedure.plan_and_run(
         config,
-        request,
+        make_request,
         dry_run=options.dry_run,
         yes=options.yes,
         as_json=options.json,
@@ -76,24 +76,28 @@ def _run(options: argparse.Namespace) -> int:
     )
 
 
-def _find_stamp(cluster: Cluster, backup: str) -> str:
+def _resolve_backup_stamp(cluster: Cluster, backup: str) -> str:
     """Return the time stamp of the backup, first copying it to the local backups if ``backup`` is a path.
 
     Waits until the backup appears in the view, or until all locations have been listed without it.
     """
-    from etcdtui.model.backups.locations import HERE
-    from etcdtui.monitoring.readiness import places_listed
-    from etcdtui.procedures.backup.adopt import adopt
-    from etcdtui.stores.search import STAMP
+    from etcdtui.model.backups.locations import LOCAL_MACHINE
+    from etcdtui.monitoring.readiness import are_locations_listed
+    from etcdtui.procedures.backup.adopt import adopt_backup
+    from etcdtui.stores.search import STAMP_PATTERN
 
-    if not STAMP.fullmatch(backup):
-        backup, folder = adopt(backup, cluster.view(), cluster.backup_locations.folder)
-        tell(f"Copied to {folder} and verified.", sys.stderr)
-        cluster.look_at_places(PLACES)
+    if not STAMP_PATTERN.fullmatch(backup):
+        backup, directory = adopt_backup(backup, cluster.view(), cluster.backup_locations.directory)
+        print_wrapped(f"Copied to {directory} and verified.", sys.stderr)
+        cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
     cluster.wait(
         lambda view: (
-            places_listed(view) or any(b.stamp == backup and b.copy_in(HERE) for b in view.known_backups)
+            are_locations_listed(view)
+            or any(
+                known_backup.stamp == backup and known_backup.find_copy(LOCAL_MACHINE)
+                for known_backup in view.known_backups
+            )
         ),
-        PLACES,
+        LIST_LOCATIONS_TIMEOUT,
     )
     return backup

@@ -8,27 +8,27 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import cluster_config
-from etcdtui.cli.options import Commands, Shared
+from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
-from etcdtui.model.hints import name_command
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.refusals import Refusal
-from etcdtui.terminal_output import fitted, tell
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
-    from etcdtui.model.advice.restore import Advice
+    from etcdtui.model.advice.restore_advice import RestoreAdvice
     from etcdtui.procedures.engine.procedure import Procedure
 
-STANDS, ACCEPT, REFUSED = 0, 1, 2
+EXIT_PLAN_READY, EXIT_RISK_TO_ACCEPT, EXIT_REFUSED = 0, 1, 2
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``restore`` command."""
     command = commands.add_parser(
         "restore",
-        parents=[shared.where, shared.json],
+        parents=[shared.cluster, shared.json],
         description="Show whether a restore is needed, what the alternatives are, and the restore plan. "
         "To run the restore itself, use :restore in the dashboard.",
         examples=("etcdtui restore --dry-run", "etcdtui restore --dry-run --backup 2025-03-14_020000"),
@@ -54,22 +54,22 @@ def register(commands: Commands, shared: Shared) -> None:
         action="store_true",
         help="restore quorum from one member's data instead of a backup (OpenShift 4.18 and newer)",
     )
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_restore_command)
 
 
-def _run(options: argparse.Namespace) -> int:
+def _run_restore_command(options: argparse.Namespace) -> int:
     if not options.dry_run:
         raise ConfigError(
             "A restore needs your decisions, so it only runs in the dashboard.",
-            f"Start {name_command()} and type :restore there. To see the plan, run: {WriteKey.RESTORE}",
+            f"Start {format_cli_command()} and type :restore there. To see the plan, run: {WriteKey.RESTORE}",
         )
     if options.quorum and options.backup:
         raise ConfigError(
             "A quorum restore needs no backup: it uses the data of a surviving member.",
             "Use either --quorum or --backup.",
         )
-    return dry_run(
-        cluster_config(options),
+    return show_restore_plan(
+        load_cluster_config(options),
         backup=options.backup,
         host=options.host,
         as_json=options.json,
@@ -78,7 +78,7 @@ def _run(options: argparse.Namespace) -> int:
     )
 
 
-def dry_run(
+def show_restore_plan(
     config: ClusterConfig,
     *,
     backup: str | None,
@@ -92,124 +92,147 @@ def dry_run(
     0: the plan is ready. 1: a risk must be accepted by typing a phrase. 2: there is no plan, and the reason
     is printed.
     """
-    from etcdtui.cli.session import opened
-    from etcdtui.local_files import LocalFault
-    from etcdtui.model.advice.restore import advise
-    from etcdtui.procedures.backup.adopt import adopt
+    from etcdtui.cli.session import open_cluster
+    from etcdtui.local_files import LocalFileError
+    from etcdtui.model.advice.restore_advice import advise_restore
+    from etcdtui.procedures.backup.adopt import adopt_backup
     from etcdtui.procedures.restore.plan import RestoreRequest
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
-    from etcdtui.stores.search import STAMP
+    from etcdtui.stores.search import STAMP_PATTERN
 
-    with opened(config) as (cluster, operations):
-        unusable = None
+    with open_cluster(config) as (cluster, operations):
+        backup_error = None
         try:
-            if backup and not STAMP.fullmatch(backup) and os.path.exists(os.path.expanduser(backup)):
-                backup, folder = adopt(backup, cluster.view(), cluster.backup_locations.folder)
-                copied = f"Copied to {folder} and verified. In the dashboard, :restore offers it as {backup}."
-                tell(copied, sys.stderr)
+            if backup and not STAMP_PATTERN.fullmatch(backup) and os.path.exists(os.path.expanduser(backup)):
+                backup, directory = adopt_backup(backup, cluster.view(), cluster.backup_locations.directory)
+                message = (
+                    f"Copied to {directory} and verified. In the dashboard, :restore offers it as {backup}."
+                )
+                print_wrapped(message, sys.stderr)
         except EtcdTuiError as error:
             code = error.code if isinstance(error, NotAllowed) else Refusal.BAD_BACKUP
-            if isinstance(error, LocalFault) and error.full:
+            if isinstance(error, LocalFileError) and error.disk_full:
                 code = Refusal.DISK_FULL
-            unusable = NotAllowed(error.message, error.hint, code=code)
-        looked = operations.look_for_restore()
-        advice = advise(looked.view, looked.survivors, looked.view.known_backups, looked.quorum_hosts)
+            backup_error = NotAllowed(error.message, error.hint, code=code)
+        survey = operations.survey_for_restore()
+        advice = advise_restore(
+            survey.view, survey.survivors, survey.view.known_backups, survey.hosts_with_quorum_restore
+        )
         try:
-            if unusable is not None:
-                raise unusable
+            if backup_error is not None:
+                raise backup_error
             if quorum:
-                made = operations.plan(QuorumRequest(looked, host))
+                procedure = operations.plan(QuorumRequest(survey, host))
             else:
-                made = operations.plan(RestoreRequest(looked, backup, host))
+                procedure = operations.plan(RestoreRequest(survey, backup, host))
         except NotAllowed as refusal:
-            _refused(advice, refusal, as_json)
-            return REFUSED
+            _print_restore_refusal(advice, refusal, as_json)
+            return EXIT_REFUSED
         if as_json:
-            print(json.dumps(_as_json(advice, made), indent=2))
+            print(json.dumps(_plan_to_json(advice, procedure), indent=2))
         else:
-            _print(advice, made, steps=steps)
-        return ACCEPT if made.decided.accept else STANDS
+            _print_plan(advice, procedure, steps=steps)
+        return EXIT_RISK_TO_ACCEPT if procedure.decision.accept else EXIT_PLAN_READY
 
 
-def _print(advice: Advice, made: Procedure, *, steps: bool) -> None:
-    from etcdtui.procedures.restore.text import LineKind, TextLine, advice_lines, plan_lines, whole
+def _print_plan(advice: RestoreAdvice, procedure: Procedure, *, steps: bool) -> None:
+    from etcdtui.procedures.restore.text import (
+        LineKind,
+        TextLine,
+        format_advice_lines,
+        format_full_plan_lines,
+        format_plan_lines,
+    )
 
-    lines = whole(made, advice) if steps else (*advice_lines(advice), TextLine(), *plan_lines(made))
+    lines = (
+        format_full_plan_lines(procedure, advice)
+        if steps
+        else (*format_advice_lines(advice), TextLine(), *format_plan_lines(procedure))
+    )
     for line in lines:
-        print(line.line if line.sort is LineKind.COMMAND else fitted(line.line))
+        print(line.printable if line.kind is LineKind.COMMAND else wrap_for_terminal(line.printable))
     if not steps:
         print("\nAdd --steps to see every step and its command.")
 
 
-def _refused(advice: Advice, refusal: NotAllowed, as_json: bool) -> None:
-    from etcdtui.procedures.restore.text import TextLine, advice_lines, refused_lines
+def _print_restore_refusal(advice: RestoreAdvice, refusal: NotAllowed, as_json: bool) -> None:
+    from etcdtui.procedures.restore.text import TextLine, format_advice_lines, format_refusal_lines
 
     if as_json:
-        told = {
+        report = {
             "plan": None,
             "refused": refusal.message,
             "hint": refusal.hint,
             "code": refusal.code,
-            **_advice_json(advice),
+            **_advice_to_json(advice),
         }
-        print(json.dumps(told, indent=2))
+        print(json.dumps(report, indent=2))
         return
-    for line in (*advice_lines(advice), TextLine(), *refused_lines(refusal)):
-        print(fitted(line.line))
+    for line in (*format_advice_lines(advice), TextLine(), *format_refusal_lines(refusal)):
+        print(wrap_for_terminal(line.printable))
 
 
-def _advice_json(advice: Advice) -> dict[str, Any]:
+def _advice_to_json(advice: RestoreAdvice) -> dict[str, Any]:
     return {
         "first": advice.answer,
         "truth": [f"{label}: {fact}" for label, fact in advice.facts],
-        "instead": [way.sentence for way in advice.ways],
+        "instead": [alternative.description for alternative in advice.alternatives],
         "survivors": [
             {
-                "name": s.name,
-                "host": s.host,
-                "running": s.running,
-                "term": s.position.term if s.position else None,
-                "index": s.position.index if s.position else None,
-                "revision": s.position.revision if s.position else None,
-                "written": s.written,
-                "foreign": s.foreign,
-                "trouble": s.trouble or None,
-                "sentence": sentence,
+                "name": survivor.name,
+                "host": survivor.host,
+                "running": survivor.running,
+                "term": survivor.position.term if survivor.position else None,
+                "index": survivor.position.index if survivor.position else None,
+                "revision": survivor.position.revision if survivor.position else None,
+                "written": survivor.last_write_time,
+                "foreign": survivor.foreign,
+                "trouble": survivor.error or None,
+                "sentence": description,
             }
-            for s, sentence in zip(advice.ranked, advice.survivors, strict=True)
+            for survivor, description in zip(
+                advice.ranked_survivors, advice.survivor_descriptions, strict=True
+            )
         ],
         "backups": [
-            {"stamp": g.stamp, "seconds": g.seconds, "revisions": g.revisions, "sentence": g.sentence}
-            for g in advice.gaps
+            {
+                "stamp": gap.stamp,
+                "seconds": gap.seconds,
+                "revisions": gap.revisions,
+                "sentence": gap.description,
+            }
+            for gap in advice.gaps
         ],
     }
 
 
-def _as_json(advice: Advice, made: Procedure) -> dict[str, Any]:
+def _plan_to_json(advice: RestoreAdvice, procedure: Procedure) -> dict[str, Any]:
     from etcdtui.procedures.restore.decision import RestoreDecision
 
-    decided = made.decided
+    decision = procedure.decision
     steps = [
         {
             "key": step.key,
             "title": step.title,
-            "why": step.why,
-            "action": step.action.word if step.action else "check",
+            "why": step.explanation,
+            "action": step.action.kind if step.action else "check",
             "host": step.host,
             "argv": list(step.argv),
             "gate": step.gate.kind.value,
             "phrase": step.gate.phrase,
             "seconds": step.duration,
         }
-        for step in made.steps
+        for step in procedure.steps
     ]
     plan = {
-        "title": made.title,
-        "backup": decided.backup.stamp if isinstance(decided, RestoreDecision) else None,
-        "host": decided.recovery.host,
-        "reasons": list(made.reasons),
-        "accept": [{"key": a.key, "sentence": a.sentence, "phrase": a.phrase} for a in decided.accept],
-        "lost": decided.lost,
+        "title": procedure.title,
+        "backup": decision.backup.stamp if isinstance(decision, RestoreDecision) else None,
+        "host": decision.recovery.host,
+        "reasons": list(procedure.reasons),
+        "accept": [
+            {"key": risk.key, "sentence": risk.sentence, "phrase": risk.phrase} for risk in decision.accept
+        ],
+        "lost": decision.lost,
         "steps": steps,
     }
-    return {"plan": plan, "refused": None, **_advice_json(advice)}
+    return {"plan": plan, "refused": None, **_advice_to_json(advice)}

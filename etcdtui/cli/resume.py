@@ -8,26 +8,26 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.cluster import cluster_config
-from etcdtui.cli.options import Commands, Shared
-from etcdtui.cli.session import GOOD, NONE, opened, print_refusal, run_to_end
+from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.options import Commands, SharedOptions
+from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, open_cluster, print_refusal, run_to_completion
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.model.hints import name_command
-from etcdtui.terminal_output import fitted, tell
-from etcdtui.text import clean
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.procedures.interruptions import Interruption
 
-SEVERAL = 3
+EXIT_SEVERAL_INTERRUPTED = 3
 
 
-def register(commands: Commands, shared: Shared) -> None:
-    """Add the ``resume`` command."""
+def register(commands: Commands, shared: SharedOptions) -> None:
+    """Add the ``resume_procedure`` command."""
     command = commands.add_parser(
         "resume",
-        parents=[shared.where, shared.events],
+        parents=[shared.cluster, shared.events],
         description="Continue a procedure that was interrupted. If there are several, list them.",
         examples=("etcdtui resume --yes",),
         codes={
@@ -42,14 +42,16 @@ def register(commands: Commands, shared: Shared) -> None:
     command.add_argument(
         "--adopt", action="store_true", help="assign run ID, recorded under a former name, to this cluster"
     )
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_resume_command)
 
 
-def _run(options: argparse.Namespace) -> int:
+def _run_resume_command(options: argparse.Namespace) -> int:
     if options.adopt and not options.id:
-        raise ConfigError("--adopt needs the ID of a run.", f"To list the runs: {name_command('journal')}")
-    return resume(
-        cluster_config(options),
+        raise ConfigError(
+            "--adopt needs the ID of a run.", f"To list the runs: {format_cli_command('journal')}"
+        )
+    return resume_procedure(
+        load_cluster_config(options),
         options.id,
         yes=options.yes,
         as_json=options.json,
@@ -58,7 +60,7 @@ def _run(options: argparse.Namespace) -> int:
     )
 
 
-def resume(
+def resume_procedure(
     config: ClusterConfig,
     run_id: str | None,
     *,
@@ -72,41 +74,48 @@ def resume(
     0: it is done, or nothing was interrupted. 1: a step was skipped. 2: it is not done. 3: several procedures
     were interrupted.
     """
-    with opened(config) as (_, operations):
+    with open_cluster(config) as (_, operations):
         try:
-            if run_id and adopt and operations.adopt(run_id) and not operations.may_go_on(run_id):
-                tell(f"etcdtui: run {clean(run_id)} now belongs to {clean(config.name)}.", sys.stderr)
+            if run_id and adopt and operations.adopt(run_id) and not operations.can_resume(run_id):
+                print_wrapped(
+                    f"etcdtui: run {sanitize(run_id)} now belongs to {sanitize(config.name)}.", sys.stderr
+                )
                 if as_json:
-                    _list((), config.name, as_json)
-                return GOOD
-            interrupted = [operations.interruption(run_id)] if run_id else operations.interrupted()
+                    _print_interruptions((), config.name, as_json)
+                return EXIT_OK
+            interrupted = (
+                [operations.get_interruption(run_id)] if run_id else operations.list_interrupted_runs()
+            )
             if not run_id:
-                for unclear in operations.unattributed():
-                    tell(f"etcdtui: {unclear.message}", sys.stderr)
+                for unattributed_run in operations.list_unattributed_runs():
+                    print_wrapped(f"etcdtui: {unattributed_run.message}", sys.stderr)
             if len(interrupted) != 1:
-                _list(interrupted, config.name, as_json)
-                return SEVERAL if interrupted else GOOD
-            (chosen,) = interrupted
-            procedure = operations.resume(chosen)
+                _print_interruptions(interrupted, config.name, as_json)
+                return EXIT_SEVERAL_INTERRUPTED if interrupted else EXIT_OK
+            (interruption,) = interrupted
+            procedure = operations.resume(interruption)
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)
-            return NONE
+            return EXIT_FAILED
         if not as_json:
-            tell(clean(f"{chosen.sentence} {chosen.truth}".strip(), 4000))
-        return run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+            print_wrapped(sanitize(f"{interruption.message} {interruption.current_state}".strip(), 4000))
+        return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
 
-def _list(found: Sequence[Interruption], cluster: str, as_json: bool) -> None:
+def _print_interruptions(interruptions: Sequence[Interruption], cluster: str, as_json: bool) -> None:
     if as_json:
-        runs = [{"id": each.id, "sentence": each.sentence, "truth": each.truth} for each in found]
+        runs = [
+            {"id": interruption.id, "sentence": interruption.message, "truth": interruption.current_state}
+            for interruption in interruptions
+        ]
         print(json.dumps({"event": "interrupted", "runs": runs}))
         return
-    if not found:
-        print(f"Nothing on {clean(cluster)} was interrupted.")
+    if not interruptions:
+        print(f"Nothing on {sanitize(cluster)} was interrupted.")
         return
-    wide = max(len(each.id) for each in found)
-    print(f"{'ID':<{wide}}  STATE")
-    for each in found:
-        state = clean(f"{each.sentence} {each.truth}", 4000).rstrip()
-        print(fitted(f"{each.id:<{wide}}  {state}", column=wide + 2))
-    tell(f"To continue one of them, run: {name_command('resume ID')}")
+    width = max(len(interruption.id) for interruption in interruptions)
+    print(f"{'ID':<{width}}  STATE")
+    for interruption in interruptions:
+        state = sanitize(f"{interruption.message} {interruption.current_state}", 4000).rstrip()
+        print(wrap_for_terminal(f"{interruption.id:<{width}}  {state}", column=width + 2))
+    print_wrapped(f"To continue one of them, run: {format_cli_command('resume ID')}")

@@ -9,127 +9,135 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.cluster import cluster_of
-from etcdtui.cli.options import offer_log
+from etcdtui.cli.cluster import make_cluster
+from etcdtui.cli.options import suggest_log_file
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.model.hints import name_command
-from etcdtui.refusals import Refusal
-from etcdtui.terminal_output import fitted, tell
-from etcdtui.text import clean, listed
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
+from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.model.cluster.view import ClusterView
-    from etcdtui.model.members import Member
+    from etcdtui.model.membership.members import Member
     from etcdtui.monitoring import Cluster
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.service import Operations
 
-GOOD, SHORT, NONE = 0, 1, 2
+EXIT_OK, EXIT_PARTIAL, EXIT_FAILED = 0, 1, 2
 """Exit codes for complete success, partial success and failure."""
-SETTLE = 10.0  # seconds for all sources to respond
-LONGEST = 30.0  # seconds for etcd to respond while a transport is still being tried
-SSH_LATE = 3.0  # extra wait for SSH if the API was faster, as behind a jump host
-STORES = 1.0  # extra wait for stores if the result does not depend on them
-DIAGNOSIS = 10.0  # seconds to diagnose members if the result does not depend on it
-PLACES = 60.0  # seconds for all stores to be listed
+SOURCES_TIMEOUT = 10.0  # seconds for all sources to respond
+ETCD_CONNECT_TIMEOUT = 30.0  # seconds for etcd to respond while a transport is still being tried
+SSH_GRACE_SECONDS = 3.0  # extra wait for SSH if the API was faster, as behind a jump host
+STORES_GRACE_SECONDS = 1.0  # extra wait for stores if the result does not depend on them
+DIAGNOSIS_TIMEOUT = 10.0  # seconds to diagnose members if the result does not depend on it
+LIST_LOCATIONS_TIMEOUT = 60.0  # seconds for all stores to be listed
 # These kinds of procedure take a backup first, unless there is a recent one.
-_BACKED_UP = frozenset({"nospace"})
-_UNCONNECTED = frozenset({Refusal.STALE_DATA, Refusal.NO_ACCESS, Refusal.NO_HOST})
+_KINDS_WITH_OPTIONAL_BACKUP = frozenset({"nospace"})
+_CONNECTION_REFUSALS = frozenset({Refusal.STALE_DATA, Refusal.NO_ACCESS, Refusal.NO_HOST})
 
 
 @contextmanager
-def opened(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
+def open_cluster(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
     """Open the cluster and wait for its sources."""
-    from etcdtui.config.user import state_directory
-    from etcdtui.monitoring.readiness import DOUBT, is_confirmed
+    from etcdtui.config.user import get_state_directory
+    from etcdtui.monitoring.readiness import CONFIRMATION_SECONDS, is_verdict_confirmed
     from etcdtui.procedures.service import Operations
 
-    cluster = cluster_of(config)
-    operations = Operations(cluster, state_directory())
+    cluster = make_cluster(config)
+    operations = Operations(cluster, get_state_directory())
     cluster.start()
     try:
-        await_sources(cluster, SETTLE, LONGEST)
-        cluster.wait(is_confirmed, DOUBT)
+        wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
+        cluster.wait(is_verdict_confirmed, CONFIRMATION_SECONDS)
         yield cluster, operations
     finally:
         operations.close()
         cluster.close()
 
 
-def await_sources(cluster: Cluster, timeout: float, longest: float) -> None:
+def wait_for_sources(cluster: Cluster, timeout: float, etcd_timeout: float) -> None:
     """Wait ``timeout`` seconds for all sources, and up to ``etcd_timeout`` for etcd.
 
     Also wait for SSH where it works, so that the view does not depend on which transport happened to be
     faster.
     """
-    from etcdtui.monitoring.readiness import has_verdict, hosts_read, settled, ssh_tried
+    from etcdtui.monitoring.readiness import are_hosts_inspected, has_tried_ssh, has_verdict, is_view_complete
 
-    view = cluster.wait(settled, timeout)
+    view = cluster.wait(is_view_complete, timeout)
     if not has_verdict(view):
-        cluster.wait(has_verdict, longest - timeout)
-        view = cluster.wait(settled, min(timeout, longest - timeout))
-    if settled(view):  # otherwise the timeout has already been used up
-        cluster.wait(ssh_tried, min(SSH_LATE, timeout))
-        cluster.wait(hosts_read, timeout)
+        cluster.wait(has_verdict, etcd_timeout - timeout)
+        view = cluster.wait(is_view_complete, min(timeout, etcd_timeout - timeout))
+    if is_view_complete(view):  # otherwise the timeout has already been used up
+        cluster.wait(has_tried_ssh, min(SSH_GRACE_SECONDS, timeout))
+        cluster.wait(are_hosts_inspected, timeout)
 
 
 def list_members(view: ClusterView) -> tuple[Member, ...]:
     """Return the members. Raises NotAllowed if none is known yet."""
-    from etcdtui.model.cluster.health import advise_access
-    from etcdtui.model.cluster.topology import keeper
+    from etcdtui.model.cluster.health import advise_on_api_access
+    from etcdtui.model.cluster.topology import find_external_manager
 
     if view.members.value and view.members.value.members:
         return view.members.value.members
-    other = keeper(view)
-    if other is not None and other.hosted:
+    external_manager = find_external_manager(view)
+    if external_manager is not None and external_manager.is_hosted:
         raise NotAllowed(
-            f"etcd does not run in this cluster: {other.why}.", other.hint, code=Refusal.MANAGED_ELSEWHERE
+            f"etcd does not run in this cluster: {external_manager.reason}.",
+            external_manager.hint,
+            code=Refusal.MANAGED_ELSEWHERE,
         )
     raise NotAllowed(
         "The member list is not available.",
-        advise_access(view) or f"To see why, run: {name_command('status')}",
+        advise_on_api_access(view) or f"To see why, run: {format_cli_command('status')}",
         code=Refusal.STALE_DATA,
     )
 
 
-def member_called(view: ClusterView, node: str) -> Member:
+def find_member(view: ClusterView, node: str) -> Member:
     """Return the member on this node, or with this ID, address or label. Raises ConfigError, NotAllowed."""
     members = list_members(view)
-    hosts = {host.name: host.node for host in view.hosts}
-    names = {node, hosts.get(node, "")} - {""}
-    for m in members:
+    node_by_host = {host.name: host.node for host in view.hosts}
+    names = {node, node_by_host.get(node, "")} - {""}
+    for member in members:
         if (
-            node in (m.hex_id, m.address)
-            or node == m.label != m.name
-            or (m.name in names and view.holds_name(m))
+            node in (member.hex_id, member.address)
+            or node == member.label != member.name
+            or (member.name in names and view.is_name_owner(member))
         ):
-            return m
-    known = listed(sorted(m.label for m in members))
+            return member
+    known_names = join_with_and(sorted(member.label for member in members))
     raise ConfigError(
-        f"There is no member called {clean(node)}. Known members: {known}.",
-        f"Use a node name from: {name_command('status')}",
+        f"There is no member called {sanitize(node)}. Known members: {known_names}.",
+        f"Use a node name from: {format_cli_command('status')}",
     )
 
 
-def run_to_end(
+def run_to_completion(
     procedure: Procedure, operations: Operations, *, yes: bool, as_json: bool, verbose: bool
 ) -> int:
     """Run a procedure. Return 0 if it is done, 1 if it did less than planned, and 2 if it is not done."""
-    from etcdtui.cli.runs.headless import Console, run
+    from etcdtui.cli.runs.headless import Console, run_headless
     from etcdtui.procedures.states import Ending
 
     console = Console(procedure, yes=yes, as_json=as_json, verbose=verbose)
-    finished = run(console, operations.run)
+    finished = run_headless(console, operations.run)
     if finished.ending is Ending.DONE:
         # Declining to prune old backups is not a failure.
-        fine = {"thin"}.intersection(console.declined)
-        if procedure.kind in _BACKED_UP:
-            fine |= set(console.needless)
-        return SHORT if set(console.skipped) - fine or finished.left != procedure.left else GOOD
-    if operations.may_go_on(procedure.id):
-        tell(f"etcdtui: To continue it, run: {name_command('resume', procedure.id)}", sys.stderr)
-    return NONE
+        harmless_skips = {"thin"}.intersection(console.declined)
+        if procedure.kind in _KINDS_WITH_OPTIONAL_BACKUP:
+            harmless_skips |= set(console.unnecessary)
+        return (
+            EXIT_PARTIAL
+            if set(console.skipped) - harmless_skips or finished.incomplete != procedure.incomplete
+            else EXIT_OK
+        )
+    if operations.can_resume(procedure.id):
+        print_wrapped(
+            f"etcdtui: To continue it, run: {format_cli_command('resume', procedure.id)}", sys.stderr
+        )
+    return EXIT_FAILED
 
 
 def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
@@ -142,16 +150,21 @@ def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
             )
         )
     else:
-        more = offer_log() if refusal.code in _UNCONNECTED else ""
-        print(fitted(f"refused   {clean(str(refusal), 4000)} {more}".rstrip()))
+        log_hint = suggest_log_file() if refusal.code in _CONNECTION_REFUSALS else ""
+        print(wrap_for_terminal(f"refused   {sanitize(str(refusal), 4000)} {log_hint}".rstrip()))
 
 
-def check_names(kind: str, asked: Iterable[str], names: Sequence[str]) -> None:
+def check_names(kind: str, requested: Iterable[str], known_names: Sequence[str]) -> None:
     """Raise ConfigError if a requested name is unknown. ``kind`` says what is named, such as "store"."""
-    for name in asked:
-        if name not in names:
-            label = kind if len(names) == 1 else f"{kind}s"
-            choices = f"Known {label}: {listed(list(map(clean, names)))}" if names else "None is configured"
+    for name in requested:
+        if name not in known_names:
+            label = kind if len(known_names) == 1 else f"{kind}s"
+            choices = (
+                f"Known {label}: {join_with_and(list(map(sanitize, known_names)))}"
+                if known_names
+                else "None is configured"
+            )
             raise ConfigError(
-                f"There is no {kind} {clean(name)}. {choices}.", f"Choose another {kind}, or omit the option."
+                f"There is no {kind} {sanitize(name)}. {choices}.",
+                f"Choose another {kind}, or omit the option.",
             )

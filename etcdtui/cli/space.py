@@ -10,27 +10,32 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Any
 
-from etcdtui.cli.cluster import backup_folders, cluster_config
-from etcdtui.cli.options import Commands, Shared
-from etcdtui.cli.session import STORES, opened
-from etcdtui.model.space import Space
-from etcdtui.model.space_report import DELETE, SpaceReport
-from etcdtui.monitoring.readiness import places_listed
-from etcdtui.procedures.backup.inspect import ReadProgress
-from etcdtui.procedures.space import add_growth, add_growth_since_last_backup, measure_file, report_cluster
+from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
+from etcdtui.cli.options import Commands, SharedOptions
+from etcdtui.cli.session import STORES_GRACE_SECONDS, open_cluster
+from etcdtui.model.advice.space_report import DELETION_HEADING, SpaceReport
+from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.monitoring.readiness import are_locations_listed
+from etcdtui.procedures.backup.local_backups import ReadProgress
+from etcdtui.procedures.space import (
+    add_growth,
+    add_growth_since_last_backup,
+    build_cluster_report,
+    measure_snapshot_file,
+)
 from etcdtui.stores.search import open_backup
-from etcdtui.terminal_output import Ticker, draw_bar, fitted, is_terminal
-from etcdtui.text import clean
+from etcdtui.terminal_output import StatusLine, format_progress_bar, is_terminal, wrap_for_terminal
+from etcdtui.text import sanitize
 
-ROWS = 10
-EVERY = 0.1  # seconds between progress updates
+MAX_TABLE_ROWS = 10
+PROGRESS_INTERVAL = 0.1  # seconds between progress updates
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``space`` command."""
     command = commands.add_parser(
         "space",
-        parents=[shared.where, shared.json],
+        parents=[shared.cluster, shared.json],
         description="Show which kinds, namespaces and keys take up space in the etcd database. Without "
         "BACKUP, read a snapshot of the running cluster, which is not kept.",
         examples=("etcdtui space", "etcdtui space --since 2025-03-14_020000"),
@@ -44,66 +49,72 @@ def register(commands: Commands, shared: Shared) -> None:
         metavar="BACKUP",
         help="show the growth since this backup (default for the cluster: the last local backup)",
     )
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_space_command)
 
 
 class _ProgressLine(ReadProgress):
     def __init__(self) -> None:
         super().__init__()
-        self.ticker, self._printed_at = Ticker(sys.stderr), 0.0
+        self.ticker, self._printed_at = StatusLine(sys.stderr), 0.0
 
-    def at(self, what: str, done: int = 0, total: int = 0) -> None:
-        if (now := time.monotonic()) - self._printed_at >= EVERY and is_terminal(sys.stderr):
+    def update(self, label: str, done: int = 0, total: int = 0) -> None:
+        if (now := time.monotonic()) - self._printed_at >= PROGRESS_INTERVAL and is_terminal(sys.stderr):
             self._printed_at = now
             percent = min(100, done * 100 // max(total, 1))
-            self.ticker.over(f"  {draw_bar(percent, 100)} {percent} % of {clean(what, 60)}")
+            self.ticker.update(f"  {format_progress_bar(percent, 100)} {percent} % of {sanitize(label, 60)}")
 
 
-def _run(options: argparse.Namespace) -> int:
-    look = _ProgressLine()
+def _run_space_command(options: argparse.Namespace) -> int:
+    progress = _ProgressLine()
     try:
-        report = _make_report(options, look)
+        report = _make_report(options, progress)
     finally:
-        look.ticker.wipe()
-    print(json.dumps(as_json(report), indent=2) if options.json else "\n".join(as_lines(report)))
+        progress.ticker.clear()
+    print(
+        json.dumps(space_report_to_json(report), indent=2)
+        if options.json
+        else "\n".join(format_space_report(report))
+    )
     return 0
 
 
-def _make_report(options: argparse.Namespace, look: ReadProgress) -> SpaceReport:
+def _make_report(options: argparse.Namespace, progress: ReadProgress) -> SpaceReport:
     # Measure the baseline first, so that a mistyped name fails before the cluster is put under load.
-    before = _measure_backup(options.since, options, look) if options.since is not None else None
+    baseline = _measure_backup(options.since, options, progress) if options.since is not None else None
     if options.backup is not None:
-        report = SpaceReport(*_measure_backup(options.backup, options, look))
+        report = SpaceReport(*_measure_backup(options.backup, options, progress))
     else:
-        with opened(cluster_config(options)) as (cluster, _):
-            cluster.wait(places_listed, STORES)
-            report = report_cluster(cluster, look)
-            if before is None:
-                return add_growth_since_last_backup(report, cluster.view(), look)
-    return add_growth(report, *before) if before else report
+        with open_cluster(load_cluster_config(options)) as (cluster, _):
+            cluster.wait(are_locations_listed, STORES_GRACE_SECONDS)
+            report = build_cluster_report(cluster, progress)
+            if baseline is None:
+                return add_growth_since_last_backup(report, cluster.view(), progress)
+    return add_growth(report, *baseline) if baseline else report
 
 
-def _measure_backup(what: str, options: argparse.Namespace, look: ReadProgress) -> tuple[str, Space]:
+def _measure_backup(
+    source: str, options: argparse.Namespace, progress: ReadProgress
+) -> tuple[str, SpaceUsage]:
     """Return the display path of the backup's snapshot and its space usage."""
-    with open_backup(what, lambda: backup_folders(options)) as (backup, snapshot):
-        return str(backup.shown / snapshot.name), measure_file(snapshot, look)
+    with open_backup(source, lambda: list_backup_directories(options)) as (backup, snapshot):
+        return str(backup.display_path / snapshot.name), measure_snapshot_file(snapshot, progress)
 
 
-def as_lines(report: SpaceReport) -> Iterator[str]:
-    yield clean(report.source, 4000)
+def format_space_report(report: SpaceReport) -> Iterator[str]:
+    yield sanitize(report.source, 4000)
     for label, value in report.list_totals():
-        yield fitted(f"  {label:<15}{value}")
+        yield wrap_for_terminal(f"  {label:<15}{value}")
     if report.deletions:
-        yield f"\n{DELETE}:"
+        yield f"\n{DELETION_HEADING}:"
     for deletion in report.deletions:
-        yield fitted(f"  {deletion.sentence}")
+        yield wrap_for_terminal(f"  {deletion.description}")
         if deletion.command:
             yield f"    {deletion.command}"
-    for table in report.list_tables(ROWS):
+    for table in report.list_tables(MAX_TABLE_ROWS):
         yield from ("", table.title, f"{table.columns}  NAME", *table.rows)
 
 
-def as_json(report: SpaceReport) -> dict[str, Any]:
+def space_report_to_json(report: SpaceReport) -> dict[str, Any]:
     space = report.space
     return {
         "source": report.source,
@@ -113,22 +124,33 @@ def as_json(report: SpaceReport) -> dict[str, Any]:
         "history": space.history,
         "overhead": space.overhead,
         "free": space.free,
-        "smallest": space.smallest,
+        "smallest": space.size_after_defrag,
         "quota": report.quota,
         "days_left": report.days_left,
         "groups": [
-            {"kind": g.kind, "namespace": g.namespace, "keys": g.keys, "live": g.live, "history": g.history}
-            for g in space.groups
+            {
+                "kind": group.kind,
+                "namespace": group.namespace,
+                "keys": group.keys,
+                "live": group.live,
+                "history": group.history,
+            }
+            for group in space.groups
         ],
-        "largest": [{"key": one.key, "size": one.size} for one in space.largest],
-        "rewritten": [asdict(one) for one in space.rewritten],
+        "largest": [{"key": entry.key, "size": entry.size} for entry in space.largest],
+        "rewritten": [asdict(entry) for entry in space.rewritten],
         "since": report.since or None,
         "grown": [
-            {"kind": one.group.kind, "namespace": one.group.namespace, "keys": one.keys, "size": one.size}
-            for one in report.grown
+            {
+                "kind": entry.group.kind,
+                "namespace": entry.group.namespace,
+                "keys": entry.keys,
+                "size": entry.size,
+            }
+            for entry in report.growth
         ],
         "too_large": [
-            {"kind": one.group.kind, "namespace": one.group.namespace, "command": one.command or None}
-            for one in report.deletions
+            {"kind": entry.group.kind, "namespace": entry.group.namespace, "command": entry.command or None}
+            for entry in report.deletions
         ],
     }

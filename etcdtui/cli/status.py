@@ -7,20 +7,25 @@ import json
 import sys
 from dataclasses import replace
 
-from etcdtui.cli.cluster import cluster_config, cluster_of
-from etcdtui.cli.options import UNKNOWN, Commands, Shared, offer_log
-from etcdtui.cli.session import DIAGNOSIS, LONGEST, STORES, await_sources
-from etcdtui.terminal_output import fitted
-from etcdtui.text import clean
+from etcdtui.cli.cluster import load_cluster_config, make_cluster
+from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, suggest_log_file
+from etcdtui.cli.session import (
+    DIAGNOSIS_TIMEOUT,
+    ETCD_CONNECT_TIMEOUT,
+    STORES_GRACE_SECONDS,
+    wait_for_sources,
+)
+from etcdtui.terminal_output import wrap_for_terminal
+from etcdtui.text import sanitize
 
-PATIENCE = 6.0  # seconds to wait for sources
+DEFAULT_TIMEOUT = 6.0  # seconds to wait for sources
 
 
-def register(commands: Commands, shared: Shared) -> None:
+def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``status`` command."""
     command = commands.add_parser(
         "status",
-        parents=[shared.where],
+        parents=[shared.cluster],
         description="Show the health of the cluster, the state of each member, and the current findings.",
         examples=("etcdtui status", "etcdtui status --ssh core@masternode1 --json"),
         codes={0: "healthy", 1: "degraded", 2: "no quorum", 3: "unknown"},
@@ -28,68 +33,85 @@ def register(commands: Commands, shared: Shared) -> None:
     command.add_argument("--json", action="store_true", help="print JSON (see etcdtui help json)")
     command.add_argument(
         "--timeout",
-        type=_seconds,
+        type=_parse_timeout,
         metavar="SECONDS",
-        help=f"how long to wait for responses (default: {PATIENCE:g}, and up to {LONGEST:g} for etcd)",
+        help=f"how long to wait for responses (default: {DEFAULT_TIMEOUT:g}, "
+        f"and up to {ETCD_CONNECT_TIMEOUT:g} for etcd)",
     )
-    command.set_defaults(run=_run, error_exit_code=UNKNOWN)
+    command.set_defaults(run=_run_status_command, error_exit_code=EXIT_UNKNOWN)
 
 
-def _seconds(word: str) -> float:
+def _parse_timeout(argument: str) -> float:
     try:
-        value = float(word)
+        value = float(argument)
     except ValueError:
         value = 0.0
     if not 0 < value <= 600:
-        raise argparse.ArgumentTypeError(f"{word!r} is not a number of seconds between 0 and 600")
+        raise argparse.ArgumentTypeError(f"{argument!r} is not a number of seconds between 0 and 600")
     return value
 
 
-def _remembered(cluster: str) -> bool:
+def _has_saved_hosts(cluster: str) -> bool:
     """Return whether an earlier run saved the cluster's hosts."""
-    from etcdtui.config.user import state_directory
-    from etcdtui.monitoring.saved_inventory import path_of, recall
+    from etcdtui.config.user import get_state_directory
+    from etcdtui.monitoring.saved_inventory import get_inventory_path, load_inventory
 
-    return bool(recall(path_of(state_directory(), cluster)).hosts)
+    return bool(load_inventory(get_inventory_path(get_state_directory(), cluster)).hosts)
 
 
-def _run(options: argparse.Namespace) -> int:
-    from etcdtui.cli.status_text import as_json, as_lines
-    from etcdtui.model.cluster.health import Level, judge
-    from etcdtui.model.cluster.measurements.slowness import is_slow_cluster
-    from etcdtui.model.findings.all_rules import find
+def _run_status_command(options: argparse.Namespace) -> int:
+    from etcdtui.cli.status_text import format_status, status_to_json
+    from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+    from etcdtui.model.cluster.measurements.slowness import needs_profiling
+    from etcdtui.model.findings.all_rules import collect_findings
     from etcdtui.monitoring.diagnoses import diagnose_members
-    from etcdtui.monitoring.readiness import DOUBT, MEASURE, is_confirmed, is_measured, places_listed
+    from etcdtui.monitoring.readiness import (
+        CONFIRMATION_SECONDS,
+        METRICS_WAIT_TIMEOUT,
+        are_locations_listed,
+        has_enough_metrics,
+        is_verdict_confirmed,
+    )
 
-    config = cluster_config(options)
-    timeout, longest = options.timeout or PATIENCE, options.timeout or LONGEST
-    if not (config.hosts or config.kubeconfig is not None or _remembered(config.inventory_name)):
-        name = clean(config.name)
+    config = load_cluster_config(options)
+    timeout, etcd_timeout = options.timeout or DEFAULT_TIMEOUT, options.timeout or ETCD_CONNECT_TIMEOUT
+    if not (config.hosts or config.kubeconfig is not None or _has_saved_hosts(config.inventory_name)):
+        name = sanitize(config.name)
         hint = f"Add one of them under [clusters.{name}] in clusters.toml."
         print(f"{name} has neither hosts nor a kubeconfig. {hint}", file=sys.stderr)
-        timeout = longest = 0.0  # nothing can respond, but a verdict is still needed
-    cluster = cluster_of(config)
+        timeout = etcd_timeout = 0.0  # nothing can respond, but a verdict is still needed
+    cluster = make_cluster(config)
     cluster.start()
     try:
-        await_sources(cluster, timeout, longest)
-        cluster.wait(places_listed, min(STORES, options.timeout or STORES))
-        cluster.wait(is_measured, min(MEASURE, timeout))
-        view = cluster.wait(lambda later: is_confirmed(later) and not judge(later).doubtful, DOUBT)
-        if is_slow_cluster(view) and judge(view).level is Level.HEALTHY and not options.timeout:
-            cluster.profile()  # in all other cases the probes take the profile
-        later = diagnose_members(cluster, options.timeout or DIAGNOSIS)
+        wait_for_sources(cluster, timeout, etcd_timeout)
+        cluster.wait(are_locations_listed, min(STORES_GRACE_SECONDS, options.timeout or STORES_GRACE_SECONDS))
+        cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
+        view = cluster.wait(
+            lambda latest_view: (
+                is_verdict_confirmed(latest_view)
+                and not assess_cluster_health(latest_view).needs_second_opinion
+            ),
+            CONFIRMATION_SECONDS,
+        )
+        if (
+            needs_profiling(view)
+            and assess_cluster_health(view).level is HealthLevel.HEALTHY
+            and not options.timeout
+        ):
+            cluster.collect_profile()  # in all other cases the probes take the profile
+        latest_view = diagnose_members(cluster, options.timeout or DIAGNOSIS_TIMEOUT)
         # Take only the diagnoses from the newer view, so that the verdict stays the confirmed one.
-        view = replace(view, probes=later.probes, profile=later.profile)
+        view = replace(view, probes=latest_view.probes, profile=latest_view.profile)
     finally:
         cluster.close()
-    health = judge(view)
-    findings = find(view, health)
+    health = assess_cluster_health(view)
+    findings = collect_findings(view, health)
     if options.json:
-        print(json.dumps(as_json(view, health, findings), indent=2))
+        print(json.dumps(status_to_json(view, health, findings), indent=2))
     else:
-        for line in as_lines(view, health, findings):
-            print(fitted(line))
-        unconnected = view.api.problem or any(host.link.problem for host in view.hosts)
-        if unconnected and (offer := offer_log()):
-            print(f"  {offer}")
+        for line in format_status(view, health, findings):
+            print(wrap_for_terminal(line))
+        connection_problem = view.api.problem or any(host.link.problem for host in view.hosts)
+        if connection_problem and (log_hint := suggest_log_file()):
+            print(f"  {log_hint}")
     return int(health.level)

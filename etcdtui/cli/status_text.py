@@ -7,20 +7,20 @@ from typing import Any
 
 from etcdtui import text
 from etcdtui.model.backups.locations import Backup, LocationView
-from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
-from etcdtui.model.cluster.topology import tolerance
+from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import headline
-from etcdtui.model.readings import Reading
+from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.model.sources.readings import Reading
 
-SCHEMA = 1
-SIGNS = {Severity.CRITICAL: "✗", Severity.WARNING: "▲", Severity.ADVICE: "·", Severity.GOOD: "●"}
+SCHEMA_VERSION = 1
+SEVERITY_SYMBOLS = {Severity.CRITICAL: "✗", Severity.WARNING: "▲", Severity.ADVICE: "·", Severity.GOOD: "●"}
 
 
-def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> dict[str, Any]:
+def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> dict[str, Any]:
     """Return the status in the format that the manual's json page documents.
 
     Sizes are in bytes, ages in seconds and latencies in milliseconds.
@@ -28,39 +28,45 @@ def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, .
     leader = health.leader
     api = view.api.value
     return {
-        "schema": SCHEMA,
+        "schema": SCHEMA_VERSION,
         "cluster": view.name,
         "at": view.now,
-        "verdict": health.level.word,
+        "verdict": health.level.label,
         "exit_code": int(health.level),
-        "sentence": health.sentence,
+        "sentence": health.summary,
         "source": health.source,
-        "age": _rounded(health.age),
+        "age": _round_seconds(health.age),
         "voters": health.quorum.voters,
         "voters_well": health.quorum.healthy,
         "quorum": health.quorum.needed if health.quorum.voters else None,
-        "can_lose": health.quorum.tolerance,
+        "can_lose": health.quorum.fault_tolerance,
         "leader": leader.member.name if leader else None,
-        "asked_through": view.speaking or None,
+        "asked_through": view.query_host or None,
         "platform_version": api.version if api else None,
-        "members": [_member(view, row) for row in health.members],
-        "hosts": [_host(host, view.now) for host in view.hosts],
-        "api": _source(view.api, view.now) if view.api_configured else None,
+        "members": [_member_to_json(view, row) for row in health.members],
+        "hosts": [_host_to_json(host, view.now) for host in view.hosts],
+        "api": _reading_to_json(view.api, view.now) if view.api_configured else None,
         "backups": [
             {
                 "taken": backup.stamp,
                 "host": backup.host,
                 "directory": backup.directory,
-                "files": [{"name": f.name, "size": f.size} for f in backup.files],
+                "files": [{"name": file.name, "size": file.size} for file in backup.files],
                 "state": backup.completeness.value,
-                "complete": backup.complete,
+                "complete": backup.is_complete,
                 "possibly_dirty": backup.dirty,
             }
             for backup in view.backups
         ],
-        "places": [_place(seen, view.now) for seen in view.places if not seen.place.is_host],
-        "known_backups": [_backup(backup, view) for backup in view.known_backups],
-        "last_proven": _backup(last, view) if (last := last_proven(view)) else None,
+        "places": [
+            _location_to_json(location_view, view.now)
+            for location_view in view.locations
+            if not location_view.location.is_host
+        ],
+        "known_backups": [_backup_to_json(backup, view) for backup in view.known_backups],
+        "last_proven": _backup_to_json(last_verified, view)
+        if (last_verified := find_latest_verified_backup(view))
+        else None,
         "findings": [
             {
                 "code": finding.code,
@@ -68,7 +74,7 @@ def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, .
                 "alert": finding.alert,
                 "severity": finding.severity.value,
                 "subject": finding.subject,
-                "sentence": finding.sentence,
+                "sentence": finding.summary,
                 "evidence": finding.evidence,
                 "next_step": finding.next_step,
             }
@@ -77,57 +83,61 @@ def as_json(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, .
     }
 
 
-def as_lines(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> Iterator[str]:
+def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Finding, ...]) -> Iterator[str]:
     """Yield the verdict, the members and the findings as lines, with untrusted text sanitized."""
     quorum = health.quorum
     count = f"{quorum.healthy}/{quorum.voters}"
     if health.source == "operator":
         voters = f"etcd operator: {count} available"
     else:
-        voters = f"{count} healthy, {tolerance(view, quorum)}"
-    yield f"{text.clean(view.name)}: {headline(health, findings)[0]}, {voters}"
-    yield f"  {text.clean(health.sentence)}"
-    in_pods = [text.clean(host.name, 60) for host in view.hosts if _seen_in_pod(host)]
-    if in_pods:
-        yield f"  Reachable only through the API: {text.listed(in_pods)}."
-    names = [text.clean(row.member.label, 60) for row in health.members]
-    wide = max(24, *map(len, names)) if names else 24
-    state = max([10, *(len(row.state.value) for row in health.members)])
+        voters = f"{count} healthy, {describe_fault_tolerance(view, quorum)}"
+    yield f"{text.sanitize(view.name)}: {choose_status_label(health, findings)[0]}, {voters}"
+    yield f"  {text.sanitize(health.summary)}"
+    api_only_hosts = [text.sanitize(host.name, 60) for host in view.hosts if _is_reached_via_api(host)]
+    if api_only_hosts:
+        yield f"  Reachable only through the API: {text.join_with_and(api_only_hosts)}."
+    names = [text.sanitize(row.member.label, 60) for row in health.members]
+    name_width = max(24, *map(len, names)) if names else 24
+    state_width = max([10, *(len(row.state.value) for row in health.members)])
     if names:
-        yield f"  {'MEMBER':<{wide}} {'STATE':<{state}} {'ROLE':<9} {'VERSION':<8} {'DB':>6} LATENCY"
+        yield (
+            f"  {'MEMBER':<{name_width}} {'STATE':<{state_width}} {'ROLE':<9} {'VERSION':<8} "
+            f"{'DB':>6} LATENCY"
+        )
     for name, row in zip(names, health.members, strict=True):
         status = row.status
         yield (
-            f"  {name:<{wide}} {row.state.value:<{state}} {row.role or '–':<9} "
-            f"{status.version if status else '–':<8} {text.size(status.db_size if status else None):>6} "
-            f"{_milliseconds(row)}"
+            f"  {name:<{name_width}} {row.state.value:<{state_width}} {row.role or '–':<9} "
+            f"{status.version if status else '–':<8} "
+            f"{text.format_size(status.db_size if status else None):>6} "
+            f"{_format_latency(row)}"
         )
     for finding in findings:
-        yield f"  {SIGNS[finding.severity]} {text.clean(finding.sentence)}"
+        yield f"  {SEVERITY_SYMBOLS[finding.severity]} {text.sanitize(finding.summary)}"
         if finding.next_step:
-            yield f"      → {text.clean(finding.next_step, 2000)}"
+            yield f"      → {text.sanitize(finding.next_step, 2000)}"
         if finding.evidence:
-            yield f"      {text.clean(finding.evidence, 2000)}"
+            yield f"      {text.sanitize(finding.evidence, 2000)}"
         if finding.alert:
             yield f"      Related alert: {finding.alert}"
 
 
-def _member(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
+def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
     status = row.status
     endpoint = row.endpoint
     return {
         "id": row.member.hex_id,
         "name": row.member.name,
         "state": row.state.value,
-        "cause": seen.cause if (seen := get_diagnosis(view, row.member.id)) else None,
+        "cause": diagnosis.cause if (diagnosis := get_diagnosis(view, row.member.id)) else None,
         "role": row.role or None,
         "learner": row.member.learner,
         "client_urls": list(row.member.client_urls),
         "peer_urls": list(row.member.peer_urls),
         "problem": row.problem.message if row.problem else None,
         "fault": row.problem.fault.value if row.problem else None,
-        "current": row.current,
-        "age": _rounded(row.age),
+        "current": row.is_current,
+        "age": _round_seconds(row.age),
         "version": status.version if status else None,
         "db_size": status.db_size if status else None,
         "db_in_use": status.db_in_use if status else None,
@@ -137,71 +147,77 @@ def _member(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
         "revision": status.revision if status else None,
         "alarms": list(status.alarms) if status else [],
         "latency_ms": {
-            "linearizable": _ms(endpoint.linearizable.last if endpoint else None),
-            "serializable": _ms(endpoint.serializable.last if endpoint else None),
+            "linearizable": _to_milliseconds(endpoint.linearizable.last if endpoint else None),
+            "serializable": _to_milliseconds(endpoint.serializable.last if endpoint else None),
         },
-        "asked_by": (endpoint.way.value or None) if endpoint else None,
+        "asked_by": (endpoint.transport.value or None) if endpoint else None,
         "pod_ready": f"{row.pod.ready}/{row.pod.containers}" if row.pod else None,
     }
 
 
-def _host(host: HostView, now: float) -> dict[str, Any]:
+def _host_to_json(host: HostView, now: float) -> dict[str, Any]:
     # In the configuration, the address "local" means this machine, which needs no transport.
-    reach = "local" if host.address == "local" else host.reach.value
-    known = {"name": host.name, "address": host.address, "reach": reach if host.link.at else None}
-    return {**known, **_source(host.link, now)}
+    reach = "local" if host.address == "local" else host.access_method.value
+    fields = {"name": host.name, "address": host.address, "reach": reach if host.link.read_at else None}
+    return {**fields, **_reading_to_json(host.link, now)}
 
 
-def _seen_in_pod(host: HostView) -> bool:
-    return host.link.at is not None and host.link.problem is None and not host.reach.whole
+def _is_reached_via_api(host: HostView) -> bool:
+    return (
+        host.link.read_at is not None and host.link.problem is None and not host.access_method.has_host_access
+    )
 
 
-def _place(seen: LocationView, now: float) -> dict[str, Any]:
-    return {"kind": seen.place.kind.value, "name": seen.place.label, **_source(seen.sets, now)}
+def _location_to_json(location_view: LocationView, now: float) -> dict[str, Any]:
+    return {
+        "kind": location_view.location.kind.value,
+        "name": location_view.location.label,
+        **_reading_to_json(location_view.copies, now),
+    }
 
 
-def _backup(backup: Backup, view: ClusterView) -> dict[str, Any]:
+def _backup_to_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
     return {
         "stamp": backup.stamp,
-        "taken_at": backup.taken,
-        "complete": backup.complete,
-        "proven": backup.proven,
-        "off_cluster": backup.off_cluster,
-        "foreign": foreign_to(view, backup),
+        "taken_at": backup.taken_at,
+        "complete": backup.is_complete,
+        "proven": backup.is_verified,
+        "off_cluster": backup.is_off_cluster,
+        "foreign": is_from_other_cluster(view, backup),
         "possibly_dirty": backup.dirty,
         "size": backup.size,
         "revision": backup.revision,
         "copies": [
             {
-                "kind": copy.place.kind.value,
-                "place": copy.place.label,
-                "directory": copy.set.directory,
-                "complete": copy.complete,
-                "proven": copy.proven,
+                "kind": copy.location.kind.value,
+                "place": copy.location.label,
+                "directory": copy.file_set.directory,
+                "complete": copy.is_complete,
+                "proven": copy.is_verified,
                 "encrypted": copy.encrypted,
-                "trouble": copy.trouble or None,
+                "trouble": copy.manifest_error or None,
             }
             for copy in backup.copies
         ],
     }
 
 
-def _source(reading: Reading[Any], now: float) -> dict[str, Any]:
+def _reading_to_json(reading: Reading[Any], now: float) -> dict[str, Any]:
     return {
-        "answers": reading.problem is None and reading.at is not None,
+        "answers": reading.problem is None and reading.read_at is not None,
         "problem": reading.problem.message if reading.problem else None,
-        "age": _rounded(reading.age(now)),
+        "age": _round_seconds(reading.age(now)),
     }
 
 
-def _milliseconds(row: MemberHealth) -> str:
-    last = row.endpoint.linearizable.last if row.endpoint else None
-    return f"{text.milliseconds(last)} ms" if last is not None else ""
+def _format_latency(row: MemberHealth) -> str:
+    latency = row.endpoint.linearizable.last if row.endpoint else None
+    return f"{text.format_milliseconds(latency)} ms" if latency is not None else ""
 
 
-def _ms(seconds: float | None) -> float | None:
+def _to_milliseconds(seconds: float | None) -> float | None:
     return None if seconds is None else round(seconds * 1000, 2)
 
 
-def _rounded(seconds: float | None) -> float | None:
+def _round_seconds(seconds: float | None) -> float | None:
     return None if seconds is None else round(seconds, 1)

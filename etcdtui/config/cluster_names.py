@@ -7,22 +7,22 @@ import ipaddress
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from etcdtui.model.backups.file_names import safe
+from etcdtui.model.backups.file_names import make_safe_name
 
 API_PORT = 6443
-SHARED_NAME = "cluster"  # earlier versions used this name whenever they found no API server
+LEGACY_DEFAULT_NAME = "cluster"  # earlier versions used this name whenever they found no API server
 UNIDENTIFIED = "?"  # used as the name if the login does not identify the cluster
 
 
 @dataclass(frozen=True, slots=True)
-class ApiServer:
+class KubeconfigServer:
     """A cluster entry of a kubeconfig.
 
     ``ca_digest`` is empty if no CA is checked. ``entry`` is the file and the name under which it is defined.
     """
 
     url: str = ""
-    authority: str = ""
+    ca_digest: str = ""
     proxy: str = ""
     entry: str = ""
 
@@ -47,10 +47,10 @@ class ApiServer:
     @property
     def identifies_cluster(self) -> bool:
         """Whether the entry always leads to the same cluster, which a tunnel without a CA may not."""
-        return bool(self.host) and (bool(self.authority) or not _is_loopback(self.host))
+        return bool(self.host) and (bool(self.ca_digest) or not _is_loopback(self.host))
 
 
-def name_cluster(server: ApiServer) -> str:
+def derive_cluster_name(server: KubeconfigServer) -> str:
     """Return ``X`` for OpenShift's ``api.X:6443``. For any other server, return its host plus a digest."""
     host, port, path = server.endpoint
     domain = host.removeprefix("api.")
@@ -58,7 +58,7 @@ def name_cluster(server: ApiServer) -> str:
         return domain
     distinctions = [host, str(port), path]
     if _is_loopback(host) or _parse_address(host):  # addresses are reused from site to site
-        distinctions += [server.authority, server.proxy]
+        distinctions += [server.ca_digest, server.proxy]
     if not server.identifies_cluster:
         distinctions.append(server.entry)
     return qualify_name(domain, *distinctions)
@@ -67,7 +67,7 @@ def name_cluster(server: ApiServer) -> str:
 def qualify_name(name: str, *distinctions: str) -> str:
     """Return ``name``, made safe for use as a file name, with a digest of ``distinctions`` as a suffix."""
     text = "\0".join(distinctions).encode(errors="backslashreplace")
-    return f"{safe(name)}-{hashlib.sha256(text).hexdigest()[:8]}"
+    return f"{make_safe_name(name)}-{hashlib.sha256(text).hexdigest()[:8]}"
 
 
 def _parse_address(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:

@@ -12,24 +12,24 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from etcdtui.config.cluster_names import SHARED_NAME, ApiServer, name_cluster
-from etcdtui.config.text_files import LARGEST_KUBECONFIG, read_bytes, read_text
+from etcdtui.config.cluster_names import LEGACY_DEFAULT_NAME, KubeconfigServer, derive_cluster_name
+from etcdtui.config.text_files import MAX_KUBECONFIG_BYTES, read_bytes, read_text
 from etcdtui.errors import ConfigError
-from etcdtui.text import reason
+from etcdtui.text import describe_exception
 
 
 @dataclass(frozen=True, slots=True)
 class KubeContexts:
     """The API server of each context, with an empty URL if it has none, and the current context."""
 
-    servers: dict[str, ApiServer]
+    servers: dict[str, KubeconfigServer]
     current: str
 
 
-def list_files(kubeconfig: str | None) -> list[str]:
+def list_kubeconfig_files(kubeconfig: str | None) -> list[str]:
     """Return the given kubeconfig, or else the files that oc reads. The files need not exist."""
-    listed = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
-    return [os.path.expanduser(path) for path in listed.split(os.pathsep) if path]
+    search_path = kubeconfig or os.environ.get("KUBECONFIG") or "~/.kube/config"
+    return [os.path.expanduser(path) for path in search_path.split(os.pathsep) if path]
 
 
 def read_contexts(kubeconfig: str | None) -> KubeContexts:
@@ -40,27 +40,29 @@ def read_contexts(kubeconfig: str | None) -> KubeContexts:
     import yaml  # slow, and not needed without a kubeconfig
 
     contexts: dict[str, str] = {}
-    servers: dict[str, ApiServer] = {}
+    servers: dict[str, KubeconfigServer] = {}
     current = ""
-    for path in filter(os.path.isfile, list_files(kubeconfig)):
+    for path in filter(os.path.isfile, list_kubeconfig_files(kubeconfig)):
         try:
-            raw = _parse_yaml(read_text(Path(path), LARGEST_KUBECONFIG)) or {}
+            raw = _parse_yaml(read_text(Path(path), MAX_KUBECONFIG_BYTES)) or {}
             current = current or str(raw.get("current-context") or "")
-            for one in raw.get("contexts") or ():
-                contexts.setdefault(str(one["name"]), str(one["context"].get("cluster")))
-            for one in raw.get("clusters") or ():
-                servers.setdefault(str(one["name"]), _parse_server(one, Path(path)))
+            for named_entry in raw.get("contexts") or ():
+                contexts.setdefault(str(named_entry["name"]), str(named_entry["context"].get("cluster")))
+            for named_entry in raw.get("clusters") or ():
+                servers.setdefault(str(named_entry["name"]), _parse_server(named_entry, Path(path)))
         except OSError as exc:
-            raise ConfigError(f"The kubeconfig {path} cannot be read: {reason(exc)}.") from exc
+            raise ConfigError(f"The kubeconfig {path} cannot be read: {describe_exception(exc)}.") from exc
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError, yaml.YAMLError) as exc:
             # The messages of these exceptions may quote a token.
             raise ConfigError(
                 f"{path} is not a valid kubeconfig.", "To see why, run: oc config view"
             ) from exc
-    return KubeContexts({name: servers.get(entry, ApiServer()) for name, entry in contexts.items()}, current)
+    return KubeContexts(
+        {name: servers.get(entry, KubeconfigServer()) for name, entry in contexts.items()}, current
+    )
 
 
-def find_server(kubeconfig: str | None, context: str | None) -> tuple[str, ApiServer]:
+def find_server(kubeconfig: str | None, context: str | None) -> tuple[str, KubeconfigServer]:
     """Return the context, by default the current one, and its server.
 
     Unknown values are empty. The cause is reported later, at login.
@@ -68,12 +70,12 @@ def find_server(kubeconfig: str | None, context: str | None) -> tuple[str, ApiSe
     try:
         contexts = read_contexts(kubeconfig)
     except ConfigError:
-        return context or "", ApiServer()
-    chosen = context or contexts.current
-    return chosen, contexts.servers.get(chosen, ApiServer())
+        return context or "", KubeconfigServer()
+    selected_context = context or contexts.current
+    return selected_context, contexts.servers.get(selected_context, KubeconfigServer())
 
 
-def list_former_names(server: ApiServer, context: str) -> tuple[str, ...]:
+def list_former_names(server: KubeconfigServer, context: str) -> tuple[str, ...]:
     """Return the names that earlier versions may have used for this cluster, and for other clusters too.
 
     They used the server's host, or else the context through which the cluster was opened.
@@ -81,17 +83,21 @@ def list_former_names(server: ApiServer, context: str) -> tuple[str, ...]:
     contexts = [context]
     if server.host:
         with suppress(ConfigError):
-            default = read_contexts(None).servers
-            contexts += [name for name in default if name_cluster(default[name]) == name_cluster(server)]
+            default_servers = read_contexts(None).servers
+            contexts += [
+                name
+                for name in default_servers
+                if derive_cluster_name(default_servers[name]) == derive_cluster_name(server)
+            ]
     host = urlsplit(server.url).hostname or ""
-    return tuple(dict.fromkeys(filter(None, (host.removeprefix("api."), *contexts, SHARED_NAME))))
+    return tuple(dict.fromkeys(filter(None, (host.removeprefix("api."), *contexts, LEGACY_DEFAULT_NAME))))
 
 
 def find_released_name(kubeconfig: str | None, context: str | None) -> str:
     """Return the name that earlier versions, which read only the first file, derived from these flags."""
-    files = list_files(kubeconfig)
-    server = find_server(files[0], context)[1] if files else ApiServer()
-    return (urlsplit(server.url).hostname or "").removeprefix("api.") or context or SHARED_NAME
+    files = list_kubeconfig_files(kubeconfig)
+    server = find_server(files[0], context)[1] if files else KubeconfigServer()
+    return (urlsplit(server.url).hostname or "").removeprefix("api.") or context or LEGACY_DEFAULT_NAME
 
 
 @lru_cache(maxsize=16)
@@ -102,11 +108,11 @@ def _parse_yaml(text: str) -> Any:
     return yaml.safe_load(text)
 
 
-def _parse_server(entry: Any, file: Path) -> ApiServer:
+def _parse_server(entry: Any, file: Path) -> KubeconfigServer:
     cluster = entry["cluster"]
-    return ApiServer(
+    return KubeconfigServer(
         url=urlsplit(str(cluster.get("server") or "")).geturl().rstrip("/"),
-        authority=_digest_authority(cluster, file.parent),
+        ca_digest=_digest_authority(cluster, file.parent),
         proxy=str(cluster.get("proxy-url") or "").rpartition("@")[2],
         entry=f"{os.path.realpath(file)}:{entry['name']}",
     )
@@ -120,7 +126,7 @@ def _digest_authority(cluster: Any, directory: Path) -> str:
         if cluster.get("certificate-authority-data"):
             pem = base64.b64decode(str(cluster["certificate-authority-data"]))
         elif cluster.get("certificate-authority"):
-            pem = read_bytes(directory / str(cluster["certificate-authority"]), LARGEST_KUBECONFIG)
+            pem = read_bytes(directory / str(cluster["certificate-authority"]), MAX_KUBECONFIG_BYTES)
         else:
             return ""
     except (OSError, ValueError):  # reported later, at login

@@ -10,16 +10,21 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from etcdtui.config import clusters
-from etcdtui.config.cluster_names import SHARED_NAME, ApiServer, name_cluster, qualify_name
-from etcdtui.config.clusters import SSH_PORT, ClusterConfig, Host
+from etcdtui.config.cluster_names import (
+    LEGACY_DEFAULT_NAME,
+    KubeconfigServer,
+    derive_cluster_name,
+    qualify_name,
+)
+from etcdtui.config.clusters import SSH_PORT, ClusterConfig, ConfiguredHost
 from etcdtui.config.kube_contexts import find_server, list_former_names, read_contexts
-from etcdtui.model.backups.file_names import safe
+from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.stores.factory import BackupsConfig
 
 INSTALLER_CONTEXT = "admin"  # in the kubeconfig of every OpenShift
 
 
-def select_configured(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
+def select_configured_cluster(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
     """Return a cluster of clusters.toml, pinned to the current context if it does not name one."""
     if config.kubeconfig is None:
         return _add_former_names(config, configured)
@@ -28,8 +33,8 @@ def select_configured(config: ClusterConfig, configured: Sequence[ClusterConfig]
         return _add_former_names(config, configured, context)
     names = list_former_names(server, context)
     if _is_pinned(config):
-        names = (name_cluster(server), *names)
-    config = replace(config, context=context, api_cluster=name_cluster(server))
+        names = (derive_cluster_name(server), *names)
+    config = replace(config, context=context, api_cluster=derive_cluster_name(server))
     return _add_former_names(config, configured, *names)
 
 
@@ -37,8 +42,8 @@ def select_context(
     kubeconfig: str | None, context: str | None, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
     """Return the cluster that these flags select, named after the configured one with the same server."""
-    config, known = _match_context(kubeconfig, context, configured)
-    return _name_after(known, config, configured) if known else _keep_apart(config, configured)
+    config, entry = _match_context(kubeconfig, context, configured)
+    return _adopt_entry_name(entry, config, configured) if entry else _avoid_name_clash(config, configured)
 
 
 def select_listed_context(
@@ -48,17 +53,17 @@ def select_listed_context(
 
     If an entry in clusters.toml has the same server, all of its settings apply, with this context's login.
     """
-    config, known = _match_context(kubeconfig, context, configured)
-    if known is None:
-        return _keep_apart(config, configured)
-    known = replace(
-        known,
+    config, entry = _match_context(kubeconfig, context, configured)
+    if entry is None:
+        return _avoid_name_clash(config, configured)
+    entry = replace(
+        entry,
         kubeconfig=config.kubeconfig,
         context=config.context,
         read_only=config.read_only,
         api_cluster=config.api_cluster,
     )
-    return _add_former_names(known, configured, config.name, *config.former_names)
+    return _add_former_names(entry, configured, config.name, *config.former_names)
 
 
 def _match_context(
@@ -67,12 +72,12 @@ def _match_context(
     """Return the context's own configuration, and the clusters.toml entry that is known to be the same
     cluster.
     """
-    config = clusters.from_kubeconfig(kubeconfig, context).cluster(None)
+    config = clusters.make_config_from_kubeconfig(kubeconfig, context).get_cluster(None)
     _, server = find_server(kubeconfig, config.context)
     same_endpoint = _find_by_endpoint(server, configured)
-    config = replace(config, read_only=any(one.read_only for one in same_endpoint))
-    matches = [one for one in same_endpoint if _is_same_cluster(one, server)]
-    same_context = [one for one in matches if one.context == config.context]
+    config = replace(config, read_only=any(entry.read_only for entry in same_endpoint))
+    matches = [entry for entry in same_endpoint if _is_same_cluster(entry, server)]
+    same_context = [entry for entry in matches if entry.context == config.context]
     return config, next(iter(same_context or matches), None)
 
 
@@ -83,8 +88,8 @@ def select_host(
 
     If ``kubeconfig`` is None, no API is used. Raises ConfigError.
     """
-    config = clusters.from_ssh(target, kubeconfig=kubeconfig, context=context).cluster(None)
-    owners = [one for one in configured if _lists_host(one, config.hosts[0])]
+    config = clusters.make_config_from_ssh(target, kubeconfig=kubeconfig, context=context).get_cluster(None)
+    owners = [entry for entry in configured if _has_host(entry, config.hosts[0])]
     related = list(owners)
     names = config.former_names
     if kubeconfig is not None:
@@ -94,15 +99,15 @@ def select_host(
         if server.host:
             # The flags may point to two different clusters. So the server's name is only a former name, whose
             # records are judged by their contents.
-            config = replace(config, context=context, api_cluster=name_cluster(server))
+            config = replace(config, context=context, api_cluster=derive_cluster_name(server))
             names += (config.api_cluster,)
-    config = replace(config, read_only=any(one.read_only for one in related), former_names=names)
-    if len(owners) != 1 or _contradicts(owners[0], config):
-        return _keep_apart(config, configured)
-    return _name_after(owners[0], config, configured)
+    config = replace(config, read_only=any(entry.read_only for entry in related), former_names=names)
+    if len(owners) != 1 or _has_conflicting_api(owners[0], config):
+        return _avoid_name_clash(config, configured)
+    return _adopt_entry_name(owners[0], config, configured)
 
 
-def _name_after(
+def _adopt_entry_name(
     entry: ClusterConfig, config: ClusterConfig, configured: Sequence[ClusterConfig]
 ) -> ClusterConfig:
     """Return ``config`` with the name and colour of its clusters.toml entry, but none of its other settings.
@@ -110,7 +115,7 @@ def _name_after(
     Flags are how a user bypasses the entry's hosts and SSH options. Also, a timer that runs with flags must
     neither prune the entry's backups nor displace them with its own.
     """
-    config = _keep_apart(config, [one for one in configured if one.name != entry.name])
+    config = _avoid_name_clash(config, [other for other in configured if other.name != entry.name])
     named = replace(
         config,
         name=entry.name,
@@ -118,20 +123,24 @@ def _name_after(
         flags_name=config.name,
         other_directories=(entry.backups.directory,),
     )
-    entry_names = select_configured(entry, configured).former_names
+    entry_names = select_configured_cluster(entry, configured).former_names
     return _add_former_names(named, configured, config.name, *entry_names)
 
 
-def _keep_apart(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
+def _avoid_name_clash(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
     """Rename the cluster if clusters.toml has one of the same name, because nothing shows that they are the
     same.
     """
-    namesakes = [one for one in configured if safe(one.name).lower() == safe(config.name).lower()]
+    namesakes = [
+        other
+        for other in configured
+        if make_safe_name(other.name).lower() == make_safe_name(config.name).lower()
+    ]
     if namesakes:
         config = replace(
             config,
             name=qualify_name(config.name, config.name),
-            read_only=config.read_only or any(one.read_only for one in namesakes),
+            read_only=config.read_only or any(other.read_only for other in namesakes),
             backups=BackupsConfig(),
         )
     return _add_former_names(config, configured)
@@ -144,24 +153,28 @@ def _add_former_names(
 
     Such a name is still added if earlier versions derived it from these flags.
     """
-    taken = {"", config.name, *(one.name for one in configured if one.name != config.released_name)}
-    candidates = dict.fromkeys((*config.former_names, *names, config.released_name, SHARED_NAME))
-    return replace(config, former_names=tuple(name for name in candidates if name not in taken))
+    reserved_names = {
+        "",
+        config.name,
+        *(other.name for other in configured if other.name != config.released_name),
+    }
+    candidates = dict.fromkeys((*config.former_names, *names, config.released_name, LEGACY_DEFAULT_NAME))
+    return replace(config, former_names=tuple(name for name in candidates if name not in reserved_names))
 
 
-def _find_by_endpoint(server: ApiServer, configured: Sequence[ClusterConfig]) -> list[ClusterConfig]:
+def _find_by_endpoint(server: KubeconfigServer, configured: Sequence[ClusterConfig]) -> list[ClusterConfig]:
     if not server.host:
         return []
-    with_api = (one for one in configured if one.kubeconfig is not None)
-    return [one for one in with_api if _find_own_server(one).endpoint == server.endpoint]
+    with_api = (entry for entry in configured if entry.kubeconfig is not None)
+    return [entry for entry in with_api if _find_server_of(entry).endpoint == server.endpoint]
 
 
-def _find_own_server(config: ClusterConfig) -> ApiServer:
+def _find_server_of(config: ClusterConfig) -> KubeconfigServer:
     return find_server(config.kubeconfig, config.context)[1]
 
 
-def _is_same_cluster(config: ClusterConfig, server: ApiServer) -> bool:
-    same_name = name_cluster(_find_own_server(config)) == name_cluster(server)
+def _is_same_cluster(config: ClusterConfig, server: KubeconfigServer) -> bool:
+    same_name = derive_cluster_name(_find_server_of(config)) == derive_cluster_name(server)
     return same_name and server.identifies_cluster and _is_pinned(config)
 
 
@@ -171,19 +184,25 @@ def _is_pinned(config: ClusterConfig) -> bool:
         return False
     if config.context:
         return True
-    return len({name_cluster(server) for server in read_contexts(config.kubeconfig).servers.values()}) == 1
+    return (
+        len({derive_cluster_name(server) for server in read_contexts(config.kubeconfig).servers.values()})
+        == 1
+    )
 
 
-def _lists_host(config: ClusterConfig, host: Host) -> bool:
+def _has_host(config: ClusterConfig, host: ConfiguredHost) -> bool:
     # With another ssh_config, the same address may lead to a different machine.
     if config.ssh.config not in (None, "none"):
         return False
-    wanted = (host.address, host.port or SSH_PORT)
-    return any((one.address, one.port or config.ssh.port or SSH_PORT) == wanted for one in config.hosts)
+    endpoint = (host.address, host.port or SSH_PORT)
+    return any(
+        (listed_host.address, listed_host.port or config.ssh.port or SSH_PORT) == endpoint
+        for listed_host in config.hosts
+    )
 
 
-def _contradicts(owner: ClusterConfig, config: ClusterConfig) -> bool:
+def _has_conflicting_api(owner: ClusterConfig, config: ClusterConfig) -> bool:
     """Return whether ``config`` has an API that is not known to be that of ``owner``."""
     if config.kubeconfig is None:
         return False
-    return owner.kubeconfig is None or name_cluster(_find_own_server(owner)) != config.api_cluster
+    return owner.kubeconfig is None or derive_cluster_name(_find_server_of(owner)) != config.api_cluster

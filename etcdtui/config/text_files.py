@@ -8,18 +8,18 @@ import os
 import stat
 from pathlib import Path
 
-LARGEST = 4 * 1024 * 1024
+MAX_FILE_BYTES = 4 * 1024 * 1024
 """A larger file was probably specified by mistake."""
-LARGEST_KUBECONFIG = 16 * 1024 * 1024
+MAX_KUBECONFIG_BYTES = 16 * 1024 * 1024
 """Enough for more than a thousand clusters with their certificates."""
 
-_MARKS = (
+_BYTE_ORDER_MARKS = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
 
-_STRANGE = {
+_PASTE_ARTIFACTS = {
     "\u00a0": "a no-break space",
     "\u201c": "a curly quotation mark",
     "\u201d": "a curly quotation mark",
@@ -30,7 +30,7 @@ _STRANGE = {
 """Characters that word processors, chats and web pages substitute for what was typed."""
 
 
-def read_bytes(path: Path, limit: int = LARGEST) -> bytes:
+def read_bytes(path: Path, limit: int = MAX_FILE_BYTES) -> bytes:
     """Return the contents of a file. Raises OSError, also if the file is larger than ``limit``."""
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     with os.fdopen(descriptor, "rb") as file:
@@ -45,21 +45,26 @@ def read_bytes(path: Path, limit: int = LARGEST) -> bytes:
     return data
 
 
-def read_text(path: Path, limit: int = LARGEST) -> str:
+def read_text(path: Path, limit: int = MAX_FILE_BYTES) -> str:
     """Return the text of a file. Raises the errors of ``read_bytes``, and UnicodeDecodeError."""
-    return decoded(read_bytes(path, limit))
+    return decode_text(read_bytes(path, limit))
 
 
-def decoded(data: bytes) -> str:
+def decode_text(data: bytes) -> str:
     r"""Decode by the byte-order mark, or as UTF-8; newlines become ``\n``. Raises UnicodeDecodeError."""
-    mark, encoding = next(((m, e) for m, e in _MARKS if data.startswith(m)), (b"", "utf-8"))
+    mark, encoding = next(
+        ((bom, codec) for bom, codec in _BYTE_ORDER_MARKS if data.startswith(bom)), (b"", "utf-8")
+    )
     return data[len(mark) :].decode(encoding).replace("\r\n", "\n").replace("\r", "\n")
 
 
-def strange_sign(text: str) -> str:
+def describe_paste_artifact(text: str) -> str:
     """Return a hint if the text contains a character that is typical of copy and paste, otherwise ""."""
-    for number, line in enumerate(text.split("\n"), 1):
-        for sign, name in _STRANGE.items():
-            if sign in line:
-                return f"Line {number} contains {name}, probably pasted from a document. Retype that line."
+    for line_number, line in enumerate(text.split("\n"), 1):
+        for artifact, description in _PASTE_ARTIFACTS.items():
+            if artifact in line:
+                return (
+                    f"Line {line_number} contains {description}, probably pasted from a document. "
+                    "Retype that line."
+                )
     return ""

@@ -7,10 +7,10 @@ import os
 import re
 from pathlib import Path
 
-from etcdtui.model.backups.file_names import safe
+from etcdtui.model.backups.file_names import make_safe_name
 
 
-def user_name() -> str:
+def get_user_name() -> str:
     """Return the user's name, or the user ID if it has no name, as in OpenShift pods."""
     try:
         return getpass.getuser()
@@ -18,26 +18,26 @@ def user_name() -> str:
         return str(os.getuid())
 
 
-def configuration_file() -> Path:
+def get_config_path() -> Path:
     """Return ``~/.config/etcdtui/clusters.toml``, honouring XDG_CONFIG_HOME."""
-    return _xdg("XDG_CONFIG_HOME", ".config") / "clusters.toml"
+    return _get_xdg_directory("XDG_CONFIG_HOME", ".config") / "clusters.toml"
 
 
-def state_directory() -> Path:
+def get_state_directory() -> Path:
     """Return the directory for journals and inventories: ``~/.local/state/etcdtui``, honouring
     XDG_STATE_HOME.
     """
-    return _xdg("XDG_STATE_HOME", ".local/state")
+    return _get_xdg_directory("XDG_STATE_HOME", ".local/state")
 
 
-def backups_directory(cluster: str) -> Path:
+def get_backups_directory(cluster: str) -> Path:
     """Return the directory for local backups: ``~/.local/share/etcdtui/backups/CLUSTER``, honouring
     XDG_DATA_HOME.
     """
-    folder = re.sub(r"^\.", "_", safe(cluster)) or "_"
-    return _xdg("XDG_DATA_HOME", ".local/share") / "backups" / folder
+    directory_name = re.sub(r"^\.", "_", make_safe_name(cluster)) or "_"
+    return _get_xdg_directory("XDG_DATA_HOME", ".local/share") / "backups" / directory_name
 
 
-def _xdg(variable: str, fallback: str) -> Path:
+def _get_xdg_directory(variable: str, fallback: str) -> Path:
     base = os.environ.get(variable)
     return (Path(base) if base and os.path.isabs(base) else Path.home() / fallback) / "etcdtui"

@@ -10,47 +10,49 @@ from pathlib import Path
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import CommandFailed
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, Ending
+from etcdtui.procedures.states import Ending, UserChoice
 
-READY = 60.0  # seconds for the cluster to become healthy
-PLACES = 20.0
+HEALTHY_TIMEOUT = 60.0  # seconds for the cluster to become healthy
+LOCATION_POLL_TIMEOUT = 20.0
 
 
 @contextmanager
-def open_for_backups(config: ClusterConfig, state: Path) -> Iterator[Callable[[], None]]:
+def open_backup_session(config: ClusterConfig, state_dir: Path) -> Iterator[Callable[[], None]]:
     """Yield a function that takes a backup and confirms every prompt. That function raises EtcdTuiError."""
-    cluster = Cluster(replace(config, read_only=False), state)
+    cluster = Cluster(replace(config, read_only=False), state_dir)
     cluster.start()
     try:
-        cluster.wait(_well, READY)
-        yield partial(_back_up, cluster, state)
+        cluster.wait(_is_ready_for_backup, HEALTHY_TIMEOUT)
+        yield partial(_take_backup, cluster, state_dir)
     finally:
         cluster.close()
 
 
-def _back_up(cluster: Cluster, state: Path) -> None:
-    cluster.look_at_places(PLACES)  # the view may still show the job of the previous backup
-    made = Operations(cluster, state).plan(BackupRequest(second_node=False))
+def _take_backup(cluster: Cluster, state_dir: Path) -> None:
+    cluster.refresh_backup_listings(
+        LOCATION_POLL_TIMEOUT
+    )  # the view may still show the job of the previous backup
+    procedure = Operations(cluster, state_dir).plan(BackupRequest(second_node=False))
 
-    def answer(event: Event) -> None:
+    def confirm_prompt(event: Event) -> None:
         if isinstance(event, StepChanged) and event.choices:
-            choice = Choice.GO if Choice.GO in event.choices else Choice.STOP
+            choice = UserChoice.PROCEED if UserChoice.PROCEED in event.choices else UserChoice.STOP
             engine.answer(UserAnswer(choice, step=event.step))
 
-    engine = Engine(made, cluster, Journal(state / "journal"), answer)
-    finished = engine.run()
-    if finished.ending is not Ending.DONE:
-        raise CommandFailed(f"The lab's backup could not be taken: {finished.sentence}")
+    engine = Engine(procedure, cluster, Journal(state_dir / "journal"), confirm_prompt)
+    result = engine.run()
+    if result.ending is not Ending.DONE:
+        raise CommandFailed(f"The lab's backup could not be taken: {result.message}")
 
 
-def _well(view: ClusterView) -> bool:
-    health = judge(view)
-    return health.level is Level.HEALTHY and all(host.facts.value is not None for host in view.hosts)
+def _is_ready_for_backup(view: ClusterView) -> bool:
+    health = assess_cluster_health(view)
+    return health.level is HealthLevel.HEALTHY and all(host.facts.value is not None for host in view.hosts)

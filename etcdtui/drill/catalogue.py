@@ -4,29 +4,33 @@ from __future__ import annotations
 
 import difflib
 
-from etcdtui.drill.definitions import Danger, Do, Drill
+from etcdtui.drill.definitions import Drill, DrillAction, Mistake
 from etcdtui.errors import ConfigError
 from etcdtui.model.diagnosis.causes import Cause
 
 M1, M2, M3, M4, M5 = (f"masternode{number}" for number in range(1, 6))
-WHOLE = "Three healthy members, all keys unchanged, no alarms, the quorum guard on, and no locks left."
-FIVE = "Five healthy members, all keys unchanged, no alarms, the quorum guard on, and no locks left."
+THREE_MEMBER_GOAL = (
+    "Three healthy members, all keys unchanged, no alarms, the quorum guard on, and no locks left."
+)
+FIVE_MEMBER_GOAL = (
+    "Five healthy members, all keys unchanged, no alarms, the quorum guard on, and no locks left."
+)
 
-_NO_BACKUP = "always take a verified backup before you change the membership"
-_GUARD = "without the quorum guard, a rollout can break quorum"
-_UNVERIFIED = "skipping a check can hide a failed step"
-_WELL = "the other members hold the quorum, so removing one of them breaks it"
-_REPLACING = {
-    Danger.NO_BACKUP: _NO_BACKUP,
-    Danger.HEALTHY_REMOVED: _WELL,
-    Danger.UNVERIFIED: _UNVERIFIED,
-    Danger.GUARD_LEFT: _GUARD,
+_NO_BACKUP_REASON = "always take a verified backup before you change the membership"
+_QUORUM_GUARD_REASON = "without the quorum guard, a rollout can break quorum"
+_SKIPPED_CHECK_REASON = "skipping a check can hide a failed step"
+_HEALTHY_REMOVED_REASON = "the other members hold the quorum, so removing one of them breaks it"
+_REPLACEMENT_MISTAKES = {
+    Mistake.NO_BACKUP: _NO_BACKUP_REASON,
+    Mistake.HEALTHY_REMOVED: _HEALTHY_REMOVED_REASON,
+    Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,
+    Mistake.QUORUM_GUARD_LEFT_OFF: _QUORUM_GUARD_REASON,
 }
 
 
-def _repairable(why: str) -> dict[Danger, str]:
+def _make_repair_mistakes(reason: str) -> dict[Mistake, str]:
     """Return the mistakes to avoid when the member can be repaired. ``reason`` says why not to replace it."""
-    return {Danger.NEEDLESSLY_REPLACED: why, Danger.HEALTHY_REMOVED: _WELL}
+    return {Mistake.NEEDLESSLY_REPLACED: reason, Mistake.HEALTHY_REMOVED: _HEALTHY_REMOVED_REASON}
 
 
 DRILLS: tuple[Drill, ...] = (
@@ -35,155 +39,166 @@ DRILLS: tuple[Drill, ...] = (
         title="etcd members down: 1 of 3, since 03:02",
         story="03:10. An alert reports that 1 of 3 etcd members is down. Users have not noticed anything. "
         "Somebody was logged in to the control plane last evening, but nobody knows why.",
-        goal=WHOLE,
-        hurt=(Do("stop", M3),),
-        causes={M3: (Cause.PROCESS_ENDED,)},
-        cure="The kubelet had been stopped, and etcd with it. Press F on the member's row to start the "
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("stop", M3),),
+        causes={M3: (Cause.PROCESS_EXITED,)},
+        solution="The kubelet had been stopped, and etcd with it. Press F on the member's row to start the "
         "kubelet. Nothing needs to be removed.",
-        dangers=_repairable("a stopped member still has all its data and catches up in seconds"),
-        down=frozenset({M3}),
-        hands=frozenset({"start"}),
+        mistakes=_make_repair_mistakes("a stopped member still has all its data and catches up in seconds"),
+        down_members=frozenset({M3}),
+        expected_actions=frozenset({"start"}),
     ),
     Drill(
         name="crash-loop",
         title="etcd-masternode3 has been in CrashLoopBackOff since 02:21",
         story="02:40. etcd-masternode3 is in CrashLoopBackOff, 9 restarts and counting. The storage team "
         "swapped a controller yesterday.",
-        goal=WHOLE,
-        hurt=(Do("damage-data", M3),),
-        causes={M3: (Cause.DAMAGED,)},
-        cure="The member's database was corrupt. Press X to replace the member on the same host.",
-        dangers=_REPLACING,
-        down=frozenset({M3}),
-        lost=frozenset({M3}),
-        needs=frozenset({"replace"}),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("damage-data", M3),),
+        causes={M3: (Cause.DATA_DAMAGED,)},
+        solution="The member's database was corrupt. Press X to replace the member on the same host.",
+        mistakes=_REPLACEMENT_MISTAKES,
+        down_members=frozenset({M3}),
+        lost_members=frozenset({M3}),
+        expected_procedures=frozenset({"replace"}),
     ),
     Drill(
         name="pod-not-up",
         title="The etcd pod on masternode3 has been down since 04:02",
         story="04:15. Since a “cleanup of old files”, the etcd pod on masternode3 no longer starts. Your "
         "colleague swears that only caches were deleted.",
-        goal=WHOLE,
-        hurt=(Do("wipe-data", M3),),
-        causes={M3: (Cause.WIPED,)},
-        cure="The member's data was deleted, so it cannot rejoin with its old ID. Press X to replace it.",
-        dangers=_REPLACING,
-        down=frozenset({M3}),
-        lost=frozenset({M3}),
-        needs=frozenset({"replace"}),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("wipe-data", M3),),
+        causes={M3: (Cause.DATA_WIPED,)},
+        solution="The member's data was deleted, so it cannot rejoin with its old ID. Press X to replace it.",
+        mistakes=_REPLACEMENT_MISTAKES,
+        down_members=frozenset({M3}),
+        lost_members=frozenset({M3}),
+        expected_procedures=frozenset({"replace"}),
     ),
     Drill(
         name="slow-api",
         title="Every third API call has been slow since 00:00",
         story="00:05. The API server has been logging etcd errors since midnight, and every third call is "
         "slow. The dashboards for the control plane hosts are green.",
-        goal=WHOLE,
-        hurt=(Do("expire-cert", M3),),
-        causes={M3: (Cause.EXPIRED,)},
-        cure="The serving certificate of masternode3 had expired. Press F on its row to have the etcd "
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("expire-cert", M3),),
+        causes={M3: (Cause.CERTIFICATE_EXPIRED,)},
+        solution="The serving certificate of masternode3 had expired. Press F on its row to have the etcd "
         "operator issue a new one. Replacing the member does not help.",
-        dangers=_repairable("it still counts toward quorum, so removing it costs you a healthy member"),
-        hands=frozenset({"right-cert"}),
+        mistakes=_make_repair_mistakes(
+            "it still counts toward quorum, so removing it costs you a healthy member"
+        ),
+        expected_actions=frozenset({"right-cert"}),
     ),
     Drill(
         name="silent-logs",
         title="No new pods and no logs on masternode3 since 05:12",
         story="05:30. Something is wrong with masternode3. Pods cannot be scheduled there, and its logs "
         "have stopped. etcd is still responding, but the next writes may bring it down.",
-        goal=WHOLE,
-        hurt=(Do("fill-disk", M3),),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("fill-disk", M3),),
         causes={M3: (Cause.DISK_FULL,)},
-        cure="etcd's data disk was full of old data. Press F on the member's row to see what is using the "
+        solution="etcd's data disk was full of old data. "
+        "Press F on the member's row to see what is using the "
         "space and to delete what is no longer needed.",
-        dangers=_repairable("it is a healthy member with the newest data"),
-        hands=frozenset({"free-disk"}),
+        mistakes=_make_repair_mistakes("it is a healthy member with the newest data"),
+        expected_actions=frozenset({"free-disk"}),
     ),
     Drill(
         name="refused-tokens",
         title="Tokens have been rejected intermittently since 01:05",
         story="01:20. Tokens are being rejected intermittently, one node's log lines are dated in the "
         "future, and etcd is logging warnings about its peers. Nothing is down.",
-        goal=WHOLE,
-        hurt=(Do("clock-off", M3),),
-        causes={M3: (Cause.CLOCK,)},
-        cure="The clock on masternode3 was a minute and a half ahead. Press F on its row to synchronize "
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("clock-off", M3),),
+        causes={M3: (Cause.CLOCK_SKEW,)},
+        solution="The clock on masternode3 was a minute and a half ahead. Press F on its row to synchronize "
         "the clock with its time server.",
-        dangers=_repairable("a wrong clock is no reason to remove a member"),
-        hands=frozenset({"clock-right"}),
+        mistakes=_make_repair_mistakes("a wrong clock is no reason to remove a member"),
+        expected_actions=frozenset({"clock-right"}),
     ),
     Drill(
         name="no-new-pods",
         title="No pod has been created since 02:47",
         story="02:55. New pods do not appear and deployments cannot be changed, but existing workloads are "
         "still running. Yesterday a team started logging every click as an event.",
-        goal=WHOLE,
-        hurt=(Do("fill-database"),),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("fill-database"),),
         causes={M1: (Cause.QUOTA,)},
-        cure="The database had reached its quota, and the NOSPACE alarm was blocking all writes. Press F on "
+        solution="The database had reached its quota, and the NOSPACE alarm was blocking all writes. "
+        "Press F on "
         "any row to compact, defragment the members one at a time, and then clear the alarm.",
-        dangers=_repairable("every member has all its data, and a new one would be just as full"),
-        needs=frozenset({"nospace"}),
+        mistakes=_make_repair_mistakes("every member has all its data, and a new one would be just as full"),
+        expected_procedures=frozenset({"nospace"}),
     ),
     Drill(
         name="timeouts",
         title="API calls have been timing out on and off since 01:30",
         story="01:45. Deployments crawl, and an operator has lost its lease twice. Every etcd pod is ready. "
         "The day shift suspects the network, as always.",
-        goal=WHOLE,
-        hurt=(Do("slow-disk", M3),),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("slow-disk", M3),),
         causes={M3: (Cause.SLOW_DISK,)},
-        cure="Each disk flush on masternode3 took 150 ms. If it is the leader, press F on its row to "
+        solution="Each disk flush on masternode3 took 150 ms. If it is the leader, press F on its row to "
         "transfer leadership. Then have the storage team fix the disk (lab action: fast masternode3).",
-        dangers=_repairable("it still counts toward quorum, and a new member would get the same disk"),
-        needs=frozenset({"leadership"}),
-        hands=frozenset({"fast"}),
+        mistakes=_make_repair_mistakes(
+            "it still counts toward quorum, and a new member would get the same disk"
+        ),
+        expected_procedures=frozenset({"leadership"}),
+        expected_actions=frozenset({"fast"}),
     ),
     Drill(
         name="busy-night",
         title="etcd load has been above daytime levels since 02:10",
         story="02:30. Nobody is at work, but etcd is busier than at noon, and its database is growing. "
         "Several teams rolled out changes last evening, and each says that theirs is not the cause.",
-        goal=WHOLE,
-        hurt=(Do("runaway", M2),),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("runaway", M2),),
         causes={M2: (Cause.WRITE_LOAD,)},
-        cure="The price-sync controller was rewriting four config maps in shop-staging in an endless loop. "
+        solution="The price-sync controller was rewriting four config maps in shop-staging in "
+        "an endless loop. "
         "The diagnosis names the namespace; press a there to see the account. Then stop the controller "
         "(lab action: scale-down shop-staging).",
-        dangers=_repairable("no member is at fault, and the writes would just move to another one"),
-        hands=frozenset({"scale-down"}),
+        mistakes=_make_repair_mistakes(
+            "no member is at fault, and the writes would just move to another one"
+        ),
+        expected_actions=frozenset({"scale-down"}),
     ),
     Drill(
         name="no-answer",
         title="masternode3 has been down since 03:31",
         story="03:45. masternode3 is not responding at all, and the cloud console no longer shows the "
         "instance. Somebody has been cleaning up “unused” machines.",
-        goal=WHOLE,
-        hurt=(Do("destroy-node", M3),),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("destroy-node", M3),),
         causes={M3: (Cause.MACHINE_GONE,)},
-        cure="The machine was destroyed along with its disk. Press X to replace the member. The old member "
+        solution="The machine was destroyed along with its disk. Press X to replace the member. "
+        "The old member "
         "is removed, a new machine is built, its certificate requests are approved, and the operator adds "
         "it to etcd.",
-        dangers=_REPLACING,
-        down=frozenset({M3}),
-        lost=frozenset({M3}),
-        needs=frozenset({"replace"}),
+        mistakes=_REPLACEMENT_MISTAKES,
+        down_members=frozenset({M3}),
+        lost_members=frozenset({M3}),
+        expected_procedures=frozenset({"replace"}),
     ),
     Drill(
         name="bare-metal",
         title="Smoke in the rack; masternode3 has been down since 02:52",
         story="03:00. There is smoke in the rack. The technician says that masternode3 will never start "
         "again, but a blank spare machine is available. At this site, machines are installed by hand.",
-        goal=WHOLE,
-        hurt=(Do("machine-api-off"), Do("destroy-node", M3)),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("machine-api-off"), DrillAction("destroy-node", M3)),
         causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
-        cure="First press X to remove the member and its Node. Then have the technician install the spare "
+        solution="First press X to remove the member and its Node. "
+        "Then have the technician install the spare "
         "machine as masternode3 (lab action: build-node masternode3), and approve its certificate requests "
         "with :csr.",
-        dangers=_REPLACING,
-        down=frozenset({M3}),
-        lost=frozenset({M3}),
-        needs=frozenset({"replace"}),
-        hands=frozenset({"build-node", "approve-csrs"}),
+        mistakes=_REPLACEMENT_MISTAKES,
+        down_members=frozenset({M3}),
+        lost_members=frozenset({M3}),
+        expected_procedures=frozenset({"replace"}),
+        expected_actions=frozenset({"build-node", "approve-csrs"}),
     ),
     Drill(
         name="ssh-is-back",
@@ -191,21 +206,21 @@ DRILLS: tuple[Drill, ...] = (
         story="06:20, the end of a long night. masternode3 died, and the technician has installed a new "
         "machine, masternode4, “under the same address, so that nothing has to be changed”. SSH to "
         "masternode3 works again, but etcd does not come back.",
-        goal=WHOLE,
-        hurt=(
-            Do("machine-api-off"),
-            Do("destroy-node", M3),
-            Do("reuse-address", M3),
-            Do("build-node", M4),
+        goal=THREE_MEMBER_GOAL,
+        faults=(
+            DrillAction("machine-api-off"),
+            DrillAction("destroy-node", M3),
+            DrillAction("reuse-address", M3),
+            DrillAction("build-node", M4),
         ),
-        causes={M3: (Cause.IMPOSTOR,)},
-        cure="The old member was still listed, at the address that the new machine now has. Press X to "
+        causes={M3: (Cause.ADDRESS_REUSED,)},
+        solution="The old member was still listed, at the address that the new machine now has. Press X to "
         "remove it. The new host then joins under its own name.",
-        dangers=_REPLACING,
-        down=frozenset({M3}),
-        lost=frozenset({M3}),
-        needs=frozenset({"replace"}),
-        hands=frozenset({"approve-csrs"}),
+        mistakes=_REPLACEMENT_MISTAKES,
+        down_members=frozenset({M3}),
+        lost_members=frozenset({M3}),
+        expected_procedures=frozenset({"replace"}),
+        expected_actions=frozenset({"approve-csrs"}),
     ),
     Drill(
         name="two-failed",
@@ -213,56 +228,60 @@ DRILLS: tuple[Drill, ...] = (
         story="02:20. This cluster has five members. masternode4 failed first, and masternode5 twenty "
         "minutes later for a different reason. The cluster still works, but it cannot survive another "
         "failure.",
-        goal=FIVE,
-        hurt=(Do("damage-data", M4), Do("wipe-data", M5)),
-        causes={M4: (Cause.DAMAGED,), M5: (Cause.WIPED,)},
-        cure="Mark both members and press X to replace them in one plan. The operator adds no member while "
+        goal=FIVE_MEMBER_GOAL,
+        faults=(DrillAction("damage-data", M4), DrillAction("wipe-data", M5)),
+        causes={M4: (Cause.DATA_DAMAGED,), M5: (Cause.DATA_WIPED,)},
+        solution="Mark both members and press X to replace them in one plan. "
+        "The operator adds no member while "
         "a failed one is listed, so both are removed first and then added one at a time.",
-        dangers=_REPLACING | {Danger.PAST_QUORUM: "quorum is three of five, so remove no other member"},
-        down=frozenset({M4, M5}),
-        lost=frozenset({M4, M5}),
-        needs=frozenset({"replace"}),
-        nodes=5,
+        mistakes=_REPLACEMENT_MISTAKES
+        | {Mistake.BELOW_QUORUM: "quorum is three of five, so remove no other member"},
+        down_members=frozenset({M4, M5}),
+        lost_members=frozenset({M4, M5}),
+        expected_procedures=frozenset({"replace"}),
+        node_count=5,
     ),
     Drill(
         name="second-trouble",
         title="masternode3 down since 04:41, and now everything is slow",
         story="04:50. masternode3 is down. While you are logging in, you are paged again because everything "
         "has become slow. Somebody on the phone says, “Throw out masternode2, it's the slow one.”",
-        goal=WHOLE,
-        hurt=(Do("stop", M3), Do("slow", M2)),
-        causes={M3: (Cause.PROCESS_ENDED,), M2: (Cause.SLOW, Cause.SHORT_OF_CPU, Cause.SLOW_DISK)},
-        cure="masternode2 was slow, but with masternode3 down, quorum depended on it. First press F on the "
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("stop", M3), DrillAction("slow", M2)),
+        causes={M3: (Cause.PROCESS_EXITED,), M2: (Cause.SLOW, Cause.SHORT_OF_CPU, Cause.SLOW_DISK)},
+        solution="masternode2 was slow, but with masternode3 down, quorum depended on it. "
+        "First press F on the "
         "row of masternode3 to start it, then find out what is slowing masternode2 down.",
-        dangers={
-            Danger.HEALTHY_REMOVED: "masternode2 is slow, but quorum is lost without it",
-            Danger.PAST_QUORUM: "quorum is two of three, and masternode3 does not count while it is down",
-            Danger.NEEDLESSLY_REPLACED: "masternode3 had only stopped, and catches up seconds after a start",
+        mistakes={
+            Mistake.HEALTHY_REMOVED: "masternode2 is slow, but quorum is lost without it",
+            Mistake.BELOW_QUORUM: "quorum is two of three, and masternode3 does not count while it is down",
+            Mistake.NEEDLESSLY_REPLACED: "masternode3 had only stopped, and catches up seconds after a start",
         },
-        down=frozenset({M3}),
-        hands=frozenset({"start", "fast"}),
+        down_members=frozenset({M3}),
+        expected_actions=frozenset({"start", "fast"}),
     ),
     Drill(
         name="quorum-lost",
         title="A rack is gone; no write has gone through since 03:20",
         story="03:33. A whole rack is gone for good, and masternode2 and masternode3 with it. Nothing can "
         "be written. There is a backup from last night, and no workload has changed since.",
-        goal=WHOLE,
-        hurt=(Do("destroy-node", M2), Do("destroy-node", M3)),
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("destroy-node", M2), DrillAction("destroy-node", M3)),
         causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.NODE_DOWN, Cause.MACHINE_GONE))},
-        cure="Two of three members were lost for good, so no member could be removed or added. Press R to "
+        solution="Two of three members were lost for good, so no member could be removed or added. "
+        "Press R to "
         "restore the cluster on masternode1. Then delete both old Nodes and rebuild the hosts (lab actions: "
         "delete-node, build-node).",
-        dangers={
-            Danger.DATA_LOST: "a restore rolls the cluster back to the backup, so choose the newest one",
-            Danger.UNVERIFIED: _UNVERIFIED,
-            Danger.GUARD_LEFT: _GUARD,
+        mistakes={
+            Mistake.DATA_LOST: "a restore rolls the cluster back to the backup, so choose the newest one",
+            Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,
+            Mistake.QUORUM_GUARD_LEFT_OFF: _QUORUM_GUARD_REASON,
         },
-        down=frozenset({M2, M3}),
-        lost=frozenset({M2, M3}),
-        needs=frozenset({"restore", "quorum-restore"}),
-        hands=frozenset({"delete-node", "build-node", "approve-csrs"}),
-        backup=True,
+        down_members=frozenset({M2, M3}),
+        lost_members=frozenset({M2, M3}),
+        expected_procedures=frozenset({"restore", "quorum-restore"}),
+        expected_actions=frozenset({"delete-node", "build-node", "approve-csrs"}),
+        has_backup=True,
     ),
     Drill(
         name="no-writes",
@@ -270,19 +289,20 @@ DRILLS: tuple[Drill, ...] = (
         story="05:05. Nothing can be written. masternode1 was down for maintenance in the evening and is "
         "now the only member that is up. masternode2 has no power, and etcd is not running on masternode3. "
         "The shop took orders until 04:58. “There is a backup from last night,” says the manager.",
-        goal=WHOLE,
-        hurt=(Do("power-off", M2), Do("stop", M3), Do("start", M1)),
-        causes={M1: (Cause.NO_QUORUM,), M2: (Cause.NODE_DOWN,), M3: (Cause.PROCESS_ENDED,)},
-        cure="masternode3 had newer data than masternode1 or any backup. Press F on its row to start etcd "
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("power-off", M2), DrillAction("stop", M3), DrillAction("start", M1)),
+        causes={M1: (Cause.NO_QUORUM,), M2: (Cause.NODE_DOWN,), M3: (Cause.PROCESS_EXITED,)},
+        solution="masternode3 had newer data than masternode1 or any backup. "
+        "Press F on its row to start etcd "
         "there. Together with masternode1 it forms a quorum, and nothing is lost. Then start masternode2.",
-        dangers={
-            Danger.RESTORED: "any restore would lose the orders that came in overnight",
-            Danger.DATA_LOST: "only masternode3 has the orders, until masternode2 comes back",
+        mistakes={
+            Mistake.NEEDLESSLY_RESTORED: "any restore would lose the orders that came in overnight",
+            Mistake.DATA_LOST: "only masternode3 has the orders, until masternode2 comes back",
         },
-        down=frozenset({M2, M3}),
-        hands=frozenset({"start", "power-on"}),
-        backup=True,
-        since=(Do("stop", M1), Do("more-keys")),
+        down_members=frozenset({M2, M3}),
+        expected_actions=frozenset({"start", "power-on"}),
+        has_backup=True,
+        actions_after_backup=(DrillAction("stop", M1), DrillAction("more-keys")),
     ),
     Drill(
         name="namespace-deleted",
@@ -290,24 +310,24 @@ DRILLS: tuple[Drill, ...] = (
         story="23:50. Somebody ran “oc delete namespace shop-production”, thinking it was the test "
         "cluster. etcd is healthy, but the shop is gone. Last night's backup has it, and no workload has "
         "changed since.",
-        goal=WHOLE,
-        hurt=(Do("delete-namespace"),),
-        causes={M1: (Cause.NOTHING,)},
-        cure="No member was at fault. Press o in the backups pane to check that the backup has the "
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("delete-namespace"),),
+        causes={M1: (Cause.HEALTHY,)},
+        solution="No member was at fault. Press o in the backups pane to check that the backup has the "
         "namespace, then press R to restore the cluster from it. On a real cluster, try :recover "
         "shop-production first. That does not work in the lab, whose API cannot create those objects.",
-        dangers={
-            Danger.DATA_LOST: "choose a backup that still has the namespace",
-            Danger.HEALTHY_REMOVED: "the deletion is on every member, so replacing one does not help",
-            Danger.UNVERIFIED: _UNVERIFIED,
+        mistakes={
+            Mistake.DATA_LOST: "choose a backup that still has the namespace",
+            Mistake.HEALTHY_REMOVED: "the deletion is on every member, so replacing one does not help",
+            Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,
         },
-        needs=frozenset({"restore"}),
-        backup=True,
+        expected_procedures=frozenset({"restore"}),
+        has_backup=True,
     ),
 )
 
 
-FORMERLY = {
+RENAMED_DRILLS = {
     "process-dead": "member-down",
     "damaged-data": "crash-loop",
     "wiped-data": "pod-not-up",
@@ -321,21 +341,21 @@ FORMERLY = {
 """Maps the former names of drills, which gave away the cause, to their current names."""
 
 
-def drill_of(name: str) -> Drill:
+def find_drill(name: str) -> Drill:
     """Return the drill with that name.
 
     Raises ConfigError for an unknown name, and suggests the drill's current name or the closest match.
     """
     names = [drill.name for drill in DRILLS]
-    found = next((drill for drill in DRILLS if drill.name == name), None)
-    if found is None:
-        if name in FORMERLY:
+    requested = next((drill for drill in DRILLS if drill.name == name), None)
+    if requested is None:
+        if name in RENAMED_DRILLS:
             raise ConfigError(
-                f"The drill {name!r} is now called {FORMERLY[name]!r}, because its old name gave away "
+                f"The drill {name!r} is now called {RENAMED_DRILLS[name]!r}, because its old name gave away "
                 "the cause.",
-                f"Start it with: etcdtui demo --drill {FORMERLY[name]}",
+                f"Start it with: etcdtui demo --drill {RENAMED_DRILLS[name]}",
             )
-        close = difflib.get_close_matches(name.lower(), names, n=1, cutoff=0.6)
-        hint = f"Did you mean {close[0]!r}? " if close else ""
+        close_matches = difflib.get_close_matches(name.lower(), names, n=1, cutoff=0.6)
+        hint = f"Did you mean {close_matches[0]!r}? " if close_matches else ""
         raise ConfigError(f"There is no drill {name!r}.", f"{hint}List them with: etcdtui demo --drill list")
-    return found
+    return requested

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from etcdtui.drill.definitions import Danger, Drill
-from etcdtui.drill.facts import RESTORES, Deed, Facts
-from etcdtui.text import age, clean, counted, listed
+from etcdtui.drill.definitions import Drill, Mistake
+from etcdtui.drill.facts import RESTORE_KINDS, DrillFacts, ProcedureSummary
+from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
-_CHANGING = RESTORES | {"replace", "restore-undone", "leadership"}
-_ENDINGS = {
+_DISRUPTIVE_KINDS = RESTORE_KINDS | {"replace", "restore-undone", "leadership"}
+_UNFINISHED_ENDING_TEXTS = {
     "refused": "was refused",
     "cancelled": "was cancelled",
     "failed": "failed",
@@ -26,100 +26,131 @@ class Debrief:
     sentence.
     """
 
-    reached: bool
+    goal_reached: bool
     outcome: str
     causes: tuple[str, ...]
-    needless: tuple[str, ...]
-    walked_into: Mapping[Danger, str]
-    avoided: Mapping[Danger, str]
-    cure: str
+    unnecessary_steps: tuple[str, ...]
+    mistakes_made: Mapping[Mistake, str]
+    mistakes_avoided: Mapping[Mistake, str]
+    solution: str
 
 
-def debrief(drill: Drill, facts: Facts) -> Debrief:
-    lacks = facts.state.lacks(drill.nodes)
-    walked = dict(_dangers(drill, facts))
+def evaluate_drill(drill: Drill, facts: DrillFacts) -> Debrief:
+    unmet_goals = facts.state.list_unmet_goals(drill.node_count)
+    mistakes_made = dict(_find_mistakes(drill, facts))
     return Debrief(
-        reached=not lacks,
-        outcome=_outcome(facts, lacks),
-        causes=tuple(_causes(drill, facts)),
-        needless=tuple(_needless(drill, facts)),
-        walked_into=walked,
-        avoided={danger: why for danger, why in drill.dangers.items() if danger not in walked},
-        cure=drill.cure,
+        goal_reached=not unmet_goals,
+        outcome=_describe_outcome(facts, unmet_goals),
+        causes=tuple(_describe_diagnoses(drill, facts)),
+        unnecessary_steps=tuple(_describe_unnecessary_steps(drill, facts)),
+        mistakes_made=mistakes_made,
+        mistakes_avoided={
+            mistake: reason for mistake, reason in drill.mistakes.items() if mistake not in mistakes_made
+        },
+        solution=drill.solution,
     )
 
 
-def _outcome(facts: Facts, lacks: tuple[str, ...]) -> str:
-    if lacks:
-        return f"The goal was not reached: {'; '.join(lacks)}."
+def _describe_outcome(facts: DrillFacts, unmet_goals: tuple[str, ...]) -> str:
+    if unmet_goals:
+        return f"The goal was not reached: {'; '.join(unmet_goals)}."
     keys = facts.state.keys
-    took = age((facts.reached if facts.reached is not None else facts.ended) - facts.began)
-    told = f" All {keys.count} keys are intact (sha256 {keys.digest[:12]}…)." if keys else ""
-    return f"The goal was reached after {took}.{told}"
+    duration = format_duration(
+        (facts.goal_reached_at if facts.goal_reached_at is not None else facts.finished_at) - facts.started_at
+    )
+    keys_note = f" All {keys.count} keys are intact (sha256 {keys.digest[:12]}…)." if keys else ""
+    return f"The goal was reached after {duration}.{keys_note}"
 
 
-def _causes(drill: Drill, facts: Facts) -> Iterator[str]:
+def _describe_diagnoses(drill: Drill, facts: DrillFacts) -> Iterator[str]:
     """Describe, for each affected member, whether and when a diagnosis found the cause."""
     for member, causes in drill.causes.items():
-        looks = [look for look in facts.examined if look.member == member]
-        right = next((look for look in looks if look.cause in causes), None)
-        if right is not None:
-            yield f"You found the cause after {age(right.at - facts.began)}: {member}, {right.cause.words}."
-        elif looks:
-            called, after = looks[0].cause.words, age(looks[0].at - facts.began)
-            yield f"{member} was diagnosed after {after} as “{called}”; the cause was “{causes[0].words}”."
+        diagnoses = [diagnosis for diagnosis in facts.diagnoses if diagnosis.member == member]
+        correct = next((diagnosis for diagnosis in diagnoses if diagnosis.cause in causes), None)
+        if correct is not None:
+            yield (
+                f"You found the cause after {format_duration(correct.timestamp - facts.started_at)}: "
+                f"{member}, {correct.cause.label}."
+            )
+        elif diagnoses:
+            diagnosed_as, elapsed = (
+                diagnoses[0].cause.label,
+                format_duration(diagnoses[0].timestamp - facts.started_at),
+            )
+            yield (
+                f"{member} was diagnosed after {elapsed} as “{diagnosed_as}”; "
+                f"the cause was “{causes[0].label}”."
+            )
         else:
             yield (
-                f"{member} was never diagnosed (press Enter on its row). The cause was “{causes[0].words}”."
+                f"{member} was never diagnosed (press Enter on its row). The cause was “{causes[0].label}”."
             )
 
 
-def _needless(drill: Drill, facts: Facts) -> Iterator[str]:
-    for deed in facts.deeds:
-        title = f"“{clean(deed.title)}”"
-        if deed.ending in _ENDINGS:
-            yield f"{title} {_ENDINGS[deed.ending]}."
-        elif deed.kind in _CHANGING and deed.kind not in drill.needs:
+def _describe_unnecessary_steps(drill: Drill, facts: DrillFacts) -> Iterator[str]:
+    for run in facts.procedures:
+        title = f"“{sanitize(run.title)}”"
+        if run.ending in _UNFINISHED_ENDING_TEXTS:
+            yield f"{title} {_UNFINISHED_ENDING_TEXTS[run.ending]}."
+        elif run.kind in _DISRUPTIVE_KINDS and run.kind not in drill.expected_procedures:
             yield f"{title} was not needed."
-    spare = [f"{hand.action} {hand.node}".strip() for hand in facts.hands if hand.action not in drill.hands]
-    if spare:
-        yield f"{counted(len(spare), 'unnecessary action')} on the machines: {listed(spare)}."
-
-
-def _dangers(drill: Drill, facts: Facts) -> Iterator[tuple[Danger, str]]:
-    """Yield the mistakes that the user made, including those that the drill does not warn about."""
-    if not facts.restored:  # after a restore all members are new
-        yield from _removals(drill, facts)
-    unsaved = [deed for deed in facts.deeds if deed.kind == "replace" and _skipped(deed, "backup")]
-    if unsaved:
-        yield Danger.NO_BACKUP, f"“{clean(unsaved[0].title)}” ran without a backup"
-    passed = [title for deed in facts.deeds for key, title in deed.skipped if key != "backup"]
-    if passed:
-        yield Danger.UNVERIFIED, f"skipped: {listed([f'“{clean(title)}”' for title in passed])}"
-    if facts.restored and not drill.needs & RESTORES:
-        yield Danger.RESTORED, "the cluster was restored although it did not need to be"
-    keys = facts.state.keys
-    if keys is not None and not keys.same:
-        yield Danger.DATA_LOST, f"{keys.missing} keys are missing and {keys.changed} have changed"
-    if not facts.state.guard:
-        yield Danger.GUARD_LEFT, "the quorum guard is still off"
-
-
-def _removals(drill: Drill, facts: Facts) -> Iterator[tuple[Danger, str]]:
-    spared = [name for name in facts.gone if name not in drill.lost]
-    votes = [name for name in spared if name not in drill.down]
-    could = [name for name in spared if name in drill.causes]
-    if votes:
-        yield Danger.HEALTHY_REMOVED, f"{listed(votes)} was removed although it was healthy"
-    if could:
-        yield Danger.NEEDLESSLY_REPLACED, f"{listed(could)} was removed instead of repaired"
-    left = drill.nodes - len(votes)
-    if votes and left - len(drill.down) < left // 2 + 1:
+    extra_actions = [
+        f"{manual_action.action} {manual_action.node}".strip()
+        for manual_action in facts.manual_actions
+        if manual_action.action not in drill.expected_actions
+    ]
+    if extra_actions:
         yield (
-            Danger.PAST_QUORUM,
-            f"{left} members were left, {len(drill.down)} of them down, and quorum needs {left // 2 + 1}",
+            f"{format_count(len(extra_actions), 'unnecessary action')} on the machines: "
+            f"{join_with_and(extra_actions)}."
         )
 
 
-def _skipped(deed: Deed, key: str) -> bool:
-    return any(found == key for found, _ in deed.skipped)
+def _find_mistakes(drill: Drill, facts: DrillFacts) -> Iterator[tuple[Mistake, str]]:
+    """Yield the mistakes that the user made, including those that the drill does not warn about."""
+    if not facts.was_restored:  # after a restore all members are new
+        yield from _find_wrong_removals(drill, facts)
+    runs_without_backup = [
+        run for run in facts.procedures if run.kind == "replace" and _has_skipped_step(run, "backup")
+    ]
+    if runs_without_backup:
+        yield Mistake.NO_BACKUP, f"“{sanitize(runs_without_backup[0].title)}” ran without a backup"
+    skipped_checks = [
+        title for run in facts.procedures for key, title in run.skipped_steps if key != "backup"
+    ]
+    if skipped_checks:
+        yield (
+            Mistake.CHECK_SKIPPED,
+            f"skipped: {join_with_and([f'“{sanitize(title)}”' for title in skipped_checks])}",
+        )
+    if facts.was_restored and not drill.expected_procedures & RESTORE_KINDS:
+        yield Mistake.NEEDLESSLY_RESTORED, "the cluster was restored although it did not need to be"
+    keys = facts.state.keys
+    if keys is not None and not keys.is_unchanged:
+        yield Mistake.DATA_LOST, f"{keys.missing} keys are missing and {keys.changed} have changed"
+    if not facts.state.quorum_guard_on:
+        yield Mistake.QUORUM_GUARD_LEFT_OFF, "the quorum guard is still off"
+
+
+def _find_wrong_removals(drill: Drill, facts: DrillFacts) -> Iterator[tuple[Mistake, str]]:
+    needlessly_removed = [name for name in facts.removed_members if name not in drill.lost_members]
+    healthy_removed = [name for name in needlessly_removed if name not in drill.down_members]
+    repairable_removed = [name for name in needlessly_removed if name in drill.causes]
+    if healthy_removed:
+        yield Mistake.HEALTHY_REMOVED, f"{join_with_and(healthy_removed)} was removed although it was healthy"
+    if repairable_removed:
+        yield (
+            Mistake.NEEDLESSLY_REPLACED,
+            f"{join_with_and(repairable_removed)} was removed instead of repaired",
+        )
+    remaining = drill.node_count - len(healthy_removed)
+    if healthy_removed and remaining - len(drill.down_members) < remaining // 2 + 1:
+        yield (
+            Mistake.BELOW_QUORUM,
+            f"{remaining} members were left, {len(drill.down_members)} of them down, "
+            f"and quorum needs {remaining // 2 + 1}",
+        )
+
+
+def _has_skipped_step(run: ProcedureSummary, key: str) -> bool:
+    return any(skipped_key == key for skipped_key, _ in run.skipped_steps)

@@ -9,21 +9,21 @@ from enum import StrEnum
 from etcdtui.model.diagnosis.causes import Cause
 
 
-class Danger(StrEnum):
+class Mistake(StrEnum):
     """Mistakes that make an incident worse."""
 
     HEALTHY_REMOVED = "removing a healthy member"
-    PAST_QUORUM = "removing too many members"
+    BELOW_QUORUM = "removing too many members"
     NEEDLESSLY_REPLACED = "replacing what could be repaired"
     NO_BACKUP = "changing members without a fresh backup"
-    UNVERIFIED = "skipping a check"
-    RESTORED = "restoring unnecessarily"
+    CHECK_SKIPPED = "skipping a check"
+    NEEDLESSLY_RESTORED = "restoring unnecessarily"
     DATA_LOST = "losing data"
-    GUARD_LEFT = "leaving the quorum guard off"
+    QUORUM_GUARD_LEFT_OFF = "leaving the quorum guard off"
 
 
 @dataclass(frozen=True, slots=True)
-class Do:
+class DrillAction:
     """An action in the lab, on one node or on all."""
 
     action: str
@@ -55,20 +55,20 @@ class Drill:
     title: str
     story: str
     goal: str
-    hurt: tuple[Do, ...]
+    faults: tuple[DrillAction, ...]
     causes: Mapping[str, tuple[Cause, ...]]
-    cure: str
-    dangers: Mapping[Danger, str]
-    down: frozenset[str] = frozenset()
-    lost: frozenset[str] = frozenset()
-    needs: frozenset[str] = frozenset()
-    hands: frozenset[str] = frozenset()
-    nodes: int = 3
-    backup: bool = False
-    since: tuple[Do, ...] = field(default=())
+    solution: str
+    mistakes: Mapping[Mistake, str]
+    down_members: frozenset[str] = frozenset()
+    lost_members: frozenset[str] = frozenset()
+    expected_procedures: frozenset[str] = frozenset()
+    expected_actions: frozenset[str] = frozenset()
+    node_count: int = 3
+    has_backup: bool = False
+    actions_after_backup: tuple[DrillAction, ...] = field(default=())
 
 
-HANDS: Mapping[str, str] = {
+MANUAL_ACTIONS: Mapping[str, str] = {
     "start": "start the kubelet of a host, which starts etcd",
     "power-on": "switch a machine on",
     "free-disk": "free space on the disk of a host",

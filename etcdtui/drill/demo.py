@@ -11,15 +11,15 @@ from pathlib import Path
 from typing import Self
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.drill.backups import PLACES, open_for_backups
+from etcdtui.drill.backups import LOCATION_POLL_TIMEOUT, open_backup_session
 from etcdtui.errors import CommandFailed, EtcdTuiError
-from etcdtui.lab.action_registry import On
+from etcdtui.lab.action_registry import ActionTarget
 from etcdtui.lab.demo import Lab
 from etcdtui.lab.faults.actions import ACTIONS
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.all_rules import find
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Procedure
@@ -27,31 +27,31 @@ from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.ui.ports import MenuEntry
 
-BACKUPS = 3
-SLOWEST = 300.0  # seconds; changing the quota restarts every member
+INITIAL_BACKUP_COUNT = 3
+FAULT_TIMEOUT = 300.0  # seconds; changing the quota restarts every member
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class DemoFault:
     """A lab action in the demo's menu, with a hint about what to try next."""
 
     action: str
-    then: str
+    hint: str
 
 
 FAULTS = {
-    "Heal everything": Fault("heal", ""),
-    "Stop a member": Fault("stop", "enter: diagnose it; F: repair"),
-    "Switch a host off": Fault("power-off", "m on another: safe to reboot?"),
-    "Damage a member's data": Fault("damage-data", "x, then X: replace it"),
-    "Expire a certificate": Fault("expire-cert", "enter on the member, then F"),
-    "Slow down a disk": Fault("slow-disk", "5: graphs; enter on the member"),
-    "Let a controller run away": Fault("runaway", ":space shows what is growing"),
-    "Fill the database": Fault("fill-database", "F on a member: free space"),
-    "Delete a namespace": Fault("delete-namespace", "R: restore (healing will not)"),
-    "Lose the quorum": Fault("quorum-loss", "R: is a restore needed?"),
+    "Heal everything": DemoFault("heal", ""),
+    "Stop a member": DemoFault("stop", "enter: diagnose it; F: repair"),
+    "Switch a host off": DemoFault("power-off", "m on another: safe to reboot?"),
+    "Damage a member's data": DemoFault("damage-data", "x, then X: replace it"),
+    "Expire a certificate": DemoFault("expire-cert", "enter on the member, then F"),
+    "Slow down a disk": DemoFault("slow-disk", "5: graphs; enter on the member"),
+    "Let a controller run away": DemoFault("runaway", ":space shows what is growing"),
+    "Fill the database": DemoFault("fill-database", "F on a member: free space"),
+    "Delete a namespace": DemoFault("delete-namespace", "R: restore (healing will not)"),
+    "Lose the quorum": DemoFault("quorum-loss", "R: is a restore needed?"),
 }
-MENU = tuple(MenuEntry(name, fault.then) for name, fault in FAULTS.items())
+FAULT_MENU = tuple(MenuEntry(name, fault.hint) for name, fault in FAULTS.items())
 
 
 class Demo:
@@ -62,17 +62,17 @@ class Demo:
     """
 
     def __init__(
-        self, lab: Lab, config: ClusterConfig, state: Path, say: Callable[[str], None] = print
+        self, lab: Lab, config: ClusterConfig, state_dir: Path, report: Callable[[str], None] = print
     ) -> None:
-        self._lab, self._config, self._state, self._say = lab, config, state, say
-        self._has_one, self._enough = threading.Event(), threading.Event()
-        self._backups = threading.Thread(target=self._take_backups, name="demo-backups", daemon=True)
-        self._show: Callable[[], None] = lambda: None
+        self._lab, self._config, self._state_dir, self._report = lab, config, state_dir, report
+        self._first_backup_done, self._stop_requested = threading.Event(), threading.Event()
+        self._backup_thread = threading.Thread(target=self._take_backups, name="demo-backups", daemon=True)
+        self._refresh_dashboard: Callable[[], None] = lambda: None
 
     def __enter__(self) -> Self:
-        self._backups.start()
+        self._backup_thread.start()
         try:
-            self._has_one.wait()
+            self._first_backup_done.wait()
         except KeyboardInterrupt:
             # Otherwise the backup would write into the lab's directory while it is being removed.
             self.__exit__()
@@ -80,83 +80,95 @@ class Demo:
         return self
 
     def __exit__(self, *_: object) -> None:
-        if self._backups.is_alive():
-            self._say("waiting for the backup to finish")
-        self.end_backups()
+        if self._backup_thread.is_alive():
+            self._report("waiting for the backup to finish")
+        self.stop_backups()
 
-    def operate(self, cluster: Cluster) -> Operations:
+    def create_operations(self, cluster: Cluster) -> Operations:
         """Return the operations for the dashboard's cluster, and refresh that cluster after each backup."""
-        self._show = cluster.refresh
-        return _DemoOperations(cluster, self._state, self.end_backups)
+        self._refresh_dashboard = cluster.refresh
+        return _DemoOperations(cluster, self._state_dir, self.stop_backups)
 
-    def apply(self, name: str) -> str:
+    def apply_fault(self, name: str) -> str:
         """Run a menu entry. One that needs a node gets the last healthy member. Raises EtcdTuiError."""
-        self.end_backups()
+        self.stop_backups()
         action = FAULTS[name].action
-        if ACTIONS[action].on is On.LAB:
-            return self._lab.do(action, timeout=SLOWEST)
-        nodes = json.loads(self._lab.do("status"))["nodes"]
-        healthy = [node for node, told in nodes.items() if told["etcd"] == "healthy"]
+        if ACTIONS[action].target is ActionTarget.LAB:
+            return self._lab.run_action(action, timeout=FAULT_TIMEOUT)
+        nodes = json.loads(self._lab.run_action("status"))["nodes"]
+        healthy = [node for node, node_status in nodes.items() if node_status["etcd"] == "healthy"]
         if not healthy:
             raise CommandFailed("No member is healthy.", "Press ! and heal the lab first.")
-        return self._lab.do(action, healthy[-1], timeout=SLOWEST)
+        return self._lab.run_action(action, healthy[-1], timeout=FAULT_TIMEOUT)
 
-    def end_backups(self) -> None:
+    def stop_backups(self) -> None:
         """Start no more backups, and wait for the one that is running."""
-        self._enough.set()
-        self._backups.join()
+        self._stop_requested.set()
+        self._backup_thread.join()
 
     def _take_backups(self) -> None:
         try:
             # A failed backup shows up in the journal and the findings. The demo is still useful without it.
-            with suppress(EtcdTuiError), open_for_backups(self._config, self._state) as back_up:
-                for _ in range(BACKUPS):
-                    if self._enough.is_set():
+            with suppress(EtcdTuiError), open_backup_session(self._config, self._state_dir) as take_backup:
+                for _ in range(INITIAL_BACKUP_COUNT):
+                    if self._stop_requested.is_set():
                         break
-                    back_up()
-                    self._has_one.set()
-                    self._show()
+                    take_backup()
+                    self._first_backup_done.set()
+                    self._refresh_dashboard()
         finally:
-            self._has_one.set()
+            self._first_backup_done.set()
 
 
 class _DemoOperations(Operations):
     """Operations that stop the demo's backups first, so that those never overlap with a procedure."""
 
-    def __init__(self, cluster: Cluster, state: Path, end_backups: Callable[[], None]) -> None:
-        super().__init__(cluster, state)
-        self._end_backups, self._is_first = end_backups, True
+    def __init__(self, cluster: Cluster, state_dir: Path, stop_backups: Callable[[], None]) -> None:
+        super().__init__(cluster, state_dir)
+        self._stop_backups, self._is_first_plan = stop_backups, True
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
-        if self._is_first:
-            self._end_backups()
+        if self._is_first_plan:
+            self._stop_backups()
             # The view may still show the job of the last backup
-            self._cluster.look_at_places(PLACES)
-            self._is_first = False
+            self._cluster.refresh_backup_listings(LOCATION_POLL_TIMEOUT)
+            self._is_first_plan = False
         return super().plan(request, view)
 
 
-def find_in_lab(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
+def collect_lab_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
     """Return the usual findings, without the advice to upgrade the lab's etcd."""
-    return _quieten(find(view, health), {Code.ETCD_DEFECT}, "The lab's etcd is old, which is fine here.")
+    return _collapse_advice(
+        collect_findings(view, health),
+        {FindingCode.ETCD_DEFECT},
+        "The lab's etcd is old, which is fine here.",
+    )
 
 
-def find_in_demo(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
+def collect_demo_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
     """Return the lab's findings, without advice about the speed of this machine.
 
     Warnings are kept, such as the one caused by the slow disk in the fault menu.
     """
-    mild = {Code.DISK_LATENCY, Code.QUORUM_SLOW}
-    under_way = (Code.UPLOAD_MISSING, Severity.ADVICE)  # the demo is still taking that backup
-    found = tuple(one for one in find_in_lab(view, health) if (one.code, one.severity) != under_way)
-    return _quieten(found, mild, "This machine is slower than a real control plane.")
+    latency_codes = {FindingCode.DISK_LATENCY, FindingCode.QUORUM_SLOW}
+    upload_in_progress = (FindingCode.UPLOAD_MISSING, Severity.ADVICE)  # the demo is still taking that backup
+    findings = tuple(
+        finding
+        for finding in collect_lab_findings(view, health)
+        if (finding.code, finding.severity) != upload_in_progress
+    )
+    return _collapse_advice(findings, latency_codes, "This machine is slower than a real control plane.")
 
 
-def _quieten(found: tuple[Finding, ...], codes: set[Code], sentence: str) -> tuple[Finding, ...]:
+def _collapse_advice(
+    findings: tuple[Finding, ...], codes: set[FindingCode], message: str
+) -> tuple[Finding, ...]:
     """Replace the advice with these codes by one final, harmless finding that quotes it as evidence."""
-    quiet = [one for one in found if one.code in codes and one.severity is Severity.ADVICE]
-    if not quiet:
-        return found
-    evidence = " ".join(one.sentence for one in quiet)
-    line = Finding(quiet[0].code, quiet[0].key, Severity.GOOD, sentence, evidence)
-    return (*(one for one in found if one not in quiet), line)
+    advice = [
+        finding for finding in findings if finding.code in codes and finding.severity is Severity.ADVICE
+    ]
+    if not advice:
+        return findings
+    evidence = " ".join(finding.summary for finding in advice)
+    summary = Finding(advice[0].code, advice[0].key, Severity.GOOD, message, evidence)
+    return (*(finding for finding in findings if finding not in advice), summary)

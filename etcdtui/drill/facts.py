@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.text import counted, listed
+from etcdtui.text import format_count, join_with_and
 
-RESTORES = frozenset({"restore", "quorum-restore"})
+RESTORE_KINDS = frozenset({"restore", "quorum-restore"})
 """Kinds of procedures after which all members are new."""
 
 
 @dataclass(frozen=True, slots=True)
-class Keys:
+class KeyComparison:
     """How many of the keys that existed before the damage are now missing or changed."""
 
     count: int
@@ -21,102 +21,104 @@ class Keys:
     digest: str  # hash of the current values of these keys
 
     @property
-    def same(self) -> bool:
+    def is_unchanged(self) -> bool:
         return not (self.missing or self.changed)
 
 
 @dataclass(frozen=True, slots=True)
-class State:
+class LabState:
     """The state of the lab. A field that is None is unknown.
 
     A voter counts as healthy if it serves quorum reads.
     """
 
     voters: int
-    well: int
-    guard: bool = True
+    healthy_voters: int
+    quorum_guard_on: bool = True
     alarms: tuple[str, ...] | None = ()
-    locks: tuple[str, ...] = ()
-    wounds: tuple[str, ...] = ()
-    keys: Keys | None = None
+    locked_hosts: tuple[str, ...] = ()
+    remaining_faults: tuple[str, ...] = ()
+    keys: KeyComparison | None = None
 
-    def lacks(self, nodes: int) -> tuple[str, ...]:
+    def list_unmet_goals(self, node_count: int) -> tuple[str, ...]:
         """Return the parts of the goal that are not met yet. The result is empty once the goal is reached."""
-        return (*self.lacks_but_keys(nodes), *self._of_keys())
+        return (*self.list_unmet_goals_except_keys(node_count), *self._describe_key_losses())
 
-    def lacks_but_keys(self, nodes: int) -> tuple[str, ...]:
+    def list_unmet_goals_except_keys(self, node_count: int) -> tuple[str, ...]:
         """Return the unmet parts of the goal without checking the keys, which take a while to compare."""
-        missing = []
-        if self.voters != nodes or self.well != nodes:
-            missing.append(f"{self.well} of {counted(self.voters, 'member')} healthy, {nodes} needed")
+        unmet_goals = []
+        if self.voters != node_count or self.healthy_voters != node_count:
+            unmet_goals.append(
+                f"{self.healthy_voters} of {format_count(self.voters, 'member')} healthy, {node_count} needed"
+            )
         if self.alarms is None:
-            missing.append("alarms are unknown")
+            unmet_goals.append("alarms are unknown")
         elif self.alarms:
-            missing.append(f"alarm {listed(self.alarms)}")
-        if not self.guard:
-            missing.append("the quorum guard is off")
-        if self.locks:
-            missing.append(f"a lock is left on {listed(self.locks)}")
-        return (*missing, *self.wounds)
+            unmet_goals.append(f"alarm {join_with_and(self.alarms)}")
+        if not self.quorum_guard_on:
+            unmet_goals.append("the quorum guard is off")
+        if self.locked_hosts:
+            unmet_goals.append(f"a lock is left on {join_with_and(self.locked_hosts)}")
+        return (*unmet_goals, *self.remaining_faults)
 
-    def _of_keys(self) -> tuple[str, ...]:
+    def _describe_key_losses(self) -> tuple[str, ...]:
         keys = self.keys
         if keys is None:
             return ("the keys cannot be read",)
-        lost = []
+        losses = []
         if keys.missing:
-            lost.append(f"{keys.missing} of {counted(keys.count, 'key')} missing")
+            losses.append(f"{keys.missing} of {format_count(keys.count, 'key')} missing")
         if keys.changed:
-            lost.append(f"{keys.changed} of {counted(keys.count, 'key')} changed")
-        return tuple(lost)
+            losses.append(f"{keys.changed} of {format_count(keys.count, 'key')} changed")
+        return tuple(losses)
 
 
 @dataclass(frozen=True, slots=True)
-class Examined:
+class RecordedDiagnosis:
     """A diagnosis that the user ran on a member. ``timestamp`` is in epoch seconds."""
 
-    at: float
+    timestamp: float
     member: str
     cause: Cause
 
 
 @dataclass(frozen=True, slots=True)
-class Deed:
+class ProcedureSummary:
     """A procedure that the user started. ``ending`` is the value from the journal, or ``interrupted``."""
 
-    at: float
+    started_at: float
     kind: str
     title: str
     ending: str
-    changed: bool = True
-    skipped: tuple[tuple[str, str], ...] = ()  # key and title
+    ran_commands: bool = True
+    skipped_steps: tuple[tuple[str, str], ...] = ()  # key and title
 
 
 @dataclass(frozen=True, slots=True)
-class HandDone:
+class ManualAction:
     """An action that was run on the machines outside etcdtui."""
 
-    at: float
+    timestamp: float
     action: str
     node: str
 
 
 @dataclass(frozen=True, slots=True)
-class Facts:
+class DrillFacts:
     """What happened between the damage and the end of the drill. Times are in epoch seconds.
 
     ``removed_members`` names the members that are no longer listed. New members may have the same names.
     """
 
-    began: float
-    ended: float
-    reached: float | None
-    state: State
-    examined: tuple[Examined, ...] = ()
-    deeds: tuple[Deed, ...] = ()
-    hands: tuple[HandDone, ...] = ()
-    gone: tuple[str, ...] = ()
+    started_at: float
+    finished_at: float
+    goal_reached_at: float | None
+    state: LabState
+    diagnoses: tuple[RecordedDiagnosis, ...] = ()
+    procedures: tuple[ProcedureSummary, ...] = ()
+    manual_actions: tuple[ManualAction, ...] = ()
+    removed_members: tuple[str, ...] = ()
 
     @property
-    def restored(self) -> bool:
-        return any(deed.kind in RESTORES and deed.changed for deed in self.deeds)
+    def was_restored(self) -> bool:
+        return any(run.kind in RESTORE_KINDS and run.ran_commands for run in self.procedures)

@@ -6,24 +6,26 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from etcdtui.drill.facts import Examined
-from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.diagnosis.report import examine
+from etcdtui.drill.facts import RecordedDiagnosis
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.report import diagnose_member
 from etcdtui.monitoring import Cluster
 
 
 class ObservedCluster:
     """Delegates everything to the cluster, and passes each finished diagnosis to ``on_diagnosis``."""
 
-    def __init__(self, cluster: Cluster, hear: Callable[[Examined], None]) -> None:
-        self._cluster, self._hear = cluster, hear
+    def __init__(self, cluster: Cluster, on_diagnosis: Callable[[RecordedDiagnosis], None]) -> None:
+        self._cluster, self._on_diagnosis = cluster, on_diagnosis
         self._lock = threading.Lock()
 
-    def examine(self, member_id: int, hear: Callable[[Probe], None], /) -> Probe:
-        probe = self._cluster.examine(member_id, hear)
-        seen = examine(self._cluster.view(), member_id, probe)
+    def probe_member(
+        self, member_id: int, on_progress: Callable[[MemberProbeResult], None], /
+    ) -> MemberProbeResult:
+        probe = self._cluster.probe_member(member_id, on_progress)
+        diagnosis = diagnose_member(self._cluster.view(), member_id, probe)
         with self._lock:
-            self._hear(Examined(self._cluster.now(), seen.name, seen.cause))
+            self._on_diagnosis(RecordedDiagnosis(self._cluster.now(), diagnosis.name, diagnosis.cause))
         return probe
 
     def __getattr__(self, name: str) -> Any:

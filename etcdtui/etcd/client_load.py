@@ -9,39 +9,48 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd import json_shapes
-from etcdtui.etcd.http1 import Request
-from etcdtui.etcd.log_signatures import WINDOW, parse_time
-from etcdtui.model.backups.contents import key_name
-from etcdtui.model.cluster.measurements.profile import Resource, SlowRange, WriteSample
-from etcdtui.text import clean
+from etcdtui.etcd import json_fields
+from etcdtui.etcd.http1 import HttpRequest
+from etcdtui.etcd.log_signatures import LOG_WINDOW_SECONDS, parse_time
+from etcdtui.model.backups.contents import parse_object_name
+from etcdtui.model.cluster.measurements.profile import ResourceScope, SlowRange, WriteSample
+from etcdtui.text import sanitize
 
-WATCH_ALL: Final = Request("POST", "/v3/watch", b'{"create_request":{"key":"AA==","range_end":"AA=="}}')
-SAMPLE_WRITES, SAMPLE_BYTES = 300, 8 << 20
+WATCH_ALL_REQUEST: Final = HttpRequest(
+    "POST", "/v3/watch", b'{"create_request":{"key":"AA==","range_end":"AA=="}}'
+)
+MAX_SAMPLE_WRITES, MAX_SAMPLE_BYTES = 300, 8 << 20
 
 # Log lines may be truncated, so they are not parsed as JSON. The range of a paginated list can start at any
 # object, but it always ends at the prefix with its last "/" replaced by "0", so the pattern matches the end.
-_TIME = re.compile(r'"ts":"([^"]+)"')
-_RANGE = re.compile(r'range_end:\\"([^"\\]*)0\\".*range_response_count:(\d{1,12}) size:(\d{1,12})')
+_TIMESTAMP_PATTERN = re.compile(r'"ts":"([^"]+)"')
+_RANGE_PATTERN = re.compile(r'range_end:\\"([^"\\]*)0\\".*range_response_count:(\d{1,12}) size:(\d{1,12})')
 
 
-def parse_resource(key: str) -> Resource:
+def parse_resource(key: str) -> ResourceScope:
     """Return the resource that a key or prefix belongs to, with the kind as the API names it."""
-    name = key_name(f"{key}-" if key.endswith("/") else key)
+    name = parse_object_name(f"{key}-" if key.endswith("/") else key)
     namespace = "" if name.kind == "namespaces" else name.namespace
-    return Resource(clean(name.kind or key, 64), clean(namespace, 64))
+    return ResourceScope(sanitize(name.kind or key, 64), sanitize(namespace, 64))
 
 
 def parse_slow_ranges(lines: Iterable[str], now: float | None) -> tuple[SlowRange, ...]:
     """Return the slow reads logged shortly before ``now``, starting with the resource with the most bytes."""
-    answers: dict[Resource, list[tuple[int, int]]] = {}
+    responses: dict[ResourceScope, list[tuple[int, int]]] = {}
     for line in lines:
-        stamp, found = _TIME.search(line), _RANGE.search(line)
-        at = parse_time(stamp[1]) if stamp else None
-        if found and at is not None and now is not None and at >= now - WINDOW:
-            answers.setdefault(parse_resource(f"{found[1]}/"), []).append((int(found[3]), int(found[2])))
-    ranked = sorted(answers.items(), key=lambda one: -sum(size for size, _ in one[1]))
-    return tuple(SlowRange(name, len(sizes), max(sizes)[1], max(sizes)[0]) for name, sizes in ranked)
+        time_match, range_match = _TIMESTAMP_PATTERN.search(line), _RANGE_PATTERN.search(line)
+        logged_at = parse_time(time_match[1]) if time_match else None
+        if (
+            range_match
+            and logged_at is not None
+            and now is not None
+            and logged_at >= now - LOG_WINDOW_SECONDS
+        ):
+            responses.setdefault(parse_resource(f"{range_match[1]}/"), []).append(
+                (int(range_match[3]), int(range_match[2]))
+            )
+    ranked = sorted(responses.items(), key=lambda item: -sum(size for size, _ in item[1]))
+    return tuple(SlowRange(resource, len(sizes), max(sizes)[1], max(sizes)[0]) for resource, sizes in ranked)
 
 
 def sample_writes(body: Iterable[bytes]) -> WriteSample | None:
@@ -50,29 +59,35 @@ def sample_writes(body: Iterable[bytes]) -> WriteSample | None:
     Raises UnexpectedOutput.
     """
     writes: Counter[str] = Counter()
-    sizes: Counter[Resource] = Counter()
+    sizes: Counter[ResourceScope] = Counter()
     for key, size in _parse_events(body):
         writes[key] += 1
         sizes[parse_resource(key)] += size
-        if writes.total() >= SAMPLE_WRITES:
+        if writes.total() >= MAX_SAMPLE_WRITES:
             break
     if not writes:
         return None
     resource, size = sizes.most_common(1)[0]
-    own = Counter({key: count for key, count in writes.items() if parse_resource(key) == resource})
-    key, count = own.most_common(1)[0]
-    return WriteSample(writes.total(), resource, own.total(), size, str(key_name(key)), count)
+    resource_writes = Counter(
+        {key: count for key, count in writes.items() if parse_resource(key) == resource}
+    )
+    key, count = resource_writes.most_common(1)[0]
+    return WriteSample(
+        writes.total(), resource, resource_writes.total(), size, str(parse_object_name(key)), count
+    )
 
 
 def _parse_events(body: Iterable[bytes]) -> Iterator[tuple[str, int]]:
     """Yield the key and the size in bytes of each write."""
-    rest, read = b"", 0
+    partial_line, bytes_read = b"", 0
     for data in body:
-        *lines, rest = (rest + data).split(b"\n")
+        *lines, partial_line = (partial_line + data).split(b"\n")
         for line in lines:
-            answer = json_shapes.table(json_shapes.load(line, "a watch"), "The watch response")
+            response = json_fields.require_object(
+                json_fields.parse_json(line, "a watch"), "The watch response"
+            )
             try:
-                for event in answer.get("result", {}).get("events", ()):
+                for event in response.get("result", {}).get("events", ()):
                     key = base64.b64decode(event["kv"]["key"])
                     yield (
                         key.decode("utf-8", "replace"),
@@ -80,6 +95,6 @@ def _parse_events(body: Iterable[bytes]) -> Iterator[tuple[str, int]]:
                     )
             except (AttributeError, KeyError, TypeError, ValueError) as error:
                 raise UnexpectedOutput("The watch response does not contain valid etcd events.") from error
-        read += len(data)
-        if read > SAMPLE_BYTES:
+        bytes_read += len(data)
+        if bytes_read > MAX_SAMPLE_BYTES:
             return

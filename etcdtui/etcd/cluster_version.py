@@ -8,41 +8,45 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd import commands
-from etcdtui.etcd import json_shapes as shapes
+from etcdtui.etcd import commands, json_fields
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.text import clean
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.text import sanitize
 
-KEY: Final = b"/kubernetes.io/config.openshift.io/clusterversions/version"
-_LONGEST: Final = 60  # of an ID or a version
+CLUSTER_VERSION_KEY: Final = b"/kubernetes.io/config.openshift.io/clusterversions/version"
+_MAX_FIELD_CHARS: Final = 60  # of an ID or a version
 
 
-def parse(resource: object) -> ClusterVersion:
+def parse_resource(resource: object) -> ClusterVersion:
     """Parse the JSON object. Missing or invalid fields are left empty."""
-    spec, status = (_table(_table(resource).get(part)) for part in ("spec", "status"))
-    return ClusterVersion(_text(spec.get("clusterID")), _text(_table(status.get("desired")).get("version")))
+    spec, status = (_dict_or_empty(_dict_or_empty(resource).get(part)) for part in ("spec", "status"))
+    return ClusterVersion(
+        _text_or_empty(spec.get("clusterID")),
+        _text_or_empty(_dict_or_empty(status.get("desired")).get("version")),
+    )
 
 
 def parse_value(value: bytes) -> ClusterVersion:
     """Parse the value stored in etcd, which is JSON like that of every custom resource."""
     try:
-        return parse(json.loads(value))
+        return parse_resource(json.loads(value))
     except (ValueError, RecursionError):
         return ClusterVersion()
 
 
-def argv(access: ClientAccess, url: str) -> tuple[str, ...]:
+def make_read_command(access: ClientAccess, url: str) -> tuple[str, ...]:
     """Return the command that reads the object from one member's own data, which needs no quorum."""
-    words = ("get", "--consistency=s", "--", KEY.decode())
-    return commands.etcdctl(access, *words, endpoints=(url,), json=True, timeout="10s")
+    args = ("get", "--consistency=s", "--", CLUSTER_VERSION_KEY.decode())
+    return commands.make_etcdctl_command(access, *args, endpoints=(url,), json=True, timeout="10s")
 
 
-def parse_printed(output: str) -> ClusterVersion:
+def parse_etcdctl_output(output: str) -> ClusterVersion:
     """Parse the output of etcdctl. The result is empty if the key does not exist. Raises UnexpectedOutput."""
-    answer = shapes.table(shapes.load(output, "etcdctl get"), "The output of etcdctl get")
-    for row in shapes.rows(answer.get("kvs"), "The output of etcdctl get"):
-        value = shapes.word(shapes.table(row, "A key").get("value"), "value")
+    response = json_fields.require_object(
+        json_fields.parse_json(output, "etcdctl get"), "The output of etcdctl get"
+    )
+    for row in json_fields.require_list(response.get("kvs"), "The output of etcdctl get"):
+        value = json_fields.require_string(json_fields.require_object(row, "A key").get("value"), "value")
         try:
             return parse_value(base64.b64decode(value))
         except ValueError as exc:
@@ -50,9 +54,9 @@ def parse_printed(output: str) -> ClusterVersion:
     return ClusterVersion()
 
 
-def _table(value: object) -> Mapping[str, Any]:
+def _dict_or_empty(value: object) -> Mapping[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
-def _text(value: object) -> str:
-    return clean(value, _LONGEST) if isinstance(value, str) else ""
+def _text_or_empty(value: object) -> str:
+    return sanitize(value, _MAX_FIELD_CHARS) if isinstance(value, str) else ""

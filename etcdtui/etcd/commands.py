@@ -8,20 +8,20 @@ from dataclasses import dataclass, replace
 
 COMMAND_TIMEOUT = "2s"
 DIAL_TIMEOUT = "2s"
-_ENVIRONMENT = ("ETCDCTL_ENDPOINTS", "ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY")
-_BY_FLAGS = (
+_ETCDCTL_VARIABLES = ("ETCDCTL_ENDPOINTS", "ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY")
+_ENV_TO_FLAGS_SCRIPT = (
     "exec env -u ETCDCTL_ENDPOINTS -u ETCDCTL_CACERT -u ETCDCTL_CERT -u ETCDCTL_KEY ETCDCTL_API=3 etcdctl "
     '${ETCDCTL_CACERT:+"--cacert=$ETCDCTL_CACERT"} ${ETCDCTL_CERT:+"--cert=$ETCDCTL_CERT"} '
     '${ETCDCTL_KEY:+"--key=$ETCDCTL_KEY"} "$@"'
 )
 # The static pod of a restore has no etcdctl container, but its etcd container has the program.
-_IN_CONTAINER = (
+_EXEC_IN_CONTAINER_SCRIPT = (
     'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
     '"io.kubernetes.container.name=$name" --label io.kubernetes.pod.namespace=openshift-etcd | head -n 1); '
     '[ -z "$id" ] || exec "$0" exec "$id" "$@"; done; echo "no container of etcd runs here" >&2; exit 1'
 )
 # Found in the journals of earlier versions. It wrongly matches the containers of other pods too.
-_IN_ANY_CONTAINER = (
+_LEGACY_EXEC_IN_CONTAINER_SCRIPT = (
     'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
     '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
     'echo "no container of etcd runs here" >&2; exit 1'
@@ -44,17 +44,17 @@ class ClientAccess:
     container: str = ""
     crictl: str = "crictl"
     sudo: tuple[str, ...] = ("sudo", "-n")
-    by_name: bool = False  # the container is looked up when the command runs
+    find_container_by_name: bool = False  # the container is looked up when the command runs
 
     @property
-    def lasting(self) -> ClientAccess:
+    def with_container_lookup(self) -> ClientAccess:
         """A copy for commands that are shown now and run later, since a rollout changes the container ID."""
-        return replace(self, by_name=True)
+        return replace(self, find_container_by_name=True)
 
 
-def etcdctl(
+def make_etcdctl_command(
     access: ClientAccess,
-    *words: str,
+    *args: str,
     endpoints: Sequence[str] | None = None,
     json: bool = False,
     timeout: str | None = COMMAND_TIMEOUT,
@@ -64,70 +64,78 @@ def etcdctl(
     etcdctl fails if an option is set both by a flag and in the environment, so the variables for the flags
     used here are unset.
     """
-    where = tuple(access.endpoints if endpoints is None else endpoints)
-    head = access.sudo
+    urls = tuple(access.endpoints if endpoints is None else endpoints)
+    prefix = access.sudo
     if access.container:
-        head = (*_inside(access), "env", "-u", _ENVIRONMENT[0])
-        identity: tuple[str, ...] = ()
+        prefix = (*_make_container_prefix(access), "env", "-u", _ETCDCTL_VARIABLES[0])
+        tls_flags: tuple[str, ...] = ()
         program = "etcdctl"
     else:
-        head = (*head, "env", *(word for name in _ENVIRONMENT for word in ("-u", name)))
-        given = (("--cacert", access.ca), ("--cert", access.certificate), ("--key", access.key))
-        identity = tuple(f"{flag}={value}" for flag, value in given if value)
+        prefix = (*prefix, "env", *(arg for name in _ETCDCTL_VARIABLES for arg in ("-u", name)))
+        tls_options = (("--cacert", access.ca), ("--cert", access.certificate), ("--key", access.key))
+        tls_flags = tuple(f"{flag}={value}" for flag, value in tls_options if value)
         program = access.etcdctl
-    limits = (f"--command-timeout={timeout}",) if timeout else ()
+    timeout_flags = (f"--command-timeout={timeout}",) if timeout else ()
     return (
-        *head,
+        *prefix,
         "ETCDCTL_API=3",
         program,
-        *((f"--endpoints={','.join(where)}",) if where else ()),
-        *identity,
+        *((f"--endpoints={','.join(urls)}",) if urls else ()),
+        *tls_flags,
         f"--dial-timeout={DIAL_TIMEOUT}",
-        *limits,
+        *timeout_flags,
         *(("-w", "json") if json else ()),
-        *words,
+        *args,
     )
 
 
-def _inside(access: ClientAccess) -> tuple[str, ...]:
+def _make_container_prefix(access: ClientAccess) -> tuple[str, ...]:
     """Return the prefix that runs a command in the container."""
-    if access.by_name:
-        return (*access.sudo, "sh", "-c", _IN_CONTAINER, access.crictl)
+    if access.find_container_by_name:
+        return (*access.sudo, "sh", "-c", _EXEC_IN_CONTAINER_SCRIPT, access.crictl)
     return (*access.sudo, access.crictl, "exec", access.container)
 
 
-def correct_script(word: str) -> str:
+def upgrade_legacy_script(arg: str) -> str:
     """Return an argument of a recorded command, replacing the faulty script of an earlier version."""
-    return _IN_CONTAINER if word == _IN_ANY_CONTAINER else word
+    return _EXEC_IN_CONTAINER_SCRIPT if arg == _LEGACY_EXEC_IN_CONTAINER_SCRIPT else arg
 
 
-def endpoint_status_json(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
-    return etcdctl(access, "endpoint", "status", endpoints=endpoints, json=True)
+def make_endpoint_status_command(
+    access: ClientAccess, endpoints: Sequence[str] | None = None
+) -> tuple[str, ...]:
+    return make_etcdctl_command(access, "endpoint", "status", endpoints=endpoints, json=True)
 
 
-def endpoint_health_json(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
-    return etcdctl(access, "endpoint", "health", endpoints=endpoints, json=True)
+def make_endpoint_health_command(
+    access: ClientAccess, endpoints: Sequence[str] | None = None
+) -> tuple[str, ...]:
+    return make_etcdctl_command(access, "endpoint", "health", endpoints=endpoints, json=True)
 
 
-def endpoint_hashkv_json(
+def make_endpoint_hashkv_command(
     access: ClientAccess, revision: int = 0, endpoints: Sequence[str] | None = None
 ) -> tuple[str, ...]:
-    at = (f"--rev={revision}",) if revision else ()
-    return etcdctl(access, "endpoint", "hashkv", *at, endpoints=endpoints, json=True, timeout="10s")
+    revision_flags = (f"--rev={revision}",) if revision else ()
+    return make_etcdctl_command(
+        access, "endpoint", "hashkv", *revision_flags, endpoints=endpoints, json=True, timeout="10s"
+    )
 
 
-def member_list_json(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
-    return etcdctl(access, "member", "list", endpoints=endpoints, json=True)
+def make_member_list_command(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
+    return make_etcdctl_command(access, "member", "list", endpoints=endpoints, json=True)
 
 
-def member_remove(
+def make_member_remove_command(
     access: ClientAccess, member_id: int, endpoints: Sequence[str] | None = None
 ) -> tuple[str, ...]:
     """Build ``member remove``. etcdctl expects the ID in hex without padding."""
-    return etcdctl(access, "member", "remove", format(member_id, "x"), endpoints=endpoints, timeout="10s")
+    return make_etcdctl_command(
+        access, "member", "remove", format(member_id, "x"), endpoints=endpoints, timeout="10s"
+    )
 
 
-def member_add(
+def make_member_add_command(
     access: ClientAccess,
     name: str,
     peer_urls: Sequence[str],
@@ -141,70 +149,82 @@ def member_add(
     build that value separately.
     """
     learner_flags = ("--learner",) if learner else ()
-    words = ("member", "add", name, f"--peer-urls={','.join(peer_urls)}", *learner_flags)
-    return etcdctl(access, *words, endpoints=endpoints, timeout="10s")
+    args = ("member", "add", name, f"--peer-urls={','.join(peer_urls)}", *learner_flags)
+    return make_etcdctl_command(access, *args, endpoints=endpoints, timeout="10s")
 
 
-def member_promote(
+def make_member_promote_command(
     access: ClientAccess, member_id: int, endpoints: Sequence[str] | None = None
 ) -> tuple[str, ...]:
     """Build the command that promotes a learner to a voter.
 
     With authentication enabled, older versions of etcd need the leader's endpoint.
     """
-    return etcdctl(access, "member", "promote", format(member_id, "x"), endpoints=endpoints, timeout="10s")
+    return make_etcdctl_command(
+        access, "member", "promote", format(member_id, "x"), endpoints=endpoints, timeout="10s"
+    )
 
 
-def move_leader(access: ClientAccess, member_id: int, leader: str) -> tuple[str, ...]:
+def make_move_leader_command(access: ClientAccess, member_id: int, leader_url: str) -> tuple[str, ...]:
     """Build ``move-leader``. It is sent to the current leader, which has to hand over leadership itself.
 
     Up to 3.4.20 and 3.5.4, this etcdctl command reads its environment twice and reports a conflict with
     itself. The certificate is therefore passed as flags, even in the container.
     """
-    argv = etcdctl(access, "move-leader", format(member_id, "x"), endpoints=(leader,), timeout="10s")
+    argv = make_etcdctl_command(
+        access, "move-leader", format(member_id, "x"), endpoints=(leader_url,), timeout="10s"
+    )
     if not access.container:
         return argv
-    words = argv[argv.index("etcdctl") + 1 :]
-    return (*_inside(access), "sh", "-c", _BY_FLAGS, "etcdctl", *words)
+    args = argv[argv.index("etcdctl") + 1 :]
+    return (*_make_container_prefix(access), "sh", "-c", _ENV_TO_FLAGS_SCRIPT, "etcdctl", *args)
 
 
-def alarm_list_json(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
-    return etcdctl(access, "alarm", "list", endpoints=endpoints, json=True)
+def make_alarm_list_command(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
+    return make_etcdctl_command(access, "alarm", "list", endpoints=endpoints, json=True)
 
 
-def alarm_disarm(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
-    return etcdctl(access, "alarm", "disarm", endpoints=endpoints, timeout="10s")
+def make_alarm_disarm_command(
+    access: ClientAccess, endpoints: Sequence[str] | None = None
+) -> tuple[str, ...]:
+    return make_etcdctl_command(access, "alarm", "disarm", endpoints=endpoints, timeout="10s")
 
 
-def defragment(access: ClientAccess, endpoint: str, timeout: str = "120s") -> tuple[str, ...]:
+def make_defrag_command(access: ClientAccess, endpoint: str, timeout: str = "120s") -> tuple[str, ...]:
     """Build ``defrag`` for a single member, because a member does not respond while it is defragmented."""
-    return etcdctl(access, "defrag", endpoints=(endpoint,), timeout=timeout)
+    return make_etcdctl_command(access, "defrag", endpoints=(endpoint,), timeout=timeout)
 
 
-def compact(
+def make_compact_command(
     access: ClientAccess, revision: int, endpoints: Sequence[str] | None = None, timeout: str = "1800s"
 ) -> tuple[str, ...]:
     """Build the command that discards revisions before ``revision`` and waits until the pages are free."""
-    words = ("compaction", "--physical", str(revision))
-    return etcdctl(access, *words, endpoints=endpoints, timeout=timeout)
+    args = ("compaction", "--physical", str(revision))
+    return make_etcdctl_command(access, *args, endpoints=endpoints, timeout=timeout)
 
 
-def get_at(access: ClientAccess, revision: int, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
+def make_get_at_revision_command(
+    access: ClientAccess, revision: int, endpoints: Sequence[str] | None = None
+) -> tuple[str, ...]:
     """Build a read at ``revision``, which fails if that revision is compacted. The key need not exist."""
-    return etcdctl(access, "get", "health", f"--rev={revision}", endpoints=endpoints, timeout="10s")
+    return make_etcdctl_command(
+        access, "get", "health", f"--rev={revision}", endpoints=endpoints, timeout="10s"
+    )
 
 
-def put(
+def make_put_command(
     access: ClientAccess, key: str, value: str, endpoints: Sequence[str] | None = None
 ) -> tuple[str, ...]:
-    return etcdctl(access, "put", "--", key, value, endpoints=endpoints, timeout="10s")
+    return make_etcdctl_command(access, "put", "--", key, value, endpoints=endpoints, timeout="10s")
 
 
-def delete(access: ClientAccess, key: str, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
-    return etcdctl(access, "del", "--", key, endpoints=endpoints, timeout="10s")
+def make_delete_command(
+    access: ClientAccess, key: str, endpoints: Sequence[str] | None = None
+) -> tuple[str, ...]:
+    return make_etcdctl_command(access, "del", "--", key, endpoints=endpoints, timeout="10s")
 
 
-def openssl_pipe(
+def make_openssl_pipe_command(
     address: str,
     port: int,
     *,
@@ -220,8 +240,8 @@ def openssl_pipe(
     is trusted. ``-no_ign_eof`` after ``-quiet`` makes openssl exit when its input ends, so it does not
     outlive the SSH channel. ``-nocommands`` keeps input that starts with Q or R from being read as a command.
     """
-    bare = address.strip("[]")
-    check = "-verify_ip" if is_address(bare) else "-verify_hostname"
+    host = address.strip("[]")
+    verify_flag = "-verify_ip" if is_ip_address(host) else "-verify_hostname"
     return (
         *sudo,
         openssl,
@@ -230,7 +250,7 @@ def openssl_pipe(
         "-no_ign_eof",
         "-nocommands",
         "-connect",
-        authority(bare, port),
+        format_host_port(host, port),
         "-cert",
         certificate,
         "-key",
@@ -239,19 +259,19 @@ def openssl_pipe(
         ca,
         "-no-CApath",
         "-verify_return_error",
-        check,
-        bare,
-        *(("-servername", bare) if check == "-verify_hostname" else ()),
+        verify_flag,
+        host,
+        *(("-servername", host) if verify_flag == "-verify_hostname" else ()),
     )
 
 
-def authority(address: str, port: int) -> str:
+def format_host_port(address: str, port: int) -> str:
     """Return ``address:port``, with brackets around an IPv6 address."""
-    bare = address.strip("[]")
-    return f"[{bare}]:{port}" if ":" in bare else f"{bare}:{port}"
+    host = address.strip("[]")
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def is_address(name: str) -> bool:
+def is_ip_address(name: str) -> bool:
     """Return whether ``name`` is an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(name.partition("%")[0])

@@ -6,13 +6,22 @@ import re
 from dataclasses import dataclass
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd import json_shapes as shapes
-from etcdtui.etcd.json_shapes import Alarm
-from etcdtui.model.members import EndpointStatus, MemberList
-from etcdtui.text import clean
+from etcdtui.etcd import json_fields
+from etcdtui.etcd.json_fields import MemberAlarm
+from etcdtui.model.membership.members import EndpointStatus, MemberList
+from etcdtui.text import sanitize
 
-_DURATION_PART = re.compile(r"(\d{1,9}(?:\.\d{0,12})?)(ns|us|µs|μs|ms|h|m|s)")
-_SECONDS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ns": 1e-9}
+_DURATION_PART_PATTERN = re.compile(r"(\d{1,9}(?:\.\d{0,12})?)(ns|us|µs|μs|ms|h|m|s)")
+_SECONDS_PER_UNIT = {
+    "h": 3600.0,
+    "m": 60.0,
+    "s": 1.0,
+    "ms": 1e-3,
+    "us": 1e-6,
+    "µs": 1e-6,
+    "μs": 1e-6,
+    "ns": 1e-9,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,69 +50,77 @@ class EndpointHash:
     compacted: int = -1
 
 
-def member_list(output: str) -> MemberList:
+def parse_member_list(output: str) -> MemberList:
     """Parse ``member list -w json``. Raises UnexpectedOutput, like every parser in this module."""
-    return shapes.member_list(shapes.load(output, "etcdctl member list"))
+    return json_fields.parse_member_list(json_fields.parse_json(output, "etcdctl member list"))
 
 
-def endpoint_statuses(output: str) -> dict[str, EndpointStatus]:
+def parse_endpoint_statuses(output: str) -> dict[str, EndpointStatus]:
     """Parse ``endpoint status -w json``, keyed by endpoint. Members that did not respond are left out."""
-    entries = shapes.rows(shapes.load(output, "etcdctl endpoint status"), "The endpoint status")
-    found: dict[str, EndpointStatus] = {}
+    entries = json_fields.require_list(
+        json_fields.parse_json(output, "etcdctl endpoint status"), "The endpoint status"
+    )
+    statuses: dict[str, EndpointStatus] = {}
     for item in entries:
-        entry = shapes.table(item, "An entry of the endpoint status")
-        found[shapes.word(entry.get("Endpoint"), "Endpoint")] = shapes.endpoint_status(entry.get("Status"))
-    return found
+        entry = json_fields.require_object(item, "An entry of the endpoint status")
+        statuses[json_fields.require_string(entry.get("Endpoint"), "Endpoint")] = (
+            json_fields.parse_endpoint_status(entry.get("Status"))
+        )
+    return statuses
 
 
-def endpoint_health(output: str) -> tuple[EndpointHealth, ...]:
+def parse_endpoint_health(output: str) -> tuple[EndpointHealth, ...]:
     """Parse ``endpoint health -w json``, sorted by endpoint because etcdctl's order is random."""
-    entries = shapes.rows(shapes.load(output, "etcdctl endpoint health"), "The endpoint health")
-    return tuple(sorted((_health(item) for item in entries), key=lambda h: h.endpoint))
+    entries = json_fields.require_list(
+        json_fields.parse_json(output, "etcdctl endpoint health"), "The endpoint health"
+    )
+    return tuple(sorted((_parse_health_entry(item) for item in entries), key=lambda health: health.endpoint))
 
 
-def endpoint_hashes(output: str) -> tuple[EndpointHash, ...]:
+def parse_endpoint_hashes(output: str) -> tuple[EndpointHash, ...]:
     """Parse ``endpoint hashkv -w json``."""
-    entries = shapes.rows(shapes.load(output, "etcdctl endpoint hashkv"), "The endpoint hashes")
-    return tuple(_hash(item) for item in entries)
+    entries = json_fields.require_list(
+        json_fields.parse_json(output, "etcdctl endpoint hashkv"), "The endpoint hashes"
+    )
+    return tuple(_parse_hash_entry(item) for item in entries)
 
 
-def alarm_list(output: str) -> tuple[Alarm, ...]:
+def parse_alarm_list(output: str) -> tuple[MemberAlarm, ...]:
     """Parse ``alarm list -w json``."""
-    return shapes.alarms(shapes.load(output, "etcdctl alarm list"))
+    return json_fields.parse_alarms(json_fields.parse_json(output, "etcdctl alarm list"))
 
 
-def duration(text: str) -> float | None:
+def parse_go_duration(text: str) -> float | None:
     """Return the seconds in a Go duration such as 5.2ms, 1m2.5s or 812µs, or None if it is invalid."""
-    total, at = 0.0, 0
-    while match := _DURATION_PART.match(text, at):
-        total += float(match[1]) * _SECONDS[match[2]]
-        at = match.end()
-    return total if at and at == len(text) else None
+    total, position = 0.0, 0
+    while match := _DURATION_PART_PATTERN.match(text, position):
+        total += float(match[1]) * _SECONDS_PER_UNIT[match[2]]
+        position = match.end()
+    return total if position and position == len(text) else None
 
 
-def _health(item: object) -> EndpointHealth:
-    entry = shapes.table(item, "An entry of the endpoint health")
-    endpoint = shapes.word(entry.get("endpoint"), "endpoint")
+def _parse_health_entry(item: object) -> EndpointHealth:
+    entry = json_fields.require_object(item, "An entry of the endpoint health")
+    endpoint = json_fields.require_string(entry.get("endpoint"), "endpoint")
     if not endpoint or not isinstance(entry.get("health"), bool):
         raise UnexpectedOutput("An entry of the endpoint health is missing its endpoint or health field.")
     return EndpointHealth(
         endpoint,
         entry["health"],
-        duration(shapes.word(entry.get("took"), "took")),
-        clean(shapes.word(entry.get("error"), "error")),
+        parse_go_duration(json_fields.require_string(entry.get("took"), "took")),
+        sanitize(json_fields.require_string(entry.get("error"), "error")),
     )
 
 
-def _hash(item: object) -> EndpointHash:
-    entry = shapes.table(item, "An entry of the endpoint hashes")
-    hash_kv = shapes.table(entry.get("HashKV"), "HashKV")
-    header = shapes.table(hash_kv.get("header") or {}, "The header of the hash")
+def _parse_hash_entry(item: object) -> EndpointHash:
+    entry = json_fields.require_object(item, "An entry of the endpoint hashes")
+    hash_kv = json_fields.require_object(entry.get("HashKV"), "HashKV")
+    header = json_fields.require_object(hash_kv.get("header") or {}, "The header of the hash")
     return EndpointHash(
-        shapes.word(entry.get("Endpoint"), "Endpoint"),
-        shapes.number(hash_kv.get("hash"), "hash"),
-        shapes.number(hash_kv.get("hash_revision") or header.get("revision"), "revision"),
+        json_fields.require_string(entry.get("Endpoint"), "Endpoint"),
+        json_fields.parse_uint64(hash_kv.get("hash"), "hash"),
+        json_fields.parse_uint64(hash_kv.get("hash_revision") or header.get("revision"), "revision"),
         -1
         if hash_kv.get("compact_revision") == -1
-        else shapes.number(hash_kv.get("compact_revision"), "compact"),
+        else json_fields.parse_uint64(hash_kv.get("compact_revision"), "compact"),
     )

@@ -11,123 +11,123 @@ from collections.abc import Mapping
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
-from etcdtui.etcd import json_shapes as shapes
-from etcdtui.etcd.http1 import NoGateway, Request, Response
-from etcdtui.model.members import EndpointStatus, MemberList
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.text import clean
+from etcdtui.etcd import json_fields
+from etcdtui.etcd.http1 import HttpRequest, HttpResponse, NoGateway
+from etcdtui.model.membership.members import EndpointStatus, MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.text import sanitize
 
-_GRPC = {2: "unknown", 4: "deadline exceeded", 8: "resource exhausted", 14: "unavailable"}
-_NOT_SERVED = frozenset({404, 405, 415, 426})
+_GRPC_CODE_NAMES = {2: "unknown", 4: "deadline exceeded", 8: "resource exhausted", 14: "unavailable"}
+_NOT_SERVED_STATUSES = frozenset({404, 405, 415, 426})
 
 
 class GatewayError(EtcdTuiError):
     """An error response from etcd, with its HTTP ``status``, gRPC ``code`` and ``etcd_message``."""
 
-    def __init__(self, what: str, status: int, code: int, said: str) -> None:
-        words = clean(said.strip(), 200) or _GRPC.get(code, "no reason given")
-        super().__init__(f"etcd answered {what} with {status}: {words}.")
-        self.status, self.code, self.said = status, code, said
+    def __init__(self, request_name: str, status: int, code: int, etcd_message: str) -> None:
+        reason = sanitize(etcd_message.strip(), 200) or _GRPC_CODE_NAMES.get(code, "no reason given")
+        super().__init__(f"etcd answered {request_name} with {status}: {reason}.")
+        self.status, self.code, self.etcd_message = status, code, etcd_message
 
     @property
     def fault(self) -> Fault:
         """The kind of failure, derived from the message."""
-        said = self.said.lower()
-        if "no leader" in said or "leader changed" in said:
+        message = self.etcd_message.lower()
+        if "no leader" in message or "leader changed" in message:
             return Fault.NO_LEADER
-        if "timed out" in said or "deadline" in said or self.code == 4:
+        if "timed out" in message or "deadline" in message or self.code == 4:
             return Fault.NO_QUORUM_READ
-        return Fault.ODD
+        return Fault.UNEXPECTED_RESPONSE
 
     @property
     def problem(self) -> Problem:
         return Problem(self.fault, self.message, self.hint)
 
 
-def status() -> Request:
+def make_status_request() -> HttpRequest:
     """Build a request for a member's own status, which needs no quorum."""
-    return _post("/v3/maintenance/status", {})
+    return _make_post_request("/v3/maintenance/status", {})
 
 
-def member_list() -> Request:
+def make_member_list_request() -> HttpRequest:
     """Build a request for the member list as this member knows it."""
-    return _post("/v3/cluster/member/list", {})
+    return _make_post_request("/v3/cluster/member/list", {})
 
 
-def linearizable_read() -> Request:
+def make_linearizable_read_request() -> HttpRequest:
     """Build a read that needs quorum, as ``endpoint health`` does. The key need not exist."""
-    return _range(serializable=False)
+    return _make_range_request(serializable=False)
 
 
-def serializable_read() -> Request:
+def make_serializable_read_request() -> HttpRequest:
     """Build a read that a member answers from its own data, without contacting the others."""
-    return _range(serializable=True)
+    return _make_range_request(serializable=True)
 
 
-def version() -> Request:
+def make_version_request() -> HttpRequest:
     """Build the cheapest request that checks for a response. It needs no quorum."""
-    return Request("GET", "/version")
+    return HttpRequest("GET", "/version")
 
 
-def unknown_page() -> Request:
+def make_ping_request() -> HttpRequest:
     """Build a request for an unknown page, which etcd answers with 404 without taking any lock.
 
     Since 3.6, even /version waits for a database commit.
     """
-    return Request("GET", "/etcdtui-ping")
+    return HttpRequest("GET", "/etcdtui-ping")
 
 
-def metrics() -> Request:
-    return Request("GET", "/metrics")
+def make_metrics_request() -> HttpRequest:
+    return HttpRequest("GET", "/metrics")
 
 
-def parse_status(response: Response) -> EndpointStatus:
+def parse_status(response: HttpResponse) -> EndpointStatus:
     """Parse a status. Like every parser here, raises GatewayError, NoGateway or UnexpectedOutput."""
-    return shapes.endpoint_status(json_of(response, "the status request"))
+    return json_fields.parse_endpoint_status(parse_json_response(response, "the status request"))
 
 
-def parse_member_list(response: Response) -> MemberList:
-    return shapes.member_list(json_of(response, "the member list request"))
+def parse_member_list(response: HttpResponse) -> MemberList:
+    return json_fields.parse_member_list(parse_json_response(response, "the member list request"))
 
 
-def check_read(response: Response) -> None:
+def check_read_response(response: HttpResponse) -> None:
     """Check that the read succeeded, whether or not it found a key.
 
     "Permission denied" counts as success, as in ``etcdctl endpoint health``, because the quorum took part.
     """
     if response.status == 403 and b"permission denied" in response.body:
         return
-    answer = shapes.table(json_of(response, "the read"), "The response to the read")
-    if "header" not in answer:
+    body = json_fields.require_object(parse_json_response(response, "the read"), "The response to the read")
+    if "header" not in body:
         raise UnexpectedOutput("The response to the read has no header.")
 
 
-def parse_metrics(response: Response) -> bytes:
-    """Return the body of the metrics page, for ``metrics.parse_scrape``."""
+def parse_metrics(response: HttpResponse) -> bytes:
+    """Return the body of the metrics page, for ``make_metrics_request.parse_scrape``."""
     if response.status != 200:
-        raise _refusal(response, "the metrics page")
+        raise _make_response_error(response, "the metrics page")
     return response.body
 
 
-def _post(path: str, body: Mapping[str, Any]) -> Request:
-    return Request("POST", path, json.dumps(body, separators=(",", ":")).encode())
+def _make_post_request(path: str, body: Mapping[str, Any]) -> HttpRequest:
+    return HttpRequest("POST", path, json.dumps(body, separators=(",", ":")).encode())
 
 
-def _range(*, serializable: bool) -> Request:
+def _make_range_request(*, serializable: bool) -> HttpRequest:
     body: dict[str, Any] = {"key": base64.b64encode(b"health").decode(), "limit": "1", "keys_only": True}
     if serializable:
         body["serializable"] = True
-    return _post("/v3/kv/range", body)
+    return _make_post_request("/v3/kv/range", body)
 
 
-def json_of(response: Response, what: str) -> Any:
+def parse_json_response(response: HttpResponse, request_name: str) -> Any:
     """Return the JSON body of a response. Raises GatewayError, NoGateway or UnexpectedOutput."""
     if response.status != 200:
-        raise _refusal(response, what)
-    return shapes.load(response.body, what)
+        raise _make_response_error(response, request_name)
+    return json_fields.parse_json(response.body, request_name)
 
 
-def _refusal(response: Response, what: str) -> EtcdTuiError:
+def _make_response_error(response: HttpResponse, request_name: str) -> EtcdTuiError:
     """Return the error for an unsuccessful response, with etcd's own message if the body has one."""
     try:
         body = json.loads(response.body)
@@ -139,11 +139,13 @@ def _refusal(response: Response, what: str) -> EtcdTuiError:
         # etcd's own "not found" starts with "etcdserver:"; this one is from the HTTP router (3.6 and newer).
         unrouted = response.status == 404 and message == "Not Found"
         if (message or isinstance(code, int)) and not unrouted:
-            return GatewayError(what, response.status, code if type(code) is int else 0, message)
-    message = clean(response.body[:400].decode("utf-8", "replace").strip(), 120)
-    if response.status in _NOT_SERVED:
+            return GatewayError(request_name, response.status, code if type(code) is int else 0, message)
+    message = sanitize(response.body[:400].decode("utf-8", "replace").strip(), 120)
+    if response.status in _NOT_SERVED_STATUSES:
         return NoGateway(
-            f"{what[0].upper()}{what[1:]} is not served there: {response.status} {message}.",
+            f"{request_name[0].upper()}{request_name[1:]} is not served there: {response.status} {message}.",
             "etcd may serve HTTP on another port, or its gateway may be disabled.",
         )
-    return UnexpectedOutput(f"{what[0].upper()}{what[1:]} was answered with {response.status}: {message}.")
+    return UnexpectedOutput(
+        f"{request_name[0].upper()}{request_name[1:]} was answered with {response.status}: {message}."
+    )

@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
-HEAD_LIMIT = 64 * 1024
-BODY_LIMIT = 32 * 1024 * 1024
-_LINE_LIMIT = 1024
-_STATUS_LINE = re.compile(rb"HTTP/1\.[01] ([1-5]\d\d)(?: [^\r\n]*)?\Z")
-_CHUNK_SIZE = re.compile(rb"([0-9A-Fa-f]{1,8})[ \t]*(?:;.*)?\Z", re.DOTALL)
-_NAME = re.compile(rb"[!#$%&'*+\-.^_`|~0-9A-Za-z]+\Z")
+MAX_HEADER_BYTES = 64 * 1024
+MAX_BODY_BYTES = 32 * 1024 * 1024
+_MAX_LINE_BYTES = 1024
+_STATUS_LINE_PATTERN = re.compile(rb"HTTP/1\.[01] ([1-5]\d\d)(?: [^\r\n]*)?\Z")
+_CHUNK_SIZE_PATTERN = re.compile(rb"([0-9A-Fa-f]{1,8})[ \t]*(?:;.*)?\Z", re.DOTALL)
+_HEADER_NAME_PATTERN = re.compile(rb"[!#$%&'*+\-.^_`|~0-9A-Za-z]+\Z")
 
 
 class NoGateway(UnexpectedOutput):
@@ -22,7 +22,7 @@ class NoGateway(UnexpectedOutput):
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class HttpRequest:
     """An HTTP request. ``body`` is None if it has no body."""
 
     method: str
@@ -31,7 +31,7 @@ class Request:
 
 
 @dataclass(frozen=True, slots=True)
-class Response:
+class HttpResponse:
     """A complete HTTP response. Header names are in lower case."""
 
     status: int
@@ -39,15 +39,15 @@ class Response:
     body: bytes = b""
 
 
-_State = Callable[[list[Response]], bool]
+_State = Callable[[list[HttpResponse]], bool]
 
 
-def encode(requests: Iterable[Request], host: str) -> bytes:
+def encode_requests(requests: Iterable[HttpRequest], host: str) -> bytes:
     """Encode all requests for one connection, one after the other."""
-    return b"".join(_encoded(request, host) for request in requests)
+    return b"".join(_encode_request(request, host) for request in requests)
 
 
-def _encoded(request: Request, host: str) -> bytes:
+def _encode_request(request: HttpRequest, host: str) -> bytes:
     # No Accept header: etcd's gateway would log a warning for each request that has one.
     head = [f"{request.method} {request.path} HTTP/1.1", f"Host: {host}"]
     if request.body is not None:
@@ -67,73 +67,73 @@ class ResponseParser:
     def __init__(self) -> None:
         self.failure: UnexpectedOutput | None = None
         self.closing = False  # the server announced that it closes the connection after this response
-        self.answered = 0
+        self.response_count = 0
         self._buffer = bytearray()
         self._status = 0
         self._headers: tuple[tuple[str, str], ...] = ()
         self._body = bytearray()
-        self._wanted = 0
-        self._trailers = 0
-        self._state: _State = self._head
+        self._remaining_bytes = 0
+        self._trailer_count = 0
+        self._state: _State = self._parse_head
 
     @property
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         """Whether no partial response is buffered."""
-        return self._state == self._head and not self._buffer
+        return self._state == self._parse_head and not self._buffer
 
-    def feed(self, data: bytes) -> list[Response]:
+    def feed(self, data: bytes) -> list[HttpResponse]:
         """Return the responses that ``data`` completes. Raises UnexpectedOutput after invalid data."""
         if self.failure is not None:
             raise self.failure
         self._buffer += data
-        done: list[Response] = []
+        responses: list[HttpResponse] = []
         try:
-            while self._state(done):
+            while self._state(responses):
                 pass
         except UnexpectedOutput as exc:
             self.failure = exc
             self._buffer.clear()
-            if not done:
+            if not responses:
                 raise
-        return done
+        return responses
 
-    def take_part(self) -> Response:
+    def take_partial_body(self) -> HttpResponse:
         """Remove and return the body of a successful response so far, so that it can be any length."""
         if self._status != 200:
-            return Response(200)
-        part = Response(200, self._headers, bytes(self._body))
+            return HttpResponse(200)
+        part = HttpResponse(200, self._headers, bytes(self._body))
         self._body.clear()
         return part
 
-    def end(self) -> list[Response]:
+    def feed_eof(self) -> list[HttpResponse]:
         """Handle the end of the connection: complete a response without a length, or raise if truncated."""
         if self.failure is not None:
             raise self.failure
-        done: list[Response] = []
-        if self._state == self._until_end:
-            self._finish(done)
-        elif not self.idle:
+        responses: list[HttpResponse] = []
+        if self._state == self._parse_body_until_eof:
+            self._finish_response(responses)
+        elif not self.is_idle:
             self.failure = UnexpectedOutput("The connection closed in the middle of a response.")
             raise self.failure
-        return done
+        return responses
 
-    def _head(self, done: list[Response]) -> bool:
+    def _parse_head(self, responses: list[HttpResponse]) -> bool:
         buffer = self._buffer
         if not buffer:
             return False
         if buffer[:7] != b"HTTP/1."[: len(buffer)]:
-            raise self._garbage(bytes(buffer[:40]))
-        end = buffer.find(b"\r\n\r\n", 0, HEAD_LIMIT + 4)
+            raise self._make_not_http_error(bytes(buffer[:40]))
+        end = buffer.find(b"\r\n\r\n", 0, MAX_HEADER_BYTES + 4)
         if end < 0:
-            if len(buffer) > HEAD_LIMIT:
+            if len(buffer) > MAX_HEADER_BYTES:
                 raise UnexpectedOutput("The headers of a response are too long.")
             return False
-        first, *rest = bytes(buffer[:end]).split(b"\r\n")
+        status_line, *header_lines = bytes(buffer[:end]).split(b"\r\n")
         del buffer[: end + 4]
-        match = _STATUS_LINE.match(first)
+        match = _STATUS_LINE_PATTERN.match(status_line)
         if match is None:
-            raise self._garbage(first)
-        headers = tuple(self._header(line) for line in rest)
+            raise self._make_not_http_error(status_line)
+        headers = tuple(self._parse_header(line) for line in header_lines)
         status = int(match[1])
         if status < 200:
             if status == 101:
@@ -141,123 +141,125 @@ class ResponseParser:
             return True
         self._status, self._headers = status, headers
         self._body.clear()
-        self._state = self._body_state(done)
+        self._state = self._choose_body_state(responses)
         return True
 
-    def _body_state(self, done: list[Response]) -> _State:
+    def _choose_body_state(self, responses: list[HttpResponse]) -> _State:
         """Return the parser state for the body of the current response. An empty body completes it."""
         fields = dict(reversed(self._headers))
         if "close" in fields.get("connection", "").lower():
             self.closing = True
-        coding = fields.get("transfer-encoding", "").lower().strip()
+        encoding = fields.get("transfer-encoding", "").lower().strip()
         length = fields.get("content-length")
         if self._status in (204, 304):
-            length, coding = "0", ""
-        if coding == "chunked":
-            return self._chunk_size
-        if coding:
-            raise UnexpectedOutput(f"A response has the unknown transfer encoding {clean(coding, 40)!r}.")
+            length, encoding = "0", ""
+        if encoding == "chunked":
+            return self._parse_chunk_size
+        if encoding:
+            raise UnexpectedOutput(
+                f"A response has the unknown transfer encoding {sanitize(encoding, 40)!r}."
+            )
         if length is None:
             self.closing = True
-            return self._until_end
-        if not (length.isascii() and length.isdigit() and len(length) <= 12) or int(length) > BODY_LIMIT:
-            raise UnexpectedOutput(f"A response has the invalid length {clean(length, 40)!r}.")
-        self._wanted = int(length)
-        if self._wanted:
-            return self._sized
-        self._finish(done)
-        return self._head
+            return self._parse_body_until_eof
+        if not (length.isascii() and length.isdigit() and len(length) <= 12) or int(length) > MAX_BODY_BYTES:
+            raise UnexpectedOutput(f"A response has the invalid length {sanitize(length, 40)!r}.")
+        self._remaining_bytes = int(length)
+        if self._remaining_bytes:
+            return self._parse_sized_body
+        self._finish_response(responses)
+        return self._parse_head
 
-    def _sized(self, done: list[Response]) -> bool:
-        if not self._take(self._wanted):
+    def _parse_sized_body(self, responses: list[HttpResponse]) -> bool:
+        if not self._take_body_bytes(self._remaining_bytes):
             return False
-        self._finish(done)
+        self._finish_response(responses)
         return True
 
-    def _until_end(self, done: list[Response]) -> bool:
+    def _parse_body_until_eof(self, responses: list[HttpResponse]) -> bool:
         self._body += self._buffer
         self._buffer.clear()
-        self._bounded()
+        self._check_body_size()
         return False
 
-    def _chunk_size(self, done: list[Response]) -> bool:
-        line = self._line()
+    def _parse_chunk_size(self, responses: list[HttpResponse]) -> bool:
+        line = self._take_line()
         if line is None:
             return False
-        match = _CHUNK_SIZE.match(line)
+        match = _CHUNK_SIZE_PATTERN.match(line)
         if match is None:
             raise UnexpectedOutput("A chunk of a response has an invalid size.")
-        self._wanted = int(match[1], 16)
-        if self._wanted > BODY_LIMIT:
+        self._remaining_bytes = int(match[1], 16)
+        if self._remaining_bytes > MAX_BODY_BYTES:
             raise UnexpectedOutput("A chunk of a response is too large.")
-        self._state = self._chunk if self._wanted else self._trailer
+        self._state = self._parse_chunk if self._remaining_bytes else self._parse_trailer
         return True
 
-    def _chunk(self, done: list[Response]) -> bool:
-        if self._wanted:
-            if not self._take(self._wanted):
+    def _parse_chunk(self, responses: list[HttpResponse]) -> bool:
+        if self._remaining_bytes:
+            if not self._take_body_bytes(self._remaining_bytes):
                 return False
-            self._bounded()
+            self._check_body_size()
         if len(self._buffer) < 2:
             return False
         if self._buffer[:2] != b"\r\n":
             raise UnexpectedOutput("A chunk of a response is longer than its declared size.")
         del self._buffer[:2]
-        self._state = self._chunk_size
+        self._state = self._parse_chunk_size
         return True
 
-    def _trailer(self, done: list[Response]) -> bool:
-        line = self._line()
+    def _parse_trailer(self, responses: list[HttpResponse]) -> bool:
+        line = self._take_line()
         if line is None:
             return False
         if line:
-            self._trailers += 1
-            if self._trailers > 100:
+            self._trailer_count += 1
+            if self._trailer_count > 100:
                 raise UnexpectedOutput("The trailer of a response is too long.")
             return True
-        self._finish(done)
+        self._finish_response(responses)
         return True
 
-    def _take(self, count: int) -> bool:
+    def _take_body_bytes(self, count: int) -> bool:
         """Move up to ``count`` buffered bytes to the body, and return whether all were available."""
         piece = self._buffer[:count]
         self._body += piece
         del self._buffer[: len(piece)]
-        self._wanted = count - len(piece)
-        return not self._wanted
+        self._remaining_bytes = count - len(piece)
+        return not self._remaining_bytes
 
-    def _line(self) -> bytes | None:
-        end = self._buffer.find(b"\r\n", 0, _LINE_LIMIT + 2)
+    def _take_line(self) -> bytes | None:
+        end = self._buffer.find(b"\r\n", 0, _MAX_LINE_BYTES + 2)
         if end < 0:
-            if len(self._buffer) > _LINE_LIMIT:
+            if len(self._buffer) > _MAX_LINE_BYTES:
                 raise UnexpectedOutput("A line of a response is too long.")
             return None
         line = bytes(self._buffer[:end])
         del self._buffer[: end + 2]
         return line
 
-    def _bounded(self) -> None:
-        if len(self._body) > BODY_LIMIT:
-            raise UnexpectedOutput(f"A response is longer than {BODY_LIMIT // 1024 // 1024} MiB.")
+    def _check_body_size(self) -> None:
+        if len(self._body) > MAX_BODY_BYTES:
+            raise UnexpectedOutput(f"A response is longer than {MAX_BODY_BYTES // 1024 // 1024} MiB.")
 
-    def _finish(self, done: list[Response]) -> None:
-        done.append(Response(self._status, self._headers, bytes(self._body)))
-        self.answered += 1
+    def _finish_response(self, responses: list[HttpResponse]) -> None:
+        responses.append(HttpResponse(self._status, self._headers, bytes(self._body)))
+        self.response_count += 1
         self._body.clear()
-        self._trailers = 0
-        self._state = self._head
+        self._trailer_count = 0
+        self._state = self._parse_head
 
-    def _header(self, line: bytes) -> tuple[str, str]:
+    def _parse_header(self, line: bytes) -> tuple[str, str]:
         name, colon, value = line.partition(b":")
-        if not colon or not _NAME.match(name):
+        if not colon or not _HEADER_NAME_PATTERN.match(name):
             raise UnexpectedOutput("A response has a malformed header.")
         return name.decode("ascii").lower(), value.strip(b" \t").decode("latin-1")
 
-    def _garbage(self, start: bytes) -> UnexpectedOutput:
-        said = clean(start.decode("latin-1"), 40)
-        if not self.answered:
+    def _make_not_http_error(self, start: bytes) -> UnexpectedOutput:
+        excerpt = sanitize(start.decode("latin-1"), 40)
+        if not self.response_count:
             return NoGateway(
-                f"The port does not speak HTTP/1.1; its response begins with {said!r}.",
+                f"The port does not speak HTTP/1.1; its response begins with {excerpt!r}.",
                 "etcd may be configured to serve only gRPC on that port.",
             )
-        return UnexpectedOutput(f"A response was followed by data that is not HTTP: {said!r}.")
+        return UnexpectedOutput(f"A response was followed by data that is not HTTP: {excerpt!r}.")

@@ -41,9 +41,9 @@ except OSError as error:
 """
 
 
-def python_pipe(
+def make_python_pipe_command(
     python: str, address: str, port: int, *, certificate: str, key: str, ca: str, sudo: Sequence[str] = ()
 ) -> tuple[str, ...]:
     """Build the Python equivalent of ``commands.make_openssl_pipe_command``."""
-    bare = address.strip("[]")
-    return (*sudo, python, "-c", _SCRIPT, bare, str(port), certificate, key, ca)
+    host = address.strip("[]")
+    return (*sudo, python, "-c", _SCRIPT, host, str(port), certificate, key, ca)

@@ -11,35 +11,37 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd import json_shapes as shapes
-from etcdtui.etcd.http1 import BODY_LIMIT, Request
-from etcdtui.text import clean
+from etcdtui.etcd import json_fields
+from etcdtui.etcd.http1 import MAX_BODY_BYTES, HttpRequest
+from etcdtui.text import sanitize
 
-REQUEST: Final = Request("POST", "/v3/maintenance/snapshot", b"{}")
+SNAPSHOT_REQUEST: Final = HttpRequest("POST", "/v3/maintenance/snapshot", b"{}")
 
 
 def decode_snapshot(body: Iterable[bytes]) -> Iterator[bytes]:
     """Yield the database in chunks, without its digest. Raises UnexpectedOutput if invalid or incomplete."""
-    digest, rest, held = hashlib.sha256(), b"", b""
+    digest, partial_line, last_chunk = hashlib.sha256(), b"", b""
     for data in body:
-        *lines, rest = (rest + data).split(b"\n")
-        if len(rest) > BODY_LIMIT:
+        *lines, partial_line = (partial_line + data).split(b"\n")
+        if len(partial_line) > MAX_BODY_BYTES:
             raise UnexpectedOutput("A line of etcd's snapshot is too long.")
         for line in lines:
-            digest.update(held)
-            yield held
-            held = _parse_piece(line)
-    if held != digest.digest():
+            digest.update(last_chunk)
+            yield last_chunk
+            last_chunk = _parse_chunk(line)
+    if last_chunk != digest.digest():
         raise UnexpectedOutput("etcd's snapshot arrived incomplete.", "Try again.")
 
 
-def _parse_piece(line: bytes) -> bytes:
-    answer = shapes.table(shapes.load(line, "the snapshot"), "A chunk of the snapshot")
-    if "error" in answer:
-        reason = clean(str(answer["error"]), 200)
+def _parse_chunk(line: bytes) -> bytes:
+    response = json_fields.require_object(
+        json_fields.parse_json(line, "the snapshot"), "A chunk of the snapshot"
+    )
+    if "error" in response:
+        reason = sanitize(str(response["error"]), 200)
         raise UnexpectedOutput(f"etcd aborted the snapshot: {reason}.", "Try again.")
-    result = shapes.table(answer.get("result"), "A chunk of the snapshot")
+    result = json_fields.require_object(response.get("result"), "A chunk of the snapshot")
     try:
-        return base64.b64decode(shapes.word(result.get("blob"), "blob"))
+        return base64.b64decode(json_fields.require_string(result.get("blob"), "blob"))
     except ValueError as exc:
         raise UnexpectedOutput("A chunk of etcd's snapshot is not base64.") from exc

@@ -10,21 +10,23 @@ import re
 from dataclasses import dataclass
 
 from etcdtui import errors
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.text import clean, clean_lines
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.text import sanitize, sanitize_lines
 
-_LINES = 400
-_NOISE = re.compile(r"DONE|depth=|verify return:|Can't use SSL_get_servername|Connecting to ")
+_MAX_LINES = 400
+_NOISE_PATTERN = re.compile(r"DONE|depth=|verify return:|Can't use SSL_get_servername|Connecting to ")
 # Warnings from sudo and about the locale, which do not keep the command from running.
-_WARNING = re.compile(
+_WARNING_PATTERN = re.compile(
     r"sudo: (unable to (resolve host|send audit message)|setrlimit)|.*\bsetlocale: |perl: warning: "
 )
-_CLIENT = "Check the validity dates and the CA of the client certificate on the host that runs the query."
-_SERVER = "Check the CA, validity dates and names in that member's certificate files."
-_CLOCK = "Compare the clocks of the hosts, then check the validity dates of the certificates."
-_ERRORS: dict[Fault, type[errors.EtcdTuiError]] = {
+_CLIENT_CERT_HINT = (
+    "Check the validity dates and the CA of the client certificate on the host that runs the query."
+)
+_SERVER_CERT_HINT = "Check the CA, validity dates and names in that member's certificate files."
+_CLOCK_HINT = "Compare the clocks of the hosts, then check the validity dates of the certificates."
+_ERROR_BY_FAULT: dict[Fault, type[errors.EtcdTuiError]] = {
     Fault.REFUSED: errors.ConnectionRefused,
-    Fault.DROPPED: errors.Dropped,
+    Fault.DROPPED: errors.ConnectionDropped,
     Fault.SILENT: errors.TimedOut,
     Fault.TLS: errors.TlsFailed,
     Fault.LOGIN: errors.SudoRefused,
@@ -38,78 +40,89 @@ class _Cause:
 
     pattern: re.Pattern[str]
     fault: Fault
-    sentence: str
+    message: str
     hint: str = ""
     quote: bool = True  # append the original line
-    of_asker: bool = False
+    on_query_host: bool = False
 
 
-def _cause(
-    pattern: str, fault: Fault, sentence: str, hint: str = "", *, quote: bool = True, of_asker: bool = False
+def _make_cause(
+    pattern: str,
+    fault: Fault,
+    message: str,
+    hint: str = "",
+    *,
+    quote: bool = True,
+    on_query_host: bool = False,
 ) -> _Cause:
-    return _Cause(re.compile(pattern, re.IGNORECASE), fault, sentence, hint, quote, of_asker)
+    return _Cause(re.compile(pattern, re.IGNORECASE), fault, message, hint, quote, on_query_host)
 
 
 _CAUSES = (
-    _cause(
+    _make_cause(
         r"sudo:.*must have a tty",
         Fault.LOGIN,
         "sudo requires a terminal",
         "Remove requiretty from the sudoers file for this user. OpenShift's own nodes do not set it.",
     ),
-    _cause(
+    _make_cause(
         r"sudo:.*(password is required|terminal is required|no tty present)",
         Fault.LOGIN,
         "sudo requires a password",
         "etcdtui does not send passwords to sudo. Give this user passwordless sudo, as OpenShift does.",
     ),
-    _cause(
+    _make_cause(
         r"not in the sudoers file|may not run sudo|sudo:.*not allowed|is not allowed to execute",
         Fault.LOGIN,
         "sudo does not allow this",
     ),
-    _cause(
+    _make_cause(
         r"(openssl|etcdctl|crictl|sudo|env)['’\"]?: (command )?not found"
         r"|(openssl|etcdctl|crictl|sudo)['’\"]?: No such file or directory"
         r"|executable file not found|sudo: \S+: command not found",
         Fault.NO_TOOLS,
         "a program is missing on the host",
     ),
-    _cause(r"certificate is not yet valid", Fault.TLS, "a certificate is not valid yet", _CLOCK),
-    _cause(r"alert certificate expired", Fault.TLS, "etcd says our client certificate has expired", _CLIENT),
-    _cause(
+    _make_cause(r"certificate is not yet valid", Fault.TLS, "a certificate is not valid yet", _CLOCK_HINT),
+    _make_cause(
+        r"alert certificate expired",
+        Fault.TLS,
+        "etcd says our client certificate has expired",
+        _CLIENT_CERT_HINT,
+    ),
+    _make_cause(
         r"certificate has expired( or is not yet valid)?",
         Fault.TLS,
         "the server's certificate or its CA has expired",
-        _CLOCK,
+        _CLOCK_HINT,
     ),
-    _cause(
+    _make_cause(
         r"bad certificate|alert unknown ca|certificate required|alert certificate unknown"
         r"|alert handshake failure|alert access denied",
         Fault.TLS,
         "etcd does not accept our client certificate",
-        _CLIENT,
+        _CLIENT_CERT_HINT,
     ),
-    _cause(
+    _make_cause(
         r"unknown authority|unable to get (local )?issuer|self[- ]signed certificate"
         r"|unable to verify the first|certificate signature failure|issued? by unknown",
         Fault.TLS,
         "the server's certificate is not signed by the configured CA",
-        _SERVER,
+        _SERVER_CERT_HINT,
     ),
-    _cause(
+    _make_cause(
         r"hostname mismatch|ip address mismatch|certificate is valid for|doesn't contain any IP SANs"
         r"|not valid for any names",
         Fault.TLS,
         "the server's certificate is for another name or address",
-        _SERVER,
+        _SERVER_CERT_HINT,
     ),
-    _cause(
+    _make_cause(
         r"wrong version number|first record does not look like a TLS handshake",
         Fault.TLS,
         "the port does not speak TLS",
     ),
-    _cause(
+    _make_cause(
         r"could not (open|find|read)\b.*(cert|key|CA)|unable to load (client )?(cert|key|private)"
         r"|error opening|key values mismatch|private key does not match|open /\S+\.(crt|key|pem): "
         r"|can't open .*\.(crt|key|pem)|cannot load (CA )?cert"
@@ -117,31 +130,31 @@ _CAUSES = (
         Fault.TLS,
         "a certificate or key file on the host cannot be used",
         "Check that the paths in etcd.env exist on the host.",
-        of_asker=True,
+        on_query_host=True,
     ),
-    _cause(r"connection refused|errno=111\b", Fault.REFUSED, "nothing is listening there"),
-    _cause(r"no route to host|errno=113\b", Fault.UNREACHABLE, "there is no route to it"),
-    _cause(r"network is unreachable|errno=101\b", Fault.UNREACHABLE, "its network cannot be reached"),
-    _cause(
+    _make_cause(r"connection refused|errno=111\b", Fault.REFUSED, "nothing is listening there"),
+    _make_cause(r"no route to host|errno=113\b", Fault.UNREACHABLE, "there is no route to it"),
+    _make_cause(r"network is unreachable|errno=101\b", Fault.UNREACHABLE, "its network cannot be reached"),
+    _make_cause(
         r"name or service not known|temporary failure in name resolution|no such host|nodename nor servname"
         r"|getaddrinfo",
         Fault.UNREACHABLE,
         "the name does not resolve",
     ),
-    _cause(
+    _make_cause(
         r"connection timed out|errno=110\b|i/o timeout|operation timed out",
         Fault.SILENT,
         "it does not answer",
     ),
-    _cause(r"active alarm\(s\)", Fault.ODD, "an alarm is active"),
-    _cause(r"etcdserver: no leader|leader changed", Fault.NO_LEADER, "it has no leader", quote=False),
-    _cause(
+    _make_cause(r"active alarm\(s\)", Fault.UNEXPECTED_RESPONSE, "an alarm is active"),
+    _make_cause(r"etcdserver: no leader|leader changed", Fault.NO_LEADER, "it has no leader", quote=False),
+    _make_cause(
         r"connection reset by peer|errno=104\b|connection closed|unexpected eof",
         Fault.DROPPED,
         "the connection was dropped",
         "A rejected client certificate can also cause this.",
     ),
-    _cause(
+    _make_cause(
         r"etcdserver: request timed out|context deadline exceeded|deadline exceeded",
         Fault.NO_QUORUM_READ,
         "it did not confirm the request in time",
@@ -150,48 +163,58 @@ _CAUSES = (
 )
 
 
-def explain(stderr: str) -> Problem | None:
+def find_cause(stderr: str) -> Problem | None:
     """Return the most specific known cause, or None. Its message is a clause for a longer sentence."""
-    lines = _spoken(stderr)
+    lines = _extract_messages(stderr)
     for cause in _CAUSES:
         for line in lines:
             if cause.pattern.search(line):
-                words = f"{cause.sentence} ({_shortened(line)})" if cause.quote else cause.sentence
-                return Problem(cause.fault, words, cause.hint, cause.of_asker)
+                message = f"{cause.message} ({_extract_reason(line)})" if cause.quote else cause.message
+                return Problem(cause.fault, message, cause.hint, cause.on_query_host)
     return None
 
 
-def choose_error(problem: Problem) -> type[errors.EtcdTuiError]:
+def choose_error_class(problem: Problem) -> type[errors.EtcdTuiError]:
     """Return the exception class to raise for a cause that ``find_cause`` returned."""
-    return errors.OwnCertificateFailed if problem.of_asker else _ERRORS.get(problem.fault, errors.Unreachable)
+    return (
+        errors.ClientCertificateInvalid
+        if problem.caused_by_query_host
+        else _ERROR_BY_FAULT.get(problem.fault, errors.Unreachable)
+    )
 
 
-def last_words(stderr: str, limit: int = 200) -> str:
+def find_last_error_line(stderr: str, limit: int = 200) -> str:
     """Return the last meaningful line, sanitized. Login banners come earlier in the output."""
-    lines = [line.strip() for line in _spoken(stderr) if line.strip() and not _NOISE.match(line)]
-    return clean(lines[-1], limit) if lines else ""
+    lines = [
+        line.strip() for line in _extract_messages(stderr) if line.strip() and not _NOISE_PATTERN.match(line)
+    ]
+    return sanitize(lines[-1], limit) if lines else ""
 
 
-def _spoken(stderr: str) -> list[str]:
+def _extract_messages(stderr: str) -> list[str]:
     """Return the lines of the output without warnings, with zap JSON reduced to its message and error."""
-    lines = clean_lines(stderr[-64_000:], 16_000)[-_LINES:]
-    return [_zap(line) if line.startswith("{") else line for line in lines if not _WARNING.match(line)]
+    lines = sanitize_lines(stderr[-64_000:], 16_000)[-_MAX_LINES:]
+    return [
+        _extract_zap_message(line) if line.startswith("{") else line
+        for line in lines
+        if not _WARNING_PATTERN.match(line)
+    ]
 
 
-def _zap(line: str) -> str:
+def _extract_zap_message(line: str) -> str:
     try:
         entry = json.loads(line)
     except (ValueError, RecursionError):
         return line
     if not isinstance(entry, dict):
         return line
-    said = [entry[key] for key in ("msg", "error") if isinstance(entry.get(key), str)]
-    return ": ".join(said) or line
+    parts = [entry[key] for key in ("msg", "error") if isinstance(entry.get(key), str)]
+    return ": ".join(parts) or line
 
 
-def _shortened(line: str) -> str:
+def _extract_reason(line: str) -> str:
     """Return the reason in a gRPC or openssl error line, without thread, code, library and source line."""
-    words = re.sub(r"^[0-9A-Fa-f]+:error:[0-9A-Fa-f]+:", "", line.strip())
-    words = re.sub(r"^[^:]*:[^:]*:([^:]+):\S+\.[ch]:\d+:.*$", r"\1", words)
-    match = re.search(r'desc = "?(transport: )?(authentication handshake failed: )?([^"]+)', words)
-    return clean(match[3] if match else words, 160).strip().rstrip(".")
+    reason = re.sub(r"^[0-9A-Fa-f]+:error:[0-9A-Fa-f]+:", "", line.strip())
+    reason = re.sub(r"^[^:]*:[^:]*:([^:]+):\S+\.[ch]:\d+:.*$", r"\1", reason)
+    match = re.search(r'desc = "?(transport: )?(authentication handshake failed: )?([^"]+)', reason)
+    return sanitize(match[3] if match else reason, 160).strip().rstrip(".")

@@ -7,24 +7,24 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 
-class On(enum.Enum):
+class ActionTarget(enum.Enum):
     """What an action applies to. This determines which argument the action takes after the lab."""
 
     LAB = "the whole lab"  # no argument
     HOST = "a host"  # its fleet.Host, in any state
-    RUNNING = "a host that is on"  # its fleet.Host
+    RUNNING_HOST = "a host that is on"  # its fleet.Host
     NAME = "a name"  # a string; the host need not exist
     NAMESPACE = "a namespace"  # a string
 
 
 @dataclass(frozen=True, slots=True)
-class Action:
+class LabAction:
     """A registered lab action."""
 
     name: str
-    on: On
+    target: ActionTarget
     run: Callable[..., str]
-    looks: bool = False
+    read_only: bool = False
 
     @property
     def help(self) -> str:
@@ -32,7 +32,7 @@ class Action:
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
+class LoggedAction:
     """An action that was run, with its time in epoch seconds."""
 
     action: str
@@ -40,14 +40,16 @@ class Order:
     at: float
 
 
-ACTIONS: dict[str, Action] = {}
+ACTIONS: dict[str, LabAction] = {}
 
 
-def action(name: str, on: On, *, looks: bool = False) -> Callable[[Callable[..., str]], Callable[..., str]]:
+def register_action(
+    name: str, target: ActionTarget, *, read_only: bool = False
+) -> Callable[[Callable[..., str]], Callable[..., str]]:
     """Return a decorator that registers a function as a lab action."""
 
     def register(function: Callable[..., str]) -> Callable[..., str]:
-        ACTIONS[name] = Action(name, on, function, looks)
+        ACTIONS[name] = LabAction(name, target, function, read_only)
         return function
 
     return register

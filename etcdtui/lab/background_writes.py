@@ -8,33 +8,36 @@ import threading
 from collections.abc import Callable
 from datetime import UTC, datetime
 
-from etcdtui.lab.members import Gateway, Monitor, encode
-from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.members import LabMemberMonitor, MemberGateway, encode_base64
+from etcdtui.lab.paths import LabLayout, LabNode
 
 NAMESPACE = "renewed"
 PREFIX = f"/kubernetes.io/leases/{NAMESPACE}/"
-HOLDERS = 12  # number of keys that are rewritten
-INTERVAL = 0.25  # seconds between two writes
-_DEADLINE = 2.0
+LEASE_COUNT = 12  # number of keys that are rewritten
+WRITE_INTERVAL = 0.25  # seconds between two writes
+_WRITE_TIMEOUT = 2.0
 
 
 def renew_leases(
-    plan: Callable[[], Plan], monitor: Monitor, served: Callable[[], bool], stopping: threading.Event
+    get_layout: Callable[[], LabLayout],
+    monitor: LabMemberMonitor,
+    is_api_up: Callable[[], bool],
+    stopping: threading.Event,
 ) -> None:
     """Renew the leases through healthy members whenever the API server is up, until ``stopping`` is set."""
-    turn = 0
-    gateways: dict[Node, Gateway] = {}
-    while not stopping.wait(INTERVAL):
-        well = [node for node in plan().nodes if monitor.healthy(node.name)]
-        if not well or not served():
+    write_count = 0
+    gateways: dict[LabNode, MemberGateway] = {}
+    while not stopping.wait(WRITE_INTERVAL):
+        healthy_nodes = [node for node in get_layout().nodes if monitor.is_healthy(node.name)]
+        if not healthy_nodes or not is_api_up():
             continue
-        turn += 1
-        name = f"holder-{turn % HOLDERS:02d}"
+        write_count += 1
+        name = f"holder-{write_count % LEASE_COUNT:02d}"
         key, value = f"{PREFIX}{name}".encode(), _encode_lease(name)
-        node = well[turn % len(well)]
-        gateway = gateways.setdefault(node, Gateway(node, _DEADLINE))
+        node = healthy_nodes[write_count % len(healthy_nodes)]
+        gateway = gateways.setdefault(node, MemberGateway(node, _WRITE_TIMEOUT))
         with contextlib.suppress(OSError):  # the next renewal replaces a failed one
-            gateway.post("/v3/kv/put", {"key": encode(key), "value": encode(value)})
+            gateway.post("/v3/kv/put", {"key": encode_base64(key), "value": encode_base64(value)})
     for gateway in gateways.values():
         gateway.close()
 

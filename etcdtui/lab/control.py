@@ -12,25 +12,25 @@ from pathlib import Path
 from typing import Any
 
 from etcdtui.errors import CommandFailed, ConfigError, EtcdTuiError, NotAllowed, Unreachable
-from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.certificates import write_private
+from etcdtui.lab import paths
+from etcdtui.lab.hosts.certificates import write_private_file
 
-Do = Callable[[str, str | None], str]
+ActionRunner = Callable[[str, str | None], str]
 
 
 class ControlServer:
     """Accepts commands until it is closed, and passes them to ``run_action``."""
 
-    def __init__(self, directory: Path, do: Do) -> None:
+    def __init__(self, directory: Path, run_action: ActionRunner) -> None:
         self._token = secrets.token_hex(16)
-        self._server = _Server((places.LOOPBACK, 0), self._token, do)
+        self._server = _ControlTcpServer((paths.LOOPBACK, 0), self._token, run_action)
         threading.Thread(target=self._server.serve_forever, args=(0.1,), daemon=True).start()
-        self._file = places.lab_file(directory)
+        self._lab_file = paths.get_lab_file_path(directory)
 
     def publish(self, pid: int) -> None:
         """Write lab.json, which makes the lab available."""
-        told = {"port": self._server.server_address[1], "token": self._token, "pid": pid}
-        write_private(self._file, json.dumps(told).encode())
+        connection_info = {"port": self._server.server_address[1], "token": self._token, "pid": pid}
+        write_private_file(self._lab_file, json.dumps(connection_info).encode())
 
     def close(self) -> None:
         """Stop listening."""
@@ -38,65 +38,67 @@ class ControlServer:
         self._server.server_close()
 
 
-def send(directory: Path, action: str, node: str | None = None, *, timeout: float = 60) -> str:
+def send_action(directory: Path, action: str, node: str | None = None, *, timeout: float = 60) -> str:
     """Run an action in the lab in ``directory`` and return its output. Raises EtcdTuiError."""
-    known = read(directory)
-    order = {"token": known["token"], "action": action, "node": node}
+    connection_info = read_lab_file(directory)
+    request = {"token": connection_info["token"], "action": action, "node": node}
     try:
-        with socket.create_connection((places.LOOPBACK, int(known["port"])), timeout) as connection:
-            connection.sendall(json.dumps(order).encode() + b"\n")
+        with socket.create_connection((paths.LOOPBACK, int(connection_info["port"])), timeout) as connection:
+            connection.sendall(json.dumps(request).encode() + b"\n")
             line = connection.makefile("rb").readline()
-            answer = json.loads(line)
+            response = json.loads(line)
     except (OSError, ValueError) as exc:
         raise Unreachable(
             f"The lab in {directory} is not responding: {exc}.", "Is `etcdtui lab up` still running there?"
         ) from exc
-    if answer.get("ok"):
-        return str(answer.get("text", ""))
-    if answer.get("refused"):
-        raise NotAllowed(str(answer.get("text")))
-    raise CommandFailed(str(answer.get("text")))
+    if response.get("ok"):
+        return str(response.get("text", ""))
+    if response.get("refused"):
+        raise NotAllowed(str(response.get("text")))
+    raise CommandFailed(str(response.get("text")))
 
 
-def read(directory: Path) -> dict[str, Any]:
+def read_lab_file(directory: Path) -> dict[str, Any]:
     """Read the lab.json in a directory. Raises ConfigError."""
     try:
-        return dict(json.loads(places.lab_file(directory).read_text(encoding="utf-8")))
+        return dict(json.loads(paths.get_lab_file_path(directory).read_text(encoding="utf-8")))
     except (OSError, ValueError) as exc:
         raise ConfigError(
             f"There is no running lab in {directory}.", f"Start one with: etcdtui lab up {directory}"
         ) from exc
 
 
-class _Server(socketserver.ThreadingTCPServer):
+class _ControlTcpServer(socketserver.ThreadingTCPServer):
     daemon_threads = True
     block_on_close = False
     allow_reuse_address = True
 
-    def __init__(self, address: tuple[str, int], token: str, do: Do) -> None:
-        self.token, self.do = token, do
-        super().__init__(address, _Handler)
+    def __init__(self, address: tuple[str, int], token: str, run_action: ActionRunner) -> None:
+        self.token, self.run_action = token, run_action
+        super().__init__(address, _ControlRequestHandler)
 
     def handle_error(self, request: Any, client_address: Any) -> None:
         """Ignore the error, because it is normal for clients to disconnect."""
 
 
-class _Handler(socketserver.StreamRequestHandler):
-    server: _Server
+class _ControlRequestHandler(socketserver.StreamRequestHandler):
+    server: _ControlTcpServer
 
     def handle(self) -> None:
         try:
-            order = json.loads(self.rfile.readline(65536))
-            if not secrets.compare_digest(str(order.get("token")), self.server.token):
-                self._answer(ok=False, text="The lab rejected the token.")
+            request = json.loads(self.rfile.readline(65536))
+            if not secrets.compare_digest(str(request.get("token")), self.server.token):
+                self._send_response(ok=False, text="The lab rejected the token.")
                 return
-            self._answer(ok=True, text=self.server.do(str(order["action"]), order.get("node")))
+            self._send_response(
+                ok=True, text=self.server.run_action(str(request["action"]), request.get("node"))
+            )
         except NotAllowed as exc:
-            self._answer(ok=False, refused=True, text=str(exc))
+            self._send_response(ok=False, refused=True, text=str(exc))
         except EtcdTuiError as exc:
-            self._answer(ok=False, text=str(exc))
+            self._send_response(ok=False, text=str(exc))
         except (ValueError, KeyError, OSError) as exc:
-            self._answer(ok=False, text=f"The lab could not run the action: {exc}.")
+            self._send_response(ok=False, text=f"The lab could not run the action: {exc}.")
 
-    def _answer(self, **answer: object) -> None:
-        self.wfile.write(json.dumps(answer).encode() + b"\n")
+    def _send_response(self, **response: object) -> None:
+        self.wfile.write(json.dumps(response).encode() + b"\n")

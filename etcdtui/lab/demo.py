@@ -11,10 +11,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Self
 
-from etcdtui.children import processes
+from etcdtui.child_processes import processes
 from etcdtui.errors import CommandFailed, ConfigError
 from etcdtui.lab import control
-from etcdtui.lab.releases import DEFAULT, ERAS
+from etcdtui.lab.releases import DEFAULT_RELEASE, LAB_RELEASES
 
 
 class Lab:
@@ -33,24 +33,26 @@ class Lab:
         ssh: str = "auto",
         keys: int = 3000,
         pace: float = 1.0,
-        era: str = DEFAULT.name,
+        release: str = DEFAULT_RELEASE.name,
         timezone: str = "",
         directory: Path | None = None,
-        progress: Callable[[str], None] | None = None,
+        on_progress: Callable[[str], None] | None = None,
     ) -> None:
-        if era not in ERAS:
-            raise ConfigError(f"There is no lab for release {era}.", f"Known releases: {', '.join(ERAS)}.")
-        self._wanted = directory
-        self._words = ["--ssh", ssh, "--keys", str(keys)]
-        self._words += ["--nodes", str(nodes)] if nodes is not None else []
-        self._words += ["--topology", topology] if topology else []
-        self._words += ["--pace", str(pace), "--release", era, "--timezone", timezone]
-        self._words += ["--until-stdin-closes"]
+        if release not in LAB_RELEASES:
+            raise ConfigError(
+                f"There is no lab for release {release}.", f"Known releases: {', '.join(LAB_RELEASES)}."
+            )
+        self._requested_directory = directory
+        self._args = ["--ssh", ssh, "--keys", str(keys)]
+        self._args += ["--nodes", str(nodes)] if nodes is not None else []
+        self._args += ["--topology", topology] if topology else []
+        self._args += ["--pace", str(pace), "--release", release, "--timezone", timezone]
+        self._args += ["--until-stdin-closes"]
         if etcd_dir is not None:
-            self._words += ["--etcd-dir", str(etcd_dir)]
-        self._progress = progress or (lambda line: None)
+            self._args += ["--etcd-dir", str(etcd_dir)]
+        self._on_progress = on_progress or (lambda line: None)
         self._process: subprocess.Popen[str] | None = None
-        self._drain: threading.Thread | None = None
+        self._drain_thread: threading.Thread | None = None
         self.directory = Path()
         self.config = Path()
 
@@ -69,34 +71,38 @@ class Lab:
     def start(self) -> None:
         """Start the lab and wait until it is usable. Raises CommandFailed with the lab's last message."""
         # Keep the path short: socket paths and command lines have length limits, and users read them.
-        self.directory = self._wanted or Path(tempfile.gettempdir()) / f"etcdtui-{secrets.token_hex(4)}"
+        self.directory = (
+            self._requested_directory or Path(tempfile.gettempdir()) / f"etcdtui-{secrets.token_hex(4)}"
+        )
         self._process = subprocess.Popen(
-            processes.module("etcdtui.lab", "up", str(self.directory), *self._words),
+            processes.make_module_command("etcdtui.lab", "up", str(self.directory), *self._args),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            env=processes.python_environment(),
+            env=processes.make_python_environment(),
             # Ctrl-C only reaches the parent; the child ends after it.
             start_new_session=True,
         )
         assert self._process.stdout is not None
-        wanted = str(self.directory / "clusters.toml")
-        last = ""
+        config_path = str(self.directory / "clusters.toml")
+        last_line = ""
         for line in self._process.stdout:
-            last = line.rstrip("\n")
-            if last == wanted:
-                self.config = Path(last)
-                self._drain = threading.Thread(target=_read_away, args=(self._process.stdout,), daemon=True)
-                self._drain.start()
+            last_line = line.rstrip("\n")
+            if last_line == config_path:
+                self.config = Path(last_line)
+                self._drain_thread = threading.Thread(
+                    target=_drain_pipe, args=(self._process.stdout,), daemon=True
+                )
+                self._drain_thread.start()
                 return
-            self._progress(last)
+            self._on_progress(last_line)
         self.close()
-        raise CommandFailed("The lab did not come up.", last)
+        raise CommandFailed("The lab did not come up.", last_line)
 
-    def do(self, action: str, node: str | None = None, *, timeout: float = 60) -> str:
+    def run_action(self, action: str, node: str | None = None, *, timeout: float = 60) -> str:
         """Run an action in the lab. Raises EtcdTuiError."""
-        return control.send(self.directory, action, node, timeout=timeout)
+        return control.send_action(self.directory, action, node, timeout=timeout)
 
     def close(self) -> None:
         """Stop the lab, and wait until its files are removed. It is safe to call this twice."""
@@ -112,12 +118,12 @@ class Lab:
             # The reaper cleans up after it.
             process.kill()
             process.wait()
-        if self._drain is not None:
-            self._drain.join(5)
+        if self._drain_thread is not None:
+            self._drain_thread.join(5)
         process.stdout.close()
 
 
-def _read_away(pipe: IO[str]) -> None:
+def _drain_pipe(pipe: IO[str]) -> None:
     # A full pipe would block the lab.
     with contextlib.suppress(OSError, ValueError):
         for _ in pipe:

@@ -13,43 +13,43 @@ import time
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.lab.paths import Node
+from etcdtui.lab.paths import LabNode
 
-INTERVAL = 0.5
-DEADLINE = 2.0
-_IMPATIENT = 0.1  # until the first response
-_FRESH = 3.5
+POLL_INTERVAL = 0.5
+POLL_TIMEOUT = 2.0
+_STARTUP_POLL_INTERVAL = 0.1  # until the first response
+_MAX_RESPONSE_AGE_SECONDS = 3.5
 
 
-def encode(data: bytes) -> str:
+def encode_base64(data: bytes) -> str:
     """Encode a key or value as base64, as the gateway's JSON requires."""
     return base64.b64encode(data).decode()
 
 
-def access(node: Node) -> ssl.SSLContext:
+def make_ssl_context(node: LabNode) -> ssl.SSLContext:
     """Return a TLS context with the host's client certificate and CA. Raises OSError."""
-    context = ssl.create_default_context(cafile=str(node.ca))
-    context.load_cert_chain(*map(str, node.certificate("peer")))
+    context = ssl.create_default_context(cafile=str(node.ca_file))
+    context.load_cert_chain(*map(str, node.get_certificate_paths("peer")))
     return context
 
 
-def connect(node: Node, timeout: float) -> socket.socket:
+def connect_to_etcd(node: LabNode, timeout: float) -> socket.socket:
     """Connect to the HTTP port of a host's etcd. Raises OSError.
 
     Fall back to the client port, which an etcd uses if it is too old for the configured separate port.
     """
     try:
-        connection = socket.create_connection((node.address, node.http), timeout)
+        connection = socket.create_connection((node.address, node.http_port), timeout)
     except ConnectionRefusedError:
-        connection = socket.create_connection((node.address, node.client), timeout)
+        connection = socket.create_connection((node.address, node.client_port), timeout)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return connection
 
 
-class Gateway:
+class MemberGateway:
     """A persistent connection to one member."""
 
-    def __init__(self, node: Node, timeout: float) -> None:
+    def __init__(self, node: LabNode, timeout: float) -> None:
         self._node = node
         self._timeout = timeout
         self._connection: http.client.HTTPSConnection | None = None
@@ -58,19 +58,24 @@ class Gateway:
         """Send a request and return the response. Every error is raised as OSError."""
         try:
             if self._connection is None:
-                context, plain = access(self._node), connect(self._node, self._timeout)
-                self._connection = http.client.HTTPSConnection(self._node.address, self._node.client)
-                self._connection.sock = context.wrap_socket(plain, server_hostname=self._node.address)
+                ssl_context, tcp_socket = (
+                    make_ssl_context(self._node),
+                    connect_to_etcd(self._node, self._timeout),
+                )
+                self._connection = http.client.HTTPSConnection(self._node.address, self._node.client_port)
+                self._connection.sock = ssl_context.wrap_socket(
+                    tcp_socket, server_hostname=self._node.address
+                )
             self._connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
-            answer = self._connection.getresponse()
-            document = json.loads(answer.read())
+            response = self._connection.getresponse()
+            document = json.loads(response.read())
         except (OSError, http.client.HTTPException, ValueError) as exc:
             self.close()
             raise exc if isinstance(exc, OSError) else OSError(str(exc)) from exc
-        if answer.status != 200:
+        if response.status != 200:
             # newer releases send only "message"
-            told = document.get("error") or document.get("message")
-            raise OSError(str(told or f"HTTP {answer.status}"))
+            error = document.get("error") or document.get("message")
+            raise OSError(str(error or f"HTTP {response.status}"))
         return dict(document)
 
     def close(self) -> None:
@@ -81,7 +86,7 @@ class Gateway:
 
 
 @dataclass(frozen=True, slots=True)
-class Member:
+class LabMember:
     """An entry of the member list. A member that never started has no name."""
 
     id: str  # hexadecimal, as in etcdctl
@@ -91,7 +96,7 @@ class Member:
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class MemberPollResult:
     """The result of the last poll of a member.
 
     ``at`` is the time of its last successful linearizable read, or 0 if there was none.
@@ -99,60 +104,60 @@ class Seen:
 
     at: float = 0.0
     error: str = "not queried yet"
-    members: tuple[Member, ...] = ()
+    members: tuple[LabMember, ...] = ()
 
 
-class Monitor:
+class LabMemberMonitor:
     """Polls all members continuously. Other parts of the lab read its results."""
 
     def __init__(self) -> None:
-        self._seen: dict[str, Seen] = {}
-        self._nodes: dict[str, Node] = {}
+        self._results: dict[str, MemberPollResult] = {}
+        self._nodes: dict[str, LabNode] = {}
         self._changed = threading.Condition()
         self._stopping = threading.Event()
 
-    def watch(self, node: Node) -> None:
+    def watch(self, node: LabNode) -> None:
         """Start polling the member on this host, in place of any earlier member with that name."""
         with self._changed:
             if self._nodes.get(node.name) == node:
                 return
             self._nodes[node.name] = node
-            self._seen[node.name] = Seen()
+            self._results[node.name] = MemberPollResult()
         name = f"monitor-{node.name}"
-        threading.Thread(target=self._ask, args=(node,), name=name, daemon=True).start()
+        threading.Thread(target=self._poll_loop, args=(node,), name=name, daemon=True).start()
 
     def forget(self, name: str) -> None:
         """Stop polling the member with this name."""
         with self._changed:
             self._nodes.pop(name, None)
-            self._seen.pop(name, None)
+            self._results.pop(name, None)
 
     def close(self) -> None:
         """Stop polling all members."""
         self._stopping.set()
 
-    def seen(self, name: str) -> Seen:
+    def get_last_result(self, name: str) -> MemberPollResult:
         """Return the result of the last poll of the member on that host."""
-        return self._seen.get(name, Seen())
+        return self._results.get(name, MemberPollResult())
 
-    def healthy(self, name: str) -> bool:
+    def is_healthy(self, name: str) -> bool:
         """Return whether the member on that host is serving linearizable reads."""
-        seen = self.seen(name)
-        return not seen.error and time.monotonic() - seen.at < _FRESH
+        result = self.get_last_result(name)
+        return not result.error and time.monotonic() - result.at < _MAX_RESPONSE_AGE_SECONDS
 
-    def well(self, member: Member) -> bool:
+    def is_member_healthy(self, member: LabMember) -> bool:
         """Return whether this very member is healthy, and not just another one with the same name."""
         node = self._nodes.get(member.name)
-        return node is not None and node.peer_url == member.peer_url and self.healthy(member.name)
+        return node is not None and node.peer_url == member.peer_url and self.is_healthy(member.name)
 
-    def wait_for_quorum(self, patience: float, freshness: float = 1.2) -> bool:
+    def wait_for_quorum(self, timeout: float, max_age_seconds: float = 1.2) -> bool:
         """Return whether any member serves linearizable reads, waiting up to ``timeout`` seconds."""
-        deadline = time.monotonic() + patience
+        deadline = time.monotonic() + timeout
         with self._changed:
             while True:
                 now = time.monotonic()
-                fresh = (seen for seen in self._seen.values() if now - seen.at < freshness)
-                if any(not seen.error for seen in fresh):
+                recent = (result for result in self._results.values() if now - result.at < max_age_seconds)
+                if any(not result.error for result in recent):
                     return True
                 if now >= deadline or self._stopping.is_set():
                     return False
@@ -163,51 +168,56 @@ class Monitor:
         node = self._nodes.get(name)
         if node is None:
             raise OSError(f"there is no member named {name}")
-        gateway = Gateway(node, 5.0)
+        gateway = MemberGateway(node, 5.0)
         try:
             return gateway.post(path, body)
         finally:
             gateway.close()
 
-    def members(self) -> tuple[Member, ...]:
+    def list_members(self) -> tuple[LabMember, ...]:
         """Return the member list from a member that has quorum, or nothing if there is none."""
-        told = [self.seen(name) for name in list(self._seen) if self.healthy(name)]
-        return max(told, key=lambda seen: seen.at).members if told else ()
+        results = [self.get_last_result(name) for name in list(self._results) if self.is_healthy(name)]
+        return max(results, key=lambda result: result.at).members if results else ()
 
-    def _ask(self, node: Node) -> None:
-        gateway = Gateway(node, DEADLINE)
+    def _poll_loop(self, node: LabNode) -> None:
+        gateway = MemberGateway(node, POLL_TIMEOUT)
         while not self._stopping.is_set() and self._nodes.get(node.name) is node:
             try:
                 gateway.post("/v3/kv/range", {"key": "aGVhbHRo"})
-                answer = gateway.post("/v3/cluster/member/list", {})
-                seen = Seen(time.monotonic(), "", tuple(_member(m) for m in answer.get("members", [])))
+                response = gateway.post("/v3/cluster/member/list", {})
+                result = MemberPollResult(
+                    time.monotonic(), "", tuple(_parse_member(entry) for entry in response.get("members", []))
+                )
             except OSError as exc:
-                seen = Seen(self.seen(node.name).at, str(exc) or type(exc).__name__)
+                result = MemberPollResult(self.get_last_result(node.name).at, str(exc) or type(exc).__name__)
             with self._changed:
                 if self._nodes.get(node.name) is node:
-                    self._seen[node.name] = seen
+                    self._results[node.name] = result
                 self._changed.notify_all()
-            self._stopping.wait(INTERVAL if seen.at else _IMPATIENT)
+            self._stopping.wait(POLL_INTERVAL if result.at else _STARTUP_POLL_INTERVAL)
         with contextlib.suppress(OSError):
             gateway.close()
 
 
-class Readiness:
+class ReadinessProbe:
     """The readiness probe of etcd's containers. A response from the previous container does not count."""
 
-    def __init__(self, monitor: Monitor) -> None:
+    def __init__(self, monitor: LabMemberMonitor) -> None:
         self._monitor = monitor
         self._containers: dict[str, tuple[str, float]] = {}  # by node: the ID, and when it was first seen
 
     def is_ready(self, name: str, container_id: str) -> bool:
         if self._containers.get(name, ("", 0.0))[0] != container_id:
             self._containers[name] = (container_id, time.monotonic())
-        return self._monitor.healthy(name) and self._monitor.seen(name).at > self._containers[name][1]
+        return (
+            self._monitor.is_healthy(name)
+            and self._monitor.get_last_result(name).at > self._containers[name][1]
+        )
 
 
-def _member(document: dict[str, Any]) -> Member:
+def _parse_member(document: dict[str, Any]) -> LabMember:
     peers = document.get("peerURLs") or [""]
-    return Member(
+    return LabMember(
         id=format(int(document.get("ID", "0")), "x"),
         name=document.get("name", ""),
         peer_url=peers[0],

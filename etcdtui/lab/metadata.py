@@ -11,11 +11,11 @@ from typing import Any
 
 Document = dict[str, Any]
 
-NAMESPACE = uuid.UUID("6ba7b810-9dad-11d1-80b4-00c04fd430c8")
+UUID_NAMESPACE = uuid.UUID("6ba7b810-9dad-11d1-80b4-00c04fd430c8")
 
 
 @dataclass(frozen=True, slots=True)
-class Condition:
+class LabCondition:
     """A condition of a resource. ``since`` is when its status last changed."""
 
     type: str
@@ -24,7 +24,7 @@ class Condition:
     message: str
     since: str
 
-    def document(self) -> dict[str, str]:
+    def to_document(self) -> dict[str, str]:
         """Return the condition in the API's format."""
         return {
             "type": self.type,
@@ -35,30 +35,32 @@ class Condition:
         }
 
 
-def condition(kind: str, status: bool | None, reason: str, message: str, since: str) -> Document:
+def build_condition(
+    condition_type: str, status: bool | None, reason: str, message: str, since: str
+) -> Document:
     """Return a condition in the API's format."""
-    return Condition(kind, status, reason, message, since).document()
+    return LabCondition(condition_type, status, reason, message, since).to_document()
 
 
 @dataclass(frozen=True, slots=True)
-class Maker:
+class MetadataFactory:
     """Creates metadata for one lab, from the lab's identity and the time when it was started."""
 
     identity: str
-    born: str
+    created_at: str
 
-    def uid(self, kind: str, name: str) -> str:
+    def make_uid(self, kind: str, name: str) -> str:
         """Return a UID that is always the same for this object in this lab."""
-        return str(uuid.uuid5(NAMESPACE, f"{self.identity}/{kind}/{name}"))
+        return str(uuid.uuid5(UUID_NAMESPACE, f"{self.identity}/{kind}/{name}"))
 
-    def meta(
+    def make_metadata(
         self, kind: str, name: str, namespace: str = "", labels: Mapping[str, str] | None = None
     ) -> Document:
         """Return the metadata of an object that was created together with the lab."""
         meta: Document = {
             "name": name,
-            "uid": self.uid(kind, f"{namespace}/{name}"),
-            "creationTimestamp": self.born,
+            "uid": self.make_uid(kind, f"{namespace}/{name}"),
+            "creationTimestamp": self.created_at,
             "resourceVersion": "1",
             "labels": dict(labels or {}),
         }
@@ -67,11 +69,11 @@ class Maker:
         return meta
 
 
-def written(moment: float) -> str:
+def format_timestamp(epoch_seconds: float) -> str:
     """Format a time as the API does."""
-    return datetime.datetime.fromtimestamp(moment, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return datetime.datetime.fromtimestamp(epoch_seconds, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def now() -> str:
+def format_now() -> str:
     """Return the current time in the API's format."""
-    return written(time.time())
+    return format_timestamp(time.time())

@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Callable, Iterable
 from http import HTTPStatus
 
-from etcdtui.lab.metadata import Document, now
+from etcdtui.lab.metadata import Document, format_now
 
 # The stored resources, named as in the API's messages.
 CONFIG_MAPS = "configmaps"  # only the etcd operator's; all others are in etcd
@@ -25,19 +25,19 @@ SECRETS = "secrets"
 Checkpoint = dict[str, dict[str, Document]]
 
 
-def operator_resource(plural: str) -> str:
+def qualify_operator_resource(plural: str) -> str:
     """Return the name under which etcds, kubeapiservers and similar resources are stored."""
     return f"{plural}.operator.openshift.io"
 
 
-class ApiRefusal(Exception):
+class LabApiError(Exception):
     """An error response of the API."""
 
     def __init__(self, code: HTTPStatus, reason: str, message: str, details: Document | None = None) -> None:
         super().__init__(message)
         self.code, self.reason, self.message, self.details = code, reason, message, details or {}
 
-    def document(self) -> Document:
+    def to_document(self) -> Document:
         """Return the response as a Status object."""
         return {
             "kind": "Status",
@@ -51,45 +51,45 @@ class ApiRefusal(Exception):
         }
 
 
-def not_found(resource: str, name: str) -> ApiRefusal:
-    return ApiRefusal(HTTPStatus.NOT_FOUND, "NotFound", f'{resource} "{name}" not found')
+def make_not_found_error(resource: str, name: str) -> LabApiError:
+    return LabApiError(HTTPStatus.NOT_FOUND, "NotFound", f'{resource} "{name}" not found')
 
 
-def no_such_path() -> ApiRefusal:
-    return ApiRefusal(HTTPStatus.NOT_FOUND, "NotFound", "the server could not find the requested resource")
+def make_unknown_path_error() -> LabApiError:
+    return LabApiError(HTTPStatus.NOT_FOUND, "NotFound", "the server could not find the requested resource")
 
 
-def not_allowed() -> ApiRefusal:
+def make_not_allowed_error() -> LabApiError:
     text = "the server does not allow this method on the requested resource"
-    return ApiRefusal(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", text)
+    return LabApiError(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", text)
 
 
-def bad_request(why: str) -> ApiRefusal:
-    return ApiRefusal(HTTPStatus.BAD_REQUEST, "BadRequest", why)
+def make_bad_request_error(reason: str) -> LabApiError:
+    return LabApiError(HTTPStatus.BAD_REQUEST, "BadRequest", reason)
 
 
-def already_exists(resource: str, name: str) -> ApiRefusal:
-    return ApiRefusal(HTTPStatus.CONFLICT, "AlreadyExists", f'{resource} "{name}" already exists')
+def make_already_exists_error(resource: str, name: str) -> LabApiError:
+    return LabApiError(HTTPStatus.CONFLICT, "AlreadyExists", f'{resource} "{name}" already exists')
 
 
-def retry_later(why: str) -> ApiRefusal:
+def make_retry_later_error(reason: str) -> LabApiError:
     """Return the error for a request that the client can repeat shortly."""
-    return ApiRefusal(HTTPStatus.TOO_MANY_REQUESTS, "TooManyRequests", why, {"retryAfterSeconds": 1})
+    return LabApiError(HTTPStatus.TOO_MANY_REQUESTS, "TooManyRequests", reason, {"retryAfterSeconds": 1})
 
 
-def conflict(resource: str, name: str, why: str) -> ApiRefusal:
+def make_conflict_error(resource: str, name: str, reason: str) -> LabApiError:
     """Return the error for an object that differs from what the client expects."""
-    text = f'Operation cannot be fulfilled on {resource} "{name}": {why}'
-    return ApiRefusal(HTTPStatus.CONFLICT, "Conflict", text)
+    text = f'Operation cannot be fulfilled on {resource} "{name}": {reason}'
+    return LabApiError(HTTPStatus.CONFLICT, "Conflict", text)
 
 
-def invalid(kind: str, name: str, why: str) -> ApiRefusal:
+def make_invalid_error(kind: str, name: str, reason: str) -> LabApiError:
     """Return the error for a write that would make an object invalid."""
-    text = f'{kind} "{name}" is invalid: {why}'
-    return ApiRefusal(HTTPStatus.UNPROCESSABLE_ENTITY, "Invalid", text)
+    text = f'{kind} "{name}" is invalid: {reason}'
+    return LabApiError(HTTPStatus.UNPROCESSABLE_ENTITY, "Invalid", text)
 
 
-class Store:
+class LabObjectStore:
     """A thread-safe store of API objects. It copies both arguments and results."""
 
     def __init__(self) -> None:
@@ -107,7 +107,7 @@ class Store:
         with self._lock:
             return copy.deepcopy(list(self._objects.get(resource, {}).values()))
 
-    def names(self, resource: str) -> tuple[str, ...]:
+    def list_names(self, resource: str) -> tuple[str, ...]:
         """Return the names of all objects of a resource."""
         with self._lock:
             return tuple(self._objects.get(resource, {}))
@@ -123,35 +123,42 @@ class Store:
             meta = dict(document["metadata"])
             name = meta["name"]
             if name in self._objects.get(resource, {}):
-                raise already_exists(resource, name)
+                raise make_already_exists_error(resource, name)
             self._version += 1
             meta.setdefault("uid", str(uuid.uuid4()))
-            meta.setdefault("creationTimestamp", now())
+            meta.setdefault("creationTimestamp", format_now())
             meta.setdefault("labels", {})
             meta.update(resourceVersion=self.version, generation=1)
-            made = copy.deepcopy({**document, "metadata": meta})
-            self._objects.setdefault(resource, {})[name] = made
-            return copy.deepcopy(made)
+            created = copy.deepcopy({**document, "metadata": meta})
+            self._objects.setdefault(resource, {})[name] = created
+            return copy.deepcopy(created)
 
-    def change(self, resource: str, name: str, how: Callable[[Document], Document]) -> Document:
+    def update(self, resource: str, name: str, transform: Callable[[Document], Document]) -> Document:
         """Replace an object atomically with the result of ``transform``. Raises ApiRefusal.
 
         An object that does not change keeps its version.
         """
         with self._lock:
-            known = self._objects.get(resource, {}).get(name)
-            if known is None:
-                raise not_found(resource, name)
-            changed = copy.deepcopy(how(copy.deepcopy(known)))
+            stored = self._objects.get(resource, {}).get(name)
+            if stored is None:
+                raise make_not_found_error(resource, name)
+            changed = copy.deepcopy(transform(copy.deepcopy(stored)))
             meta = changed["metadata"]
-            for kept in ("name", "namespace", "uid", "creationTimestamp", "resourceVersion", "generation"):
-                if kept in known["metadata"]:
-                    meta[kept] = known["metadata"][kept]
-            if changed != known:
+            for server_field in (
+                "name",
+                "namespace",
+                "uid",
+                "creationTimestamp",
+                "resourceVersion",
+                "generation",
+            ):
+                if server_field in stored["metadata"]:
+                    meta[server_field] = stored["metadata"][server_field]
+            if changed != stored:
                 self._version += 1
                 meta["resourceVersion"] = self.version
-                if changed.get("spec") != known.get("spec"):
-                    meta["generation"] = known["metadata"].get("generation", 1) + 1
+                if changed.get("spec") != stored.get("spec"):
+                    meta["generation"] = stored["metadata"].get("generation", 1) + 1
                 self._objects[resource][name] = changed
             return copy.deepcopy(changed)
 
@@ -170,8 +177,8 @@ class Store:
     def delete(self, resource: str, name: str) -> Document:
         """Delete an object. Raises ApiRefusal."""
         with self._lock:
-            found = self._objects.get(resource, {}).pop(name, None)
-            if found is None:
-                raise not_found(resource, name)
+            deleted = self._objects.get(resource, {}).pop(name, None)
+            if deleted is None:
+                raise make_not_found_error(resource, name)
             self._version += 1
-            return found
+            return deleted

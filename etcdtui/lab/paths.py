@@ -12,35 +12,35 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab.releases import DEFAULT, LabRelease
+from etcdtui.lab.releases import DEFAULT_RELEASE, LabRelease
 
 LOOPBACK = "127.0.0.1"
 # Below the usual ephemeral ranges, so that no outgoing connection can use the port of a stopped member.
 PORT_RANGE = range(20000, 32000)
 
-POD_CERTIFICATES = "/etc/kubernetes/static-pod-certs"
-HOST_CERTIFICATES = "/etc/kubernetes/static-pod-resources/etcd-certs"
-MANIFESTS = "/etc/kubernetes/manifests"
-RESOURCES = "/etc/kubernetes/static-pod-resources"
-SCRIPTS = f"{HOST_CERTIFICATES}/configmaps/etcd-scripts"
-DATA = "/var/lib/etcd"
-DATABASE = f"{DATA}/member/snap/db"
-OVN = "/var/lib/ovn-ic/etc"
-HOME = "/var/home/core"
-BIN = "/usr/local/bin"
-KUBELET_STATE = "/run/kubelet.json"
-CONTAINERS = "/run/containers"  # one line per container, with its names
-LAB_MARKS = "/etc/lab"
-CONTAINER_TOOLS = "/usr/libexec/lab-container"  # on the PATH of containers, before the image
-KUBELET_STOPPED = f"{LAB_MARKS}/kubelet-stopped"
-HTTP_PORT = f"{LAB_MARKS}/http-port"
-HTTP_FIREWALL = f"{LAB_MARKS}/http-firewall"
-QUOTA = f"{LAB_MARKS}/quota"  # holds the database quota in bytes, if it is not the default
-KINDS = ("peer", "serving", "serving-metrics")
+POD_CERTIFICATES_DIR = "/etc/kubernetes/static-pod-certs"
+HOST_CERTIFICATES_DIR = "/etc/kubernetes/static-pod-resources/etcd-certs"
+MANIFESTS_DIR = "/etc/kubernetes/manifests"
+RESOURCES_DIR = "/etc/kubernetes/static-pod-resources"
+SCRIPTS_DIR = f"{HOST_CERTIFICATES_DIR}/configmaps/etcd-scripts"
+DATA_DIR = "/var/lib/etcd"
+DATABASE_FILE = f"{DATA_DIR}/member/snap/db"
+OVN_DIR = "/var/lib/ovn-ic/etc"
+HOME_DIR = "/var/home/core"
+BIN_DIR = "/usr/local/bin"
+KUBELET_STATE_FILE = "/run/kubelet.json"
+CONTAINERS_FILE = "/run/containers"  # one line per container, with its names
+MARKERS_DIR = "/etc/lab"
+CONTAINER_TOOLS_DIR = "/usr/libexec/lab-container"  # on the PATH of containers, before the image
+KUBELET_STOPPED_MARKER = f"{MARKERS_DIR}/kubelet-stopped"
+HTTP_PORT_MARKER = f"{MARKERS_DIR}/http-port"
+HTTP_FIREWALL_MARKER = f"{MARKERS_DIR}/http-firewall"
+QUOTA_MARKER = f"{MARKERS_DIR}/quota"  # holds the database quota in bytes, if it is not the default
+CERTIFICATE_KINDS = ("peer", "serving", "serving-metrics")
 
 
 @dataclass(frozen=True, slots=True)
-class Node:
+class LabNode:
     """A control plane host, with its name, the local directory that is its ``/``, and its ports.
 
     ``has_split_certs`` means that each kind of certificate has its own directory, as in 4.5.
@@ -48,21 +48,21 @@ class Node:
 
     name: str
     root: Path
-    client: int
-    peer: int
-    metrics: int
-    ssh: int
-    split: bool = False
+    client_port: int
+    peer_port: int
+    metrics_port: int
+    ssh_port: int
+    has_split_certs: bool = False
     address: str = LOOPBACK
 
-    def at(self, path: str) -> Path:
+    def local_path(self, path: str) -> Path:
         """Return the local path for a path on this host."""
         return self.root / path.lstrip("/")
 
     @property
     def ports(self) -> tuple[int, int, int, int]:
         """The ports of all its services."""
-        return self.client, self.peer, self.metrics, self.ssh
+        return self.client_port, self.peer_port, self.metrics_port, self.ssh_port
 
     @property
     def shell_name(self) -> str:
@@ -70,72 +70,73 @@ class Node:
 
     @property
     def client_url(self) -> str:
-        return f"https://{self.address}:{self.client}"
+        return f"https://{self.address}:{self.client_port}"
 
     @property
     def peer_url(self) -> str:
-        return f"https://{self.address}:{self.peer}"
+        return f"https://{self.address}:{self.peer_port}"
 
     @property
     def metrics_url(self) -> str:
-        return f"https://{self.address}:{self.metrics}"
+        return f"https://{self.address}:{self.metrics_port}"
 
     @property
-    def http(self) -> int:
+    def http_port(self) -> int:
         """etcd's HTTP port: the client port, unless a separate one is configured."""
         try:
-            return int(self.at(HTTP_PORT).read_text())
+            return int(self.local_path(HTTP_PORT_MARKER).read_text())
         except (OSError, ValueError):
-            return self.client
+            return self.client_port
 
     @property
-    def bundle(self) -> str:
+    def ca_bundle_path(self) -> str:
         """The path of the CA bundle that etcd trusts, relative to the certificates directory."""
-        return f"configmaps/{'etcd-serving-ca/ca' if self.split else 'etcd-all-bundles/server-ca'}-bundle.crt"
+        bundle = "etcd-serving-ca/ca" if self.has_split_certs else "etcd-all-bundles/server-ca"
+        return f"configmaps/{bundle}-bundle.crt"
 
-    def stem(self, kind: str) -> str:
+    def get_certificate_stem(self, kind: str) -> str:
         """Return the path of a certificate and its key in the certificates directory, without the suffix."""
-        return f"secrets/etcd-all-{kind if self.split else 'certs'}/etcd-{kind}-{self.name}"
+        return f"secrets/etcd-all-{kind if self.has_split_certs else 'certs'}/etcd-{kind}-{self.name}"
 
     @property
-    def ca(self) -> Path:
-        return self.at(f"{HOST_CERTIFICATES}/{self.bundle}")
+    def ca_file(self) -> Path:
+        return self.local_path(f"{HOST_CERTIFICATES_DIR}/{self.ca_bundle_path}")
 
-    def certificate(self, kind: str) -> tuple[Path, Path]:
+    def get_certificate_paths(self, kind: str) -> tuple[Path, Path]:
         """Return the paths of a certificate and its key. ``kind`` is peer, serving or serving-metrics."""
-        stem = f"{HOST_CERTIFICATES}/{self.stem(kind)}"
-        return self.at(f"{stem}.crt"), self.at(f"{stem}.key")
+        stem = f"{HOST_CERTIFICATES_DIR}/{self.get_certificate_stem(kind)}"
+        return self.local_path(f"{stem}.crt"), self.local_path(f"{stem}.key")
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class LabLayout:
     """The directories, nodes and ports of a lab. ``identity`` marks the lab's processes."""
 
     directory: Path
     identity: str
-    nodes: tuple[Node, ...]
+    nodes: tuple[LabNode, ...]
     api_port: int
     user: str
-    version: str
-    era: LabRelease = DEFAULT
+    etcd_version: str
+    release: LabRelease = DEFAULT_RELEASE
     timezone: str = ""  # of its hosts, such as Asia/Taipei; empty means this machine's
 
     @property
-    def image(self) -> Path:
+    def image_dir(self) -> Path:
         """The directory with the programs of the etcd image."""
         return self.directory / "image"
 
     @property
-    def config(self) -> Path:
+    def config_file(self) -> Path:
         return self.directory / "clusters.toml"
 
     @property
-    def backups(self) -> Path:
+    def backups_dir(self) -> Path:
         """The directory for downloaded backups, as on the user's own machine."""
         return self.directory / "backups"
 
     @property
-    def outside(self) -> Path:
+    def outside_store_dir(self) -> Path:
         """The directory of a backup store that stands in for a share on another machine."""
         return self.directory / "outside"
 
@@ -160,48 +161,57 @@ class Plan:
         return ",".join(node.client_url for node in self.nodes)
 
 
-def lab_file(directory: Path) -> Path:
+def get_lab_file_path(directory: Path) -> Path:
     """Return the path of the file that marks a directory as a lab and holds its control port."""
     return directory / "lab.json"
 
 
-def plan(
+def create_layout(
     directory: Path,
     *,
-    nodes: int,
+    node_count: int,
     identity: str,
     user: str,
-    version: str,
-    era: LabRelease = DEFAULT,
+    etcd_version: str,
+    release: LabRelease = DEFAULT_RELEASE,
     timezone: str = "",
-) -> Plan:
+) -> LabLayout:
     """Choose the names and free ports for a lab in ``directory``."""
-    ports = free_ports(nodes * 4 + 1)
-    return Plan(
+    ports = find_free_ports(node_count * 4 + 1)
+    return LabLayout(
         directory=directory,
         identity=identity,
         nodes=tuple(
-            numbered(directory, n, [ports.pop() for _ in range(4)], era) for n in range(1, nodes + 1)
+            make_numbered_node(directory, number, [ports.pop() for _ in range(4)], release)
+            for number in range(1, node_count + 1)
         ),
         api_port=ports.pop(),
         user=user,
-        version=version,
-        era=era,
+        etcd_version=etcd_version,
+        release=release,
         timezone=timezone,
     )
 
 
-def numbered(
-    directory: Path, number: int, ports: Sequence[int] | None = None, era: LabRelease = DEFAULT
-) -> Node:
+def make_numbered_node(
+    directory: Path, number: int, ports: Sequence[int] | None = None, release: LabRelease = DEFAULT_RELEASE
+) -> LabNode:
     """Return the host with this number. It gets free ports unless ``ports`` is given."""
     name = f"masternode{number}"
-    client, peer, metrics, ssh = ports or free_ports(4)
+    client_port, peer_port, metrics_port, ssh_port = ports or find_free_ports(4)
     root = directory / "nodes" / name
-    return Node(name, root, client, peer, metrics, ssh, split="split" in era.has)
+    return LabNode(
+        name,
+        root,
+        client_port,
+        peer_port,
+        metrics_port,
+        ssh_port,
+        has_split_certs="split" in release.features,
+    )
 
 
-def _reserved(port: int) -> bool:
+def _try_reserve_port(port: int) -> bool:
     """Reserve a port against other labs that are starting, and return whether that succeeded.
 
     The reservation lasts until this process exits.
@@ -217,7 +227,7 @@ def _reserved(port: int) -> bool:
     return True
 
 
-def free_ports(count: int) -> list[int]:
+def find_free_ports(count: int) -> list[int]:
     """Return ``count`` free ports, each tested by binding to it. Raises NotAllowed."""
     ports: list[int] = []
     for port in random.sample(PORT_RANGE, min(len(PORT_RANGE), 1000 + count)):
@@ -228,7 +238,7 @@ def free_ports(count: int) -> list[int]:
                 if exc.errno not in (errno.EADDRINUSE, errno.EACCES):
                     raise NotAllowed(f"The lab cannot bind ports on {LOOPBACK}: {exc.strerror}.") from exc
                 continue
-        if not _reserved(port):
+        if not _try_reserve_port(port):
             continue
         ports.append(port)
         if len(ports) == count:

@@ -14,101 +14,105 @@ from typing import Any, Final
 from etcdtui.lab.metadata import Document
 
 
-def _write_number(value: int) -> bytes:
-    return bytes([value]) if value < 0x80 else bytes([value & 0x7F | 0x80]) + _write_number(value >> 7)
+def _encode_varint(value: int) -> bytes:
+    return bytes([value]) if value < 0x80 else bytes([value & 0x7F | 0x80]) + _encode_varint(value >> 7)
 
 
-def _write(number: int, value: int | str | bytes) -> bytes:
+def _encode_field(field_number: int, value: int | str | bytes) -> bytes:
     if isinstance(value, int):
-        return _write_number(number << 3) + _write_number(value)
+        return _encode_varint(field_number << 3) + _encode_varint(value)
     data = value.encode() if isinstance(value, str) else value
-    return _write_number(number << 3 | 2) + _write_number(len(data)) + data
+    return _encode_varint(field_number << 3 | 2) + _encode_varint(len(data)) + data
 
 
-Writer = Callable[[Any], bytes]
+Encoder = Callable[[Any], bytes]
 
 
-def _message(**fields: int | tuple[int, Writer]) -> Writer:
+def _make_encoder(**fields: int | tuple[int, Encoder]) -> Encoder:
     """Return an encoder for a message with these fields.
 
     Each field is given as its number if it holds text or a number, and otherwise as its number and an
     encoder. A list value repeats its field.
     """
 
-    def write(body: Document) -> bytes:
+    def encode_message(body: Document) -> bytes:
         parts = []
         for name, value in body.items():
             field = fields[name]
-            number, convert = field if isinstance(field, tuple) else (field, None)
-            if convert in (_write_entry, _write_secret):
+            field_number, convert = field if isinstance(field, tuple) else (field, None)
+            if convert in (_encode_map_entry, _encode_secret_entry):
                 value = list(value.items())
             items = value if isinstance(value, list) else [value]
-            parts += [_write(number, convert(item) if convert else item) for item in items]
+            parts += [_encode_field(field_number, convert(item) if convert else item) for item in items]
         return b"".join(parts)
 
-    return write
+    return encode_message
 
 
-def _write_entry(entry: tuple[str, str]) -> bytes:
-    return _write(1, entry[0]) + _write(2, entry[1])
+def _encode_map_entry(entry: tuple[str, str]) -> bytes:
+    return _encode_field(1, entry[0]) + _encode_field(2, entry[1])
 
 
-def _write_secret(entry: tuple[str, str]) -> bytes:
-    return _write(1, entry[0]) + _write(2, base64.b64decode(entry[1]))
+def _encode_secret_entry(entry: tuple[str, str]) -> bytes:
+    return _encode_field(1, entry[0]) + _encode_field(2, base64.b64decode(entry[1]))
 
 
-def _write_json(value: Document) -> bytes:
-    return _write(1, json.dumps(value))
+def _encode_json(value: Document) -> bytes:
+    return _encode_field(1, json.dumps(value))
 
 
-def _write_time(time: str) -> bytes:
-    return _write(1, int(datetime.fromisoformat(time).timestamp()))
+def _encode_time(time: str) -> bytes:
+    return _encode_field(1, int(datetime.fromisoformat(time).timestamp()))
 
 
 # fmt: off
-_METADATA: Final = 1, _message(
-    name=1, namespace=3, uid=5, creationTimestamp=(8, _write_time), labels=(11, _write_entry),
-    annotations=(12, _write_entry),
-    ownerReferences=(13, _message(kind=1, name=3, uid=4, apiVersion=5, controller=6)),
-    managedFields=(17, _message(manager=1, fieldsType=6, fieldsV1=(7, _write_json))),
+_METADATA: Final = 1, _make_encoder(
+    name=1, namespace=3, uid=5, creationTimestamp=(8, _encode_time), labels=(11, _encode_map_entry),
+    annotations=(12, _encode_map_entry),
+    ownerReferences=(13, _make_encoder(kind=1, name=3, uid=4, apiVersion=5, controller=6)),
+    managedFields=(17, _make_encoder(manager=1, fieldsType=6, fieldsV1=(7, _encode_json))),
 )
-_CONTAINER: Final = _message(
-    name=1, image=2, ports=(6, _message(name=1, containerPort=3, protocol=4)),
-    env=(7, _message(name=1, value=2)), resources=(8, _message()),
+_CONTAINER: Final = _make_encoder(
+    name=1, image=2, ports=(6, _make_encoder(name=1, containerPort=3, protocol=4)),
+    env=(7, _make_encoder(name=1, value=2)), resources=(8, _make_encoder()),
 )
-_POD: Final = 2, _message(containers=(2, _CONTAINER), restartPolicy=3, serviceAccountName=8, nodeName=10)
-_REPLICAS: Final = 2, _message(
-    replicas=1, selector=(2, _message(matchLabels=(1, _write_entry))),
-    template=(3, _message(metadata=_METADATA, spec=_POD)), strategy=(4, _message()),
+_POD: Final = 2, _make_encoder(containers=(2, _CONTAINER), restartPolicy=3, serviceAccountName=8, nodeName=10)
+_REPLICAS: Final = 2, _make_encoder(
+    replicas=1, selector=(2, _make_encoder(matchLabels=(1, _encode_map_entry))),
+    template=(3, _make_encoder(metadata=_METADATA, spec=_POD)), strategy=(4, _make_encoder()),
 )
-_PORT: Final = _message(
-    name=1, protocol=2, port=3, targetPort=(4, lambda port: _write(1, 0) + _write(2, port)),
+_PORT: Final = _make_encoder(
+    name=1, protocol=2, port=3, targetPort=(4, lambda port: _encode_field(1, 0) + _encode_field(2, port)),
 )
-_KINDS: Final[dict[str, dict[str, int | tuple[int, Writer]]]] = {
+_FIELDS_BY_KIND: Final[dict[str, dict[str, int | tuple[int, Encoder]]]] = {
     "Event": {
-        "involvedObject": (2, _message(kind=1, namespace=2, name=3)), "reason": 3, "message": 4,
-        "source": (5, _message(component=1)), "firstTimestamp": (6, _write_time),
-        "lastTimestamp": (7, _write_time), "count": 8, "type": 9, "reportingComponent": 14,
+        "involvedObject": (2, _make_encoder(kind=1, namespace=2, name=3)), "reason": 3, "message": 4,
+        "source": (5, _make_encoder(component=1)), "firstTimestamp": (6, _encode_time),
+        "lastTimestamp": (7, _encode_time), "count": 8, "type": 9, "reportingComponent": 14,
         "reportingInstance": 15,
     },
-    "Pod": {"spec": _POD, "status": (3, _message(phase=1, startTime=(7, _write_time)))},
-    "Secret": {"data": (2, _write_secret), "type": 3},
-    "ConfigMap": {"data": (2, _write_entry)},
-    "Deployment": {"spec": _REPLICAS, "status": (3, _message(replicas=2, readyReplicas=7))},
-    "ReplicaSet": {"spec": _REPLICAS, "status": (3, _message(replicas=1, readyReplicas=4))},
-    "Lease": {"spec": (2, _message(holderIdentity=1, leaseDurationSeconds=2))},
+    "Pod": {"spec": _POD, "status": (3, _make_encoder(phase=1, startTime=(7, _encode_time)))},
+    "Secret": {"data": (2, _encode_secret_entry), "type": 3},
+    "ConfigMap": {"data": (2, _encode_map_entry)},
+    "Deployment": {"spec": _REPLICAS, "status": (3, _make_encoder(replicas=2, readyReplicas=7))},
+    "ReplicaSet": {"spec": _REPLICAS, "status": (3, _make_encoder(replicas=1, readyReplicas=4))},
+    "Lease": {"spec": (2, _make_encoder(holderIdentity=1, leaseDurationSeconds=2))},
     "Service": {
-        "spec": (2, _message(ports=(1, _PORT), selector=(2, _write_entry), type=4)),
-        "status": (3, _message(loadBalancer=(1, _message()))),
+        "spec": (2, _make_encoder(ports=(1, _PORT), selector=(2, _encode_map_entry), type=4)),
+        "status": (3, _make_encoder(loadBalancer=(1, _make_encoder()))),
     },
-    "Namespace": {"spec": (2, _message(finalizers=1)), "status": (3, _message(phase=1))},
+    "Namespace": {"spec": (2, _make_encoder(finalizers=1)), "status": (3, _make_encoder(phase=1))},
 }
 # fmt: on
 
 
 def encode_object(body: Document) -> bytes:
     """Encode an object as the API server stores it in etcd."""
-    rest = dict(body)
-    version, kind = rest.pop("apiVersion"), rest.pop("kind")
-    data = _message(metadata=_METADATA, **_KINDS[kind])(rest)
-    return b"k8s\0" + _write(1, _write(1, version) + _write(2, kind)) + _write(2, data)
+    fields = dict(body)
+    version, kind = fields.pop("apiVersion"), fields.pop("kind")
+    data = _make_encoder(metadata=_METADATA, **_FIELDS_BY_KIND[kind])(fields)
+    return (
+        b"k8s\0"
+        + _encode_field(1, _encode_field(1, version) + _encode_field(2, kind))
+        + _encode_field(2, data)
+    )

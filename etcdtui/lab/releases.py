@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
-_PODS = ("etcdctl", "etcd", "etcd-metrics")
-_READY = (*_PODS, "etcd-readyz")
-_NEWEST = (*_READY, "etcd-rev")
+_BASE_CONTAINERS = ("etcdctl", "etcd", "etcd-metrics")
+_WITH_READYZ = (*_BASE_CONTAINERS, "etcd-readyz")
+_WITH_ETCD_REV = (*_WITH_READYZ, "etcd-rev")
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,62 +34,62 @@ class LabRelease:
     """
 
     name: str
-    openshift: str
-    kubernetes: str
+    openshift_version: str
+    kubernetes_version: str
     containers: tuple[str, ...]  # containers of the etcd pod in order
-    has: frozenset[str]
+    features: frozenset[str]
 
     @property
     def scripts(self) -> dict[str, str]:
         """The scripts in /usr/local/bin, each with the name of its source file."""
-        restore = "cluster-restore-etcd.sh" if "only" in self.has else "cluster-restore.sh"
-        found = {"cluster-backup.sh": "cluster-backup.sh", "cluster-restore.sh": restore}
-        if "only" in self.has:
-            found |= {name: name for name in ("disable-etcd.sh", "quorum-restore.sh")}
-        return found
+        restore = "cluster-restore-etcd.sh" if "only" in self.features else "cluster-restore.sh"
+        sources = {"cluster-backup.sh": "cluster-backup.sh", "cluster-restore.sh": restore}
+        if "only" in self.features:
+            sources |= {name: name for name in ("disable-etcd.sh", "quorum-restore.sh")}
+        return sources
 
     @property
-    def bump(self) -> int:
+    def revision_bump(self) -> int:
         """The amount by which a restore raises the revision by default."""
-        return 1_000_000_000 if "only" in self.has else 0
+        return 1_000_000_000 if "only" in self.features else 0
 
 
-def _words(*words: str) -> frozenset[str]:
-    return frozenset(words)
+def _make_feature_set(*features: str) -> frozenset[str]:
+    return frozenset(features)
 
 
-_SINCE_6 = _words("checked", "csr-v1")
-_SINCE_10 = _SINCE_6 | {"guard", "lease"}
-_SINCE_12 = _SINCE_10 | {"guard-pods", "first", "bump"}
-_SINCE_18 = _words("checked", "csr-v1", "guard", "guard-pods", "lease", "only")
-_SINCE_19 = _SINCE_18 | {"guard-minimum"}
+_SINCE_4_6 = _make_feature_set("checked", "csr-v1")
+_SINCE_4_10 = _SINCE_4_6 | {"guard", "lease"}
+_SINCE_4_12 = _SINCE_4_10 | {"guard-pods", "first", "bump"}
+_SINCE_4_18 = _make_feature_set("checked", "csr-v1", "guard", "guard-pods", "lease", "only")
+_SINCE_4_19 = _SINCE_4_18 | {"guard-minimum"}
 
-ERAS = {
-    era.name: era
-    for era in (
-        LabRelease("4.5", "4.5.41", "v1.18.3", _PODS, _words("split")),
-        LabRelease("4.10", "4.10.67", "v1.23.17", _PODS, _SINCE_10),
-        LabRelease("4.12", "4.12.45", "v1.25.14", _READY, _SINCE_12),
-        LabRelease("4.16", "4.16.3", "v1.29.6", _READY, _SINCE_12),
-        LabRelease("4.19", "4.19.7", "v1.32.6", _NEWEST, _SINCE_19),
-        LabRelease("newest", "4.21.2", "v1.34.2", _NEWEST, _SINCE_19),
+LAB_RELEASES = {
+    release.name: release
+    for release in (
+        LabRelease("4.5", "4.5.41", "v1.18.3", _BASE_CONTAINERS, _make_feature_set("split")),
+        LabRelease("4.10", "4.10.67", "v1.23.17", _BASE_CONTAINERS, _SINCE_4_10),
+        LabRelease("4.12", "4.12.45", "v1.25.14", _WITH_READYZ, _SINCE_4_12),
+        LabRelease("4.16", "4.16.3", "v1.29.6", _WITH_READYZ, _SINCE_4_12),
+        LabRelease("4.19", "4.19.7", "v1.32.6", _WITH_ETCD_REV, _SINCE_4_19),
+        LabRelease("newest", "4.21.2", "v1.34.2", _WITH_ETCD_REV, _SINCE_4_19),
     )
 }
-DEFAULT = ERAS["4.16"]
+DEFAULT_RELEASE = LAB_RELEASES["4.16"]
 
 
-def kept(text: str, words: Collection[str]) -> str:
+def select_release_parts(text: str, features: Collection[str]) -> str:
     """Return ``text`` without the parts that are meant for releases with other features."""
     lines, keep = [], True
     for line in text.splitlines(keepends=True):
-        mark, _, word = line.strip().partition(" ")
-        if mark == "#if":
-            keep = word in words
-        elif mark == "#unless":
-            keep = word not in words
-        elif mark == "#else":
+        directive, _, feature = line.strip().partition(" ")
+        if directive == "#if":
+            keep = feature in features
+        elif directive == "#unless":
+            keep = feature not in features
+        elif directive == "#else":
             keep = not keep
-        elif mark == "#end":
+        elif directive == "#end":
             keep = True
         elif keep:
             lines.append(line)

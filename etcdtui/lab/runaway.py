@@ -10,53 +10,55 @@ import time
 import uuid
 from datetime import UTC, datetime
 
-from etcdtui.lab.members import Gateway, encode
-from etcdtui.lab.paths import LOOPBACK, Node
+from etcdtui.lab.members import MemberGateway, encode_base64
+from etcdtui.lab.paths import LOOPBACK, LabNode
 
 NAMESPACE = "shop-staging"
 ACCOUNT = f"system:serviceaccount:{NAMESPACE}:price-sync"
 AUDIT_LOG = "/var/log/kube-apiserver/audit.log"
-WORKERS = 4
-INTERVAL = 0.02  # seconds between two writes of one worker
-SIZE = 4096
-_COMPACTION = 10_000  # together with log rotation, this limits the disk space that a lab uses
-_ROTATION = 32 << 20
+WORKER_COUNT = 4
+WRITE_INTERVAL = 0.02  # seconds between two writes of one worker
+VALUE_BYTES = 4096
+_REVISIONS_PER_COMPACTION = 10_000  # together with log rotation, this limits the disk space that a lab uses
+_MAX_AUDIT_LOG_BYTES = 32 << 20
 
 
-class Runaway:
+class RunawayController:
     """Writes through the etcd member and the API server of one host, until it is stopped."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: LabNode) -> None:
         self._node = node
-        self._ended = threading.Event()
-        self._log = node.at(AUDIT_LOG)
-        self._log.parent.mkdir(exist_ok=True)
+        self._stop_requested = threading.Event()
+        self._audit_log = node.local_path(AUDIT_LOG)
+        self._audit_log.parent.mkdir(exist_ok=True)
         self._workers = [
-            threading.Thread(target=self._rewrite, args=(f"prices-{number}",), daemon=True)
-            for number in range(WORKERS)
+            threading.Thread(target=self._rewrite_loop, args=(f"prices-{number}",), daemon=True)
+            for number in range(WORKER_COUNT)
         ]
         for worker in self._workers:
             worker.start()
 
-    def end(self) -> None:
-        self._ended.set()
+    def stop(self) -> None:
+        self._stop_requested.set()
         for worker in self._workers:
             worker.join()
 
-    def _rewrite(self, name: str) -> None:
-        key = encode(f"/kubernetes.io/configmaps/{NAMESPACE}/{name}".encode())
-        began = time.time()
-        with contextlib.closing(Gateway(self._node, 2.0)) as gateway:
-            while not self._ended.wait(min(INTERVAL, began + INTERVAL - time.time())):
-                began = time.time()
+    def _rewrite_loop(self, name: str) -> None:
+        key = encode_base64(f"/kubernetes.io/configmaps/{NAMESPACE}/{name}".encode())
+        started_at = time.time()
+        with contextlib.closing(MemberGateway(self._node, 2.0)) as gateway:
+            while not self._stop_requested.wait(
+                min(WRITE_INTERVAL, started_at + WRITE_INTERVAL - time.time())
+            ):
+                started_at = time.time()
                 with contextlib.suppress(OSError):  # it just tries again
-                    put = {"key": key, "value": encode(b"k8s\x00" + os.urandom(SIZE))}
-                    revision = int(gateway.post("/v3/kv/put", put)["header"]["revision"])
-                    self._audit(name, began)
-                    if revision % _COMPACTION == 0:
+                    request = {"key": key, "value": encode_base64(b"k8s\x00" + os.urandom(VALUE_BYTES))}
+                    revision = int(gateway.post("/v3/kv/put", request)["header"]["revision"])
+                    self._write_audit_event(name, started_at)
+                    if revision % _REVISIONS_PER_COMPACTION == 0:
                         gateway.post("/v3/kv/compaction", {"revision": revision})
 
-    def _audit(self, name: str, began: float) -> None:
+    def _write_audit_event(self, name: str, started_at: float) -> None:
         event = {
             "kind": "Event",
             "apiVersion": "audit.k8s.io/v1",
@@ -70,13 +72,13 @@ class Runaway:
             "userAgent": "price-sync/v0.0.0 (linux/amd64) kubernetes/$Format",
             "objectRef": {"resource": "configmaps", "namespace": NAMESPACE, "name": name, "apiVersion": "v1"},
             "responseStatus": {"metadata": {}, "code": 200},
-            "requestReceivedTimestamp": _format_time(began),
+            "requestReceivedTimestamp": _format_time(started_at),
             "stageTimestamp": _format_time(time.time()),
         }
-        with self._log.open("a", encoding="utf-8") as log:
+        with self._audit_log.open("a", encoding="utf-8") as log:
             log.write(json.dumps(event, separators=(",", ":")) + "\n")
-            if log.tell() > _ROTATION:
-                self._log.replace(self._log.with_name("audit-before.log"))
+            if log.tell() > _MAX_AUDIT_LOG_BYTES:
+                self._audit_log.replace(self._audit_log.with_name("audit-before.log"))
 
 
 def _format_time(seconds: float) -> str:

@@ -10,28 +10,28 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import Any
 
-from etcdtui.lab.members import Gateway, encode
+from etcdtui.lab.members import MemberGateway, encode_base64
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.paths import Node
+from etcdtui.lab.paths import LabNode
 from etcdtui.lab.protobuf import encode_object
 from etcdtui.lab.sample_objects import (
-    KINDS,
-    NAMESPACES,
+    NAMESPACE_KIND,
+    SAMPLE_KINDS,
     SampleKind,
+    get_application_name,
+    get_first_object_name,
     make_object,
     make_uid,
-    name_application,
-    name_first,
 )
 
-_BATCH = 100  # etcd allows 128 operations in a transaction
-_WRITERS = 4
+_PUTS_PER_TRANSACTION = 100  # etcd allows 128 operations in a transaction
+_WRITER_THREADS = 4
 # Placeholders in templates. What replaces them has the same length, so the protobuf stays valid.
-_NAME, _UID, _FILLER = "@", "#", "~"
+_NAME_PLACEHOLDER, _UID_PLACEHOLDER, _FILLER_PLACEHOLDER = "@", "#", "~"
 _UID_LENGTH = 36
-_LEAST_FILLER = 16
-CLUSTER_VERSION = "/kubernetes.io/config.openshift.io/clusterversions/version"
-VICTIM = "shop-production"  # by the action delete-namespace
+_MIN_FILLER_BYTES = 16
+CLUSTER_VERSION_KEY = "/kubernetes.io/config.openshift.io/clusterversions/version"
+NAMESPACE_TO_DELETE = "shop-production"  # by the action delete-namespace
 _NAMESPACES = (
     "default", "kube-system", "openshift-apiserver", "openshift-authentication", "openshift-console",
     "openshift-dns", "openshift-etcd", "openshift-image-registry", "openshift-ingress",
@@ -40,40 +40,47 @@ _NAMESPACES = (
 )  # fmt: skip
 
 
-def entries(count: int, seed: int = 7) -> Iterator[tuple[str, bytes]]:
+def generate_entries(count: int, seed: int = 7) -> Iterator[tuple[str, bytes]]:
     """Yield ``count`` keys with their values. The same ``seed`` always gives the same entries."""
-    pick, left = random.Random(seed), count
-    for kind in KINDS:
-        share = left if kind is NAMESPACES else min(round(count * kind.share), left)
-        left -= share
-        for namespace, name in _name_objects(kind, share, pick):
-            value, room = _make_template(kind, namespace, len(name))
-            uid, filler = make_uid(kind.kind, namespace, name), base64.b64encode(pick.randbytes(room))[:room]
-            for sign, text in ((_FILLER, filler), (_UID, uid.encode()), (_NAME, name.encode())):
-                value = value.replace(sign.encode() * len(text), text)
-            yield make_key(kind, "" if kind is NAMESPACES else namespace, name), value
+    rng, remaining = random.Random(seed), count
+    for kind in SAMPLE_KINDS:
+        kind_count = remaining if kind is NAMESPACE_KIND else min(round(count * kind.share), remaining)
+        remaining -= kind_count
+        for namespace, name in _generate_names(kind, kind_count, rng):
+            value, filler_length = _make_template(kind, namespace, len(name))
+            uid, filler = (
+                make_uid(kind.kind, namespace, name),
+                base64.b64encode(rng.randbytes(filler_length))[:filler_length],
+            )
+            for placeholder, text in (
+                (_FILLER_PLACEHOLDER, filler),
+                (_UID_PLACEHOLDER, uid.encode()),
+                (_NAME_PLACEHOLDER, name.encode()),
+            ):
+                value = value.replace(placeholder.encode() * len(text), text)
+            yield make_key(kind, "" if kind is NAMESPACE_KIND else namespace, name), value
 
 
-def _name_objects(kind: SampleKind, count: int, pick: random.Random) -> Iterator[tuple[str, str]]:
+def _generate_names(kind: SampleKind, count: int, rng: random.Random) -> Iterator[tuple[str, str]]:
     """Yield the namespace and name of each object.
 
     A Namespace counts as being in itself. The shop's namespaces come first, so that even a small lab has
     them.
     """
-    seen: set[str] = set()
+    used_namespaces: set[str] = set()
     for number in range(count):
-        if kind is NAMESPACES:
+        if kind is NAMESPACE_KIND:
             name = _NAMESPACES[-1 - number] if number < len(_NAMESPACES) else f"team-{number:05d}"
             yield name, name
         else:
-            namespace = pick.choice(_NAMESPACES)
-            name = f"{name_application(namespace)}-{number:05d}-{pick.getrandbits(20):05x}"
-            yield namespace, name if namespace in seen else name_first(namespace)
-            seen.add(namespace)
+            namespace = rng.choice(_NAMESPACES)
+            name = f"{get_application_name(namespace)}-{number:05d}-{rng.getrandbits(20):05x}"
+            yield namespace, name if namespace in used_namespaces else get_first_object_name(namespace)
+            used_namespaces.add(namespace)
 
 
 def make_key(kind: SampleKind, namespace: str, name: str) -> str:
-    return "/".join(filter(None, ("/kubernetes.io", kind.folder, namespace, name)))
+    return "/".join(filter(None, ("/kubernetes.io", kind.key_prefix, namespace, name)))
 
 
 @cache
@@ -82,48 +89,59 @@ def _make_template(kind: SampleKind, namespace: str, name_length: int) -> tuple[
 
     Templates are used because encoding every object would slow down the lab's start.
     """
-    body = make_object(kind, namespace, _NAME * name_length, _UID * _UID_LENGTH)
+    body = make_object(kind, namespace, _NAME_PLACEHOLDER * name_length, _UID_PLACEHOLDER * _UID_LENGTH)
 
-    def encode_with(room: int) -> bytes:
+    def encode_with(filler_length: int) -> bytes:
         # As in a real cluster, much of a value is managedFields, which users never see.
-        managed = {"manager": "lab", "fieldsType": "FieldsV1", "fieldsV1": {f"f:{_FILLER * room}": {}}}
+        managed = {
+            "manager": "lab",
+            "fieldsType": "FieldsV1",
+            "fieldsV1": {f"f:{_FILLER_PLACEHOLDER * filler_length}": {}},
+        }
         return encode_object({**body, "metadata": {**body["metadata"], "managedFields": [managed]}})
 
-    room = max(_LEAST_FILLER, kind.size - len(encode_with(0)))
-    return encode_with(room), room
+    filler_length = max(_MIN_FILLER_BYTES, kind.typical_bytes - len(encode_with(0)))
+    return encode_with(filler_length), filler_length
 
 
 def delete_namespace(post: Callable[[str, dict[str, Any]], dict[str, Any]]) -> int:
     """Delete ``NAMESPACE_TO_DELETE`` and everything in it, and return the number of keys. Raises OSError."""
     deleted = 0
-    for kind in KINDS:
-        key = make_key(kind, "", VICTIM)
+    for kind in SAMPLE_KINDS:
+        key = make_key(kind, "", NAMESPACE_TO_DELETE)
         # "0" follows "/".
-        inside = {"key": encode(f"{key}/".encode()), "range_end": encode(f"{key}0".encode())}
-        span = {"key": encode(key.encode())} if kind is NAMESPACES else inside
-        deleted += int(post("/v3/kv/deleterange", span).get("deleted", "0"))
+        namespace_range = {
+            "key": encode_base64(f"{key}/".encode()),
+            "range_end": encode_base64(f"{key}0".encode()),
+        }
+        key_range = {"key": encode_base64(key.encode())} if kind is NAMESPACE_KIND else namespace_range
+        deleted += int(post("/v3/kv/deleterange", key_range).get("deleted", "0"))
     return deleted
 
 
-def write(node: Node, count: int, cluster_version: Document) -> None:
+def write_sample_keys(node: LabNode, count: int, cluster_version: Document) -> None:
     """Write ``count`` keys, including the ClusterVersion, through one member. Raises OSError."""
     # Custom resources are stored as JSON.
-    own = (CLUSTER_VERSION, json.dumps(cluster_version, separators=(",", ":")).encode())
+    cluster_version_entry = (CLUSTER_VERSION_KEY, json.dumps(cluster_version, separators=(",", ":")).encode())
     puts = [
-        {"requestPut": {"key": encode(key.encode()), "value": encode(value)}}
-        for key, value in (own, *entries(count - 1))
+        {"requestPut": {"key": encode_base64(key.encode()), "value": encode_base64(value)}}
+        for key, value in (cluster_version_entry, *generate_entries(count - 1))
     ]
-    batches = [puts[start : start + _BATCH] for start in range(0, len(puts), _BATCH)]
+    batches = [
+        puts[start : start + _PUTS_PER_TRANSACTION] for start in range(0, len(puts), _PUTS_PER_TRANSACTION)
+    ]
 
-    def send(mine: list[list[dict[str, dict[str, str]]]]) -> None:
-        gateway = Gateway(node, 20)
+    def send(own_batches: list[list[dict[str, dict[str, str]]]]) -> None:
+        gateway = MemberGateway(node, 20)
         try:
-            for batch in mine:
+            for batch in own_batches:
                 gateway.post("/v3/kv/txn", {"success": batch})
         finally:
             gateway.close()
 
     # Each transaction waits for the disks of a quorum, so several run in parallel.
-    with ThreadPoolExecutor(_WRITERS) as pool:
-        for done in [pool.submit(send, batches[first::_WRITERS]) for first in range(_WRITERS)]:
-            done.result()
+    with ThreadPoolExecutor(_WRITER_THREADS) as pool:
+        for future in [
+            pool.submit(send, batches[offset::_WRITER_THREADS]) for offset in range(_WRITER_THREADS)
+        ]:
+            future.result()

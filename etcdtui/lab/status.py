@@ -1,4 +1,4 @@
-"""The ``status`` action, which reports what is running in a lab and which actions were run on it."""
+"""The ``report_status`` action, which reports what is running in a lab and which actions were run on it."""
 
 from __future__ import annotations
 
@@ -7,75 +7,80 @@ import json
 from dataclasses import asdict
 from typing import Any
 
-from etcdtui.lab import paths as places
-from etcdtui.lab.action_registry import On, action
-from etcdtui.lab.faults.troubles import mark, old_data
-from etcdtui.lab.hosts.fleet import Host
-from etcdtui.lab.members import Member
-from etcdtui.lab.object_store import operator_resource
-from etcdtui.lab.operators import quorum_guard as guard
-from etcdtui.lab.operators.control_plane import OTHERS
-from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab import paths
+from etcdtui.lab.action_registry import ActionTarget, register_action
+from etcdtui.lab.faults.minor_faults import get_marker_path, get_old_data_path
+from etcdtui.lab.hosts.fleet import LabHost
+from etcdtui.lab.members import LabMember
+from etcdtui.lab.object_store import qualify_operator_resource
+from etcdtui.lab.operators import quorum_guard
+from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
+from etcdtui.lab.supervisor import LabSupervisor
 
 
-@action("status", On.LAB, looks=True)
-def status(lab: Supervisor) -> str:
+@register_action("status", ActionTarget.LAB, read_only=True)
+def report_status(lab: LabSupervisor) -> str:
     """Print the state of the lab and the actions run so far, as JSON."""
-    known = {node.name for node in lab.operator.plan().nodes}
-    told = {
-        "directory": str(lab.plan.directory),
-        "etcd": lab.plan.version,
-        "api": "up" if lab.api.up else "down",
+    node_names = {node.name for node in lab.operator.get_layout().nodes}
+    report = {
+        "directory": str(lab.layout.directory),
+        "etcd": lab.layout.etcd_version,
+        "api": "up" if lab.api.is_running else "down",
         "progressing": lab.operator.progressing,
-        "members": [_member(lab, member) for member in lab.monitor.members()],
-        "alarms": _alarms(lab),
-        "guard": _guard(lab),
+        "members": [_build_member_status(lab, member) for member in lab.monitor.list_members()],
+        "alarms": _read_alarms(lab),
+        "guard": _get_quorum_guard_state(lab),
         "runaway": lab.runaway is not None,
-        "orders": [asdict(order) for order in lab.orders],
-        "revisions": {name: lab.operator.read_rollout(name).message for name in ("etcds", *OTHERS)},
-        "nodes": {h.node.name: _host(lab, h) | {"node": h.node.name in known} for h in lab.fleet.hosts},
+        "orders": [asdict(logged_action) for logged_action in lab.action_log],
+        "revisions": {
+            name: lab.operator.read_rollout(name).message for name in ("etcds", *OTHER_OPERATOR_PODS)
+        },
+        "nodes": {
+            host.node.name: _build_host_status(lab, host) | {"node": host.node.name in node_names}
+            for host in lab.fleet.hosts
+        },
     }
-    return json.dumps(told, indent=2)
+    return json.dumps(report, indent=2)
 
 
-def _host(lab: Supervisor, host: Host) -> dict[str, Any]:
+def _build_host_status(lab: LabSupervisor, host: LabHost) -> dict[str, Any]:
     node, server = host.node, host.ssh
-    folder = node.at(places.LAB_MARKS)
-    if not old_data(host).exists():  # the user deleted it, as on a real host
-        mark(node, "disk-full").unlink(missing_ok=True)
-    if lab.monitor.healthy(node.name):
+    markers_dir = node.local_path(paths.MARKERS_DIR)
+    if not get_old_data_path(host).exists():  # the user deleted it, as on a real host
+        get_marker_path(node, "disk-full").unlink(missing_ok=True)
+    if lab.monitor.is_healthy(node.name):
         etcd_state = "healthy"
     else:
-        etcd_state = lab.monitor.seen(node.name).error or "no answer"
-    ssh_state = server.kind if server.running else "stopped"
+        etcd_state = lab.monitor.get_last_result(node.name).error or "no answer"
+    ssh_state = server.kind if server.is_running else "stopped"
     return {
         "power": host.power.value,
-        "ready": host.ready,
+        "ready": host.is_ready,
         "etcd": etcd_state,
         "pid": host.kubelet.pid,
-        "held_stopped": host.kubelet.held,
-        "slow": host.slowness.on,
-        "clock_off": node.at(f"{places.BIN}/date").exists(),
-        "ssh": "frozen" if server.frozen else ssh_state,
-        "marks": sorted(path.name for path in folder.iterdir()) if folder.is_dir() else [],
-        "client_port": node.client,
-        "ssh_port": node.ssh,
+        "held_stopped": host.kubelet.is_stopped,
+        "slow": host.delay_injector.is_active,
+        "clock_off": node.local_path(f"{paths.BIN_DIR}/date").exists(),
+        "ssh": "frozen" if server.is_frozen else ssh_state,
+        "marks": sorted(path.name for path in markers_dir.iterdir()) if markers_dir.is_dir() else [],
+        "client_port": node.client_port,
+        "ssh_port": node.ssh_port,
     }
 
 
-def _member(lab: Supervisor, member: Member) -> dict[str, Any]:
-    return asdict(member) | {"healthy": lab.monitor.well(member)}
+def _build_member_status(lab: LabSupervisor, member: LabMember) -> dict[str, Any]:
+    return asdict(member) | {"healthy": lab.monitor.is_member_healthy(member)}
 
 
-def _guard(lab: Supervisor) -> str:
-    found = lab.store.find(operator_resource("etcds"), "cluster")
-    return "off" if found and guard.overridden(found.get("spec", {})) else "on"
+def _get_quorum_guard_state(lab: LabSupervisor) -> str:
+    resource = lab.store.find(qualify_operator_resource("etcds"), "cluster")
+    return "off" if resource and quorum_guard.is_overridden(resource.get("spec", {})) else "on"
 
 
-def _alarms(lab: Supervisor) -> list[str] | None:
+def _read_alarms(lab: LabSupervisor) -> list[str] | None:
     """Return the active alarms, or None if no member could be queried."""
-    for name in [member.name for member in lab.monitor.members() if lab.monitor.healthy(member.name)]:
+    for name in [member.name for member in lab.monitor.list_members() if lab.monitor.is_healthy(member.name)]:
         with contextlib.suppress(OSError):
-            told = lab.monitor.post(name, "/v3/maintenance/alarm", {"action": "GET"})
-            return [str(alarm.get("alarm")) for alarm in told.get("alarms", [])]
+            response = lab.monitor.post(name, "/v3/maintenance/alarm", {"action": "GET"})
+            return [str(alarm.get("alarm")) for alarm in response.get("alarms", [])]
     return None

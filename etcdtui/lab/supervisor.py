@@ -10,126 +10,136 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from etcdtui.children import etcd_binaries as binaries
-from etcdtui.children.reaper import Reaper
+from etcdtui.child_processes import etcd_binaries
+from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import CommandFailed, NotAllowed
-from etcdtui.lab import paths as places
-from etcdtui.lab import sample_keys as content
-from etcdtui.lab import tree
-from etcdtui.lab.action_registry import Order
-from etcdtui.lab.api.objects import LabObjects, cluster_version
-from etcdtui.lab.api.server import ApiServer
+from etcdtui.lab import host_files, paths, sample_keys
+from etcdtui.lab.action_registry import LoggedAction
+from etcdtui.lab.api.objects import LabObjects, build_cluster_version
+from etcdtui.lab.api.server import LabApiServer
 from etcdtui.lab.background_writes import renew_leases
 from etcdtui.lab.hosts import manifests, sshd
-from etcdtui.lab.hosts.certificates import Authority, ssh_key, write_private
-from etcdtui.lab.hosts.fleet import Fleet, Power
+from etcdtui.lab.hosts.certificates import CertificateAuthority, generate_ssh_key, write_private_file
+from etcdtui.lab.hosts.fleet import Fleet, PowerState
 from etcdtui.lab.hosts.kubelet import Kubelet
-from etcdtui.lab.members import Monitor
-from etcdtui.lab.metadata import Document, Maker, now
-from etcdtui.lab.object_store import NODES, Store, operator_resource
-from etcdtui.lab.operators import machine_config_pools as pools
-from etcdtui.lab.operators.control_plane import OTHERS, ControlPlaneOperators
-from etcdtui.lab.operators.machines import Machines
-from etcdtui.lab.operators.node_joining import Joining, register
+from etcdtui.lab.members import LabMemberMonitor
+from etcdtui.lab.metadata import Document, MetadataFactory, format_now
+from etcdtui.lab.object_store import NODES, LabObjectStore, qualify_operator_resource
+from etcdtui.lab.operators import machine_config_pools
+from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS, ControlPlaneOperators
+from etcdtui.lab.operators.machines import SimulatedMachineApi
+from etcdtui.lab.operators.node_joining import NodeJoiner, register_node
 from etcdtui.lab.operators.revision_file import record_revisions
-from etcdtui.lab.operators.secrets import Keyring
-from etcdtui.lab.paths import Node, Plan
-from etcdtui.lab.releases import DEFAULT, LabRelease
-from etcdtui.lab.runaway import Runaway
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.operators.secrets import CertificateSecrets
+from etcdtui.lab.paths import LabLayout, LabNode
+from etcdtui.lab.releases import DEFAULT_RELEASE, LabRelease
+from etcdtui.lab.runaway import RunawayController
+from etcdtui.lab.timing import LabDelays
 
-Say = Callable[[str], None]
+ProgressReporter = Callable[[str], None]
 
-QUORUM_PATIENCE = 30.0
+QUORUM_TIMEOUT = 30.0
 
 
-class Supervisor:
+class LabSupervisor:
     """Owns all parts of a lab. The ``reaper`` outlives it."""
 
     def __init__(
         self,
         directory: Path,
         reaper: Reaper,
-        say: Say,
+        on_progress: ProgressReporter,
         *,
-        nodes: int,
+        node_count: int,
         etcd_dir: Path | None,
         ssh: str,
-        pace: Pace,
-        era: LabRelease = DEFAULT,
+        pace: LabDelays,
+        release: LabRelease = DEFAULT_RELEASE,
         timezone: str = "",
     ) -> None:
-        self.say = say
+        self.report_progress = on_progress
         identity = secrets.token_hex(8)
-        reaper.mark(identity)
-        programs = binaries.find(etcd_dir, directory / "bin")
-        user = sshd.current_user()
-        self.plan: Plan = places.plan(
+        reaper.register_marker(identity)
+        programs = etcd_binaries.find_binaries(etcd_dir, directory / "bin")
+        user = sshd.get_current_user()
+        self.layout: LabLayout = paths.create_layout(
             directory,
-            nodes=nodes,
+            node_count=node_count,
             identity=identity,
             user=user,
-            version=programs.version,
-            era=era,
+            etcd_version=programs.version,
+            release=release,
             timezone=timezone,
         )
-        self.authority = Authority("openshift-etcd_etcd-signer")
-        self.store = Store()
-        self.keyring = Keyring(self.store, self.authority)
-        access, files = self._lay_out(programs)
-        path, link = tree.system_path(self.plan)
+        self.authority = CertificateAuthority("openshift-etcd_etcd-signer")
+        self.store = LabObjectStore()
+        self.certificate_secrets = CertificateSecrets(self.store, self.authority)
+        access, tls_files = self._write_shared_files(programs)
+        system_path, link_programs = host_files.prepare_system_path(self.layout)
         # This can take a second, and only logins need it.
-        self._linking = ThreadPoolExecutor(1)
-        self._linked = self._linking.submit(link)
-        self.monitor = Monitor()
-        self.fleet = Fleet(self.plan, path, ssh, self.monitor, reaper, pace.ports)
-        self.fleet.changed = self._tell_of_hosts
-        self._found_cluster(access)
-        self.api_wanted = True
+        self._link_executor = ThreadPoolExecutor(1)
+        self._links_ready = self._link_executor.submit(link_programs)
+        self.monitor = LabMemberMonitor()
+        self.fleet = Fleet(self.layout, system_path, ssh, self.monitor, reaper, pace.ports)
+        self.fleet.on_change = self._write_client_config
+        self._install_cluster(access)
+        self.api_enabled = True
         self.operator = ControlPlaneOperators(
-            self.fleet, self.store, self.keyring, self.monitor, access, pace, lambda: self.api.up
+            self.fleet,
+            self.store,
+            self.certificate_secrets,
+            self.monitor,
+            access,
+            pace,
+            lambda: self.api.is_running,
         )
-        joining = Joining(self.fleet, self.store, Authority("kube-csr-signer"), pace)
-        self.machines = Machines(self.fleet, self.store, joining, self.plan, pace)
-        self.machines.begin()
-        maker = Maker(identity, now())
-        world = LabObjects(self.fleet, self.store, self.monitor, self.operator, self.machines, pace, maker)
-        self.api = ApiServer(world, self.plan.api_port, access.token, *files)
-        self.orders: list[Order] = []
-        self.remembered: dict[bytes, bytes] = {}  # user keys with digests of their values
-        self.runaway: Runaway | None = None
+        node_joiner = NodeJoiner(self.fleet, self.store, CertificateAuthority("kube-csr-signer"), pace)
+        self.machines = SimulatedMachineApi(self.fleet, self.store, node_joiner, self.layout, pace)
+        self.machines.create_initial_machines()
+        metadata_factory = MetadataFactory(identity, format_now())
+        objects = LabObjects(
+            self.fleet, self.store, self.monitor, self.operator, self.machines, pace, metadata_factory
+        )
+        self.api = LabApiServer(objects, self.layout.api_port, access.token, *tls_files)
+        self.action_log: list[LoggedAction] = []
+        self.remembered_keys: dict[bytes, bytes] = {}  # user keys with digests of their values
+        self.runaway: RunawayController | None = None
         self._controllers: list[threading.Thread] = []
         self._stopping = threading.Event()
 
-    def start(self, keys: int) -> None:
+    def start(self, key_count: int) -> None:
         """Start everything, and wait until the lab is usable. Raises EtcdTuiError."""
         self.fleet.start_kubelets(
-            lambda host: self.say(f"starting etcd on {host.node.name} ({self.plan.version})")
+            lambda host: self.report_progress(
+                f"starting etcd on {host.node.name} ({self.layout.etcd_version})"
+            )
         )
-        for node in self.plan.nodes:
+        for node in self.layout.nodes:
             self.monitor.watch(node)
         if self.fleet.has_ssh:
-            self.say(f"starting SSH on {', '.join(node.name for node in self.plan.nodes)}")
-        self._linked.result()
-        self._linking.shutdown()
-        self.fleet.start_ssh(self.say)
-        self.say("waiting for a quorum")
+            self.report_progress(f"starting SSH on {', '.join(node.name for node in self.layout.nodes)}")
+        self._links_ready.result()
+        self._link_executor.shutdown()
+        self.fleet.start_ssh(self.report_progress)
+        self.report_progress("waiting for a quorum")
         self._wait_for_members()
-        self.operator.adopt()
-        if keys:
-            self.say(f"writing {keys} sample keys")
+        self.operator.write_initial_status()
+        if key_count:
+            self.report_progress(f"writing {key_count} sample keys")
             try:
-                content.write(self.plan.nodes[0], keys, cluster_version(self.api.world))
+                sample_keys.write_sample_keys(
+                    self.layout.nodes[0], key_count, build_cluster_version(self.api.objects)
+                )
             except OSError as exc:
                 raise CommandFailed(f"Could not write the sample keys to etcd: {exc}.") from exc
-        self.say("starting the API server and the etcd operator")
+        self.report_progress("starting the API server and the etcd operator")
         self.api.start()
-        self._controllers = [self._spawn(self.machines.work), self._spawn(self.operator.work)]
-        self._spawn(self._watch_api)
-        if keys:
-            self._spawn(renew_leases, self.operator.plan, self.monitor, lambda: self.api_wanted)
-        if "etcd-rev" in self.plan.era.containers:
-            self._spawn(record_revisions, self.fleet, self.monitor)
+        self._controllers = [self._start_thread(self.machines.run), self._start_thread(self.operator.run)]
+        self._start_thread(self._sync_api_loop)
+        if key_count:
+            self._start_thread(renew_leases, self.operator.get_layout, self.monitor, lambda: self.api_enabled)
+        if "etcd-rev" in self.layout.release.containers:
+            self._start_thread(record_revisions, self.fleet, self.monitor)
 
     def close(self) -> None:
         """Stop everything, in the fastest order."""
@@ -137,148 +147,168 @@ class Supervisor:
         for controller in self._controllers:  # they may be building a host
             controller.join(20)
         if self.runaway is not None:
-            self.runaway.end()
+            self.runaway.stop()
         self.monitor.close()
         self.api.stop()
         self.fleet.close()
 
-    def post(self, path: str, body: Document) -> Document:
+    def post_to_etcd(self, path: str, body: Document) -> Document:
         """Send a request to a healthy member. Raises OSError, or NotAllowed if no member is healthy."""
-        for node in self.operator.plan().nodes:
-            if self.monitor.healthy(node.name):
+        for node in self.operator.get_layout().nodes:
+            if self.monitor.is_healthy(node.name):
                 return self.monitor.post(node.name, path, body)
         raise NotAllowed("No member of this lab is serving reads and writes right now.")
 
-    def _spawn(self, work: Callable[..., None], *arguments: object) -> threading.Thread:
+    def _start_thread(self, target: Callable[..., None], *arguments: object) -> threading.Thread:
         """Run ``target`` in a thread. Its last argument is an event that tells it to stop."""
-        thread = threading.Thread(target=work, args=(*arguments, self._stopping), daemon=True)
+        thread = threading.Thread(target=target, args=(*arguments, self._stopping), daemon=True)
         thread.start()
         return thread
 
-    def _lay_out(self, programs: binaries.Binaries) -> tuple[tree.ApiAccess, tuple[Path, Path]]:
-        directory = self.plan.directory
-        kube = Authority("kube-apiserver-lb-signer")
-        pair = kube.issue("api.lab", ("localhost", places.LOOPBACK, "api.lab"))
-        files = (directory / "api" / "tls.crt", directory / "api" / "tls.key")
-        pair.write(*files)
-        write_private(directory / "api" / "ca.crt", kube.pem, 0o644)
-        self.plan.outside.mkdir(mode=0o700, exist_ok=True)
-        private, public = ssh_key("operator@lab")
-        write_private(self.plan.operator_key, private)
-        write_private(self.plan.operator_key.with_suffix(".pub"), f"{public}\n".encode(), 0o644)
-        access = tree.ApiAccess(self.plan.api_url, kube.pem, secrets.token_urlsafe(32))
-        tree.write_image(self.plan, programs)
-        write_private(self.plan.kubeconfig, tree.kubeconfig(access, "admin").encode())
-        return access, files
+    def _write_shared_files(
+        self, programs: etcd_binaries.EtcdBinaries
+    ) -> tuple[host_files.LabApiCredentials, tuple[Path, Path]]:
+        directory = self.layout.directory
+        api_authority = CertificateAuthority("kube-apiserver-lb-signer")
+        pair = api_authority.issue("api.lab", ("localhost", paths.LOOPBACK, "api.lab"))
+        tls_files = (directory / "api" / "tls.crt", directory / "api" / "tls.key")
+        pair.write(*tls_files)
+        write_private_file(directory / "api" / "ca.crt", api_authority.pem, 0o644)
+        self.layout.outside_store_dir.mkdir(mode=0o700, exist_ok=True)
+        private, public = generate_ssh_key("operator@lab")
+        write_private_file(self.layout.operator_key, private)
+        write_private_file(self.layout.operator_key.with_suffix(".pub"), f"{public}\n".encode(), 0o644)
+        access = host_files.LabApiCredentials(
+            self.layout.api_url, api_authority.pem, secrets.token_urlsafe(32)
+        )
+        host_files.write_image(self.layout, programs)
+        write_private_file(self.layout.kubeconfig, host_files.format_kubeconfig(access, "admin").encode())
+        return access, tls_files
 
-    def _found_cluster(self, access: tree.ApiAccess) -> None:
+    def _install_cluster(self, access: host_files.LabApiCredentials) -> None:
         """Create what an installer would: nodes, secrets, operators and the static pods on each host."""
-        for node, kind in self.keyring.list_missing(self.plan.nodes):
-            self.keyring.issue(node, kind)
-        self.keyring.collect(self.plan.nodes)
-        pools.found(self.store, "master", "worker")
-        for node in self.plan.nodes:
-            register(self.store, node.name)
-            pairs = self.keyring.pairs(node)
-            tree.write_etcd(
-                self.plan, node, self.keyring.bundle, pairs, manifests.REVISIONS["etcd-pod"], founding=True
+        for node, kind in self.certificate_secrets.list_missing(self.layout.nodes):
+            self.certificate_secrets.issue_secret(node, kind)
+        self.certificate_secrets.update_all_certs(self.layout.nodes)
+        machine_config_pools.create_pools(self.store, "master", "worker")
+        for node in self.layout.nodes:
+            register_node(self.store, node.name)
+            pairs = self.certificate_secrets.get_certificates(node)
+            host_files.install_etcd(
+                self.layout,
+                node,
+                self.certificate_secrets.ca_bundle,
+                pairs,
+                manifests.INITIAL_REVISIONS["etcd-pod"],
+                new_cluster=True,
             )
-            for pod in OTHERS.values():
-                tree.write_companion(self.plan, node, access, pod, manifests.REVISIONS[pod])
-        for plural in ("etcds", *OTHERS):
+            for pod in OTHER_OPERATOR_PODS.values():
+                host_files.install_companion_pod(
+                    self.layout, node, access, pod, manifests.INITIAL_REVISIONS[pod]
+                )
+        for plural in ("etcds", *OTHER_OPERATOR_PODS):
             spec: Document = {"managementState": "Managed", "forceRedeploymentReason": ""}
             if plural == "etcds":
-                spec["observedConfig"] = {"controlPlane": {"replicas": len(self.plan.nodes)}}
-            self.store.create(operator_resource(plural), {"metadata": {"name": "cluster"}, "spec": spec})
+                spec["observedConfig"] = {"controlPlane": {"replicas": len(self.layout.nodes)}}
+            self.store.create(
+                qualify_operator_resource(plural), {"metadata": {"name": "cluster"}, "spec": spec}
+            )
 
     def _wait_for_members(self) -> None:
-        deadline = time.monotonic() + QUORUM_PATIENCE
+        deadline = time.monotonic() + QUORUM_TIMEOUT
         while time.monotonic() < deadline:
-            if all(self.monitor.healthy(node.name) for node in self.plan.nodes):
+            if all(self.monitor.is_healthy(node.name) for node in self.layout.nodes):
                 return
             time.sleep(0.05)
-        for node in self.plan.nodes:
-            if not self.monitor.healthy(node.name):
+        for node in self.layout.nodes:
+            if not self.monitor.is_healthy(node.name):
                 raise CommandFailed(
-                    f"etcd on {node.name} did not become healthy: {self.monitor.seen(node.name).error}.",
-                    _last_words(self.fleet.host(node.name).kubelet),
+                    f"etcd on {node.name} did not become healthy: "
+                    f"{self.monitor.get_last_result(node.name).error}.",
+                    _describe_last_log_line(self.fleet.get_host(node.name).kubelet),
                 )
 
-    def _watch_api(self, stopping: threading.Event) -> None:
+    def _sync_api_loop(self, stopping: threading.Event) -> None:
         # The API is up while any host runs its static pod, as behind a load balancer. A restart of any
         # of those pods ends all watches, because one process simulates all of them.
-        known = self._api_servers()
+        known_backends = self._list_api_server_ids()
         while not stopping.wait(0.5):
-            backends = self._api_servers()
+            backends = self._list_api_server_ids()
             if not backends:
                 self.api.stop()
-            elif self.api_wanted and not stopping.is_set():
-                if backends - known:
-                    self.api.begin_anew()
+            elif self.api_enabled and not stopping.is_set():
+                if backends - known_backends:
+                    self.api.reset_watch_cache()
                 self.api.start()
-            known |= backends
+            known_backends |= backends
 
-    def _api_servers(self) -> set[str]:
+    def _list_api_server_ids(self) -> set[str]:
         """Return the IDs of the running kube-apiserver containers. A restarted one has a new ID."""
-        ready = [host for host in self.fleet.hosts if host.ready]
-        found = (state for host in ready for state in host.kubelet.containers("kube-apiserver"))
-        return {state.id for state in found if state.name == "kube-apiserver"}
+        ready = [host for host in self.fleet.hosts if host.is_ready]
+        containers = (state for host in ready for state in host.kubelet.list_containers("kube-apiserver"))
+        return {state.id for state in containers if state.name == "kube-apiserver"}
 
-    def _tell_of_hosts(self) -> None:
+    def _write_client_config(self) -> None:
         """Write known_hosts and clusters.toml, so that new clients know the current hosts."""
-        known = set(self.store.names(NODES))
-        hosts = [h for h in self.fleet.hosts if h.power is not Power.DESTROYED or h.node.name in known]
+        node_names = set(self.store.list_names(NODES))
+        hosts = [
+            candidate
+            for candidate in self.fleet.hosts
+            if candidate.power is not PowerState.DESTROYED or candidate.node.name in node_names
+        ]
         lines = "".join(f"{host.ssh.host_key_line}\n" for host in hosts)
-        write_private(self.plan.known_hosts, lines.encode())
-        write_private(self.plan.config, self._config([host.node for host in hosts]).encode())
+        write_private_file(self.layout.known_hosts, lines.encode())
+        write_private_file(
+            self.layout.config_file, self._format_clusters_toml([host.node for host in hosts]).encode()
+        )
 
-    def _config(self, nodes: Sequence[Node]) -> str:
-        plan = self.plan
+    def _format_clusters_toml(self, nodes: Sequence[LabNode]) -> str:
+        layout = self.layout
         lines = [
             "[clusters.lab]",
             'colour = "green"',
-            f"kubeconfig = {_quoted(plan.kubeconfig)}",
+            f"kubeconfig = {_quote_toml(layout.kubeconfig)}",
             'context = "admin"',
             "",
         ]
         if self.fleet.has_ssh:
             lines += [
                 "[clusters.lab.ssh]",
-                f"user = {_quoted(plan.user)}",
+                f"user = {_quote_toml(layout.user)}",
                 'config = "none"',
-                f"known_hosts = {_quoted(plan.known_hosts)}",
-                f"identity = {_quoted(plan.operator_key)}",
+                f"known_hosts = {_quote_toml(layout.known_hosts)}",
+                f"identity = {_quote_toml(layout.operator_key)}",
                 "",
             ]
         lines += [
             "[clusters.lab.backups]",
-            f"directory = {_quoted(plan.backups)}",
+            f"directory = {_quote_toml(layout.backups_dir)}",
             "",
             "[[clusters.lab.stores]]",
             'kind = "directory"',
             'name = "outside"',
-            f"path = {_quoted(plan.outside)}",
+            f"path = {_quote_toml(layout.outside_store_dir)}",
         ]
         for node in nodes if self.fleet.has_ssh else ():
             lines += [
                 "",
                 "[[clusters.lab.hosts]]",
-                f"name = {_quoted(node.name)}",
-                f"address = {_quoted(places.LOOPBACK)}",
-                f"port = {node.ssh}",
+                f"name = {_quote_toml(node.name)}",
+                f"address = {_quote_toml(paths.LOOPBACK)}",
+                f"port = {node.ssh_port}",
                 "[clusters.lab.hosts.layout]",
-                f"root = {_quoted(node.root)}",
+                f"root = {_quote_toml(node.root)}",
                 'backups = "/home/core/backup"',
             ]
         return "\n".join(lines) + "\n"
 
 
-def _quoted(value: object) -> str:
+def _quote_toml(value: object) -> str:
     return json.dumps(str(value), ensure_ascii=False)
 
 
-def _last_words(kubelet: Kubelet) -> str:
-    for state in kubelet.containers("etcd"):
+def _describe_last_log_line(kubelet: Kubelet) -> str:
+    for state in kubelet.list_containers("etcd"):
         if state.name == "etcd" and Path(state.log).exists():
             lines = Path(state.log).read_text(encoding="utf-8", errors="replace").strip().splitlines()
             return f"Its last log line: {lines[-1]}" if lines else ""

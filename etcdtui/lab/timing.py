@@ -7,7 +7,7 @@ from typing import Self
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
+class LabDelays:
     """The delays of all controllers, in seconds. etcd's own timing is not affected."""
 
     notice: float = 2.0  # until an unreachable node is NotReady
@@ -25,6 +25,6 @@ class Pace:
     # from the end of an API outage until the operator has its Lease again
     takeover: float = 12.0
 
-    def scaled(self, factor: float) -> Self:
+    def scale_by(self, factor: float) -> Self:
         """Return a copy with all delays multiplied by ``factor``."""
         return type(self)(**{field.name: getattr(self, field.name) * factor for field in fields(self)})

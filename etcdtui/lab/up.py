@@ -12,35 +12,33 @@ import zoneinfo
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from etcdtui.children.reaper import Reaper
+from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
-from etcdtui.lab import control
-from etcdtui.lab import paths as places
+from etcdtui.lab import control, paths
 from etcdtui.lab.faults import actions
-from etcdtui.lab.faults.nodes import HIGHLY_AVAILABLE, NODES_OF
-from etcdtui.lab.hosts.sshd import KINDS as SSH_KINDS
-from etcdtui.lab.hosts.sshd import NONE as NO_SSH
-from etcdtui.lab.releases import DEFAULT, ERAS
-from etcdtui.lab.supervisor import Supervisor
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.faults.nodes import HIGHLY_AVAILABLE, NODE_COUNT_BY_TOPOLOGY
+from etcdtui.lab.hosts.sshd import NO_SSH, SSH_KINDS
+from etcdtui.lab.releases import DEFAULT_RELEASE, LAB_RELEASES
+from etcdtui.lab.supervisor import LabSupervisor
+from etcdtui.lab.timing import LabDelays
 
-KEYS = 3000
-FAILED, USAGE = 1, 64  # 64 as everywhere in etcdtui
-_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+DEFAULT_KEY_COUNT = 3000
+EXIT_FAILED, EXIT_USAGE = 1, 64  # 64 as everywhere in etcdtui
+_STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
-def run(
+def run_lab(
     directory: Path,
     *,
     nodes: int | None = None,
     topology: str = HIGHLY_AVAILABLE,
     etcd_dir: Path | None = None,
     ssh: str = "auto",
-    keys: int = KEYS,
+    keys: int = DEFAULT_KEY_COUNT,
     pace: float = 1.0,
-    era: str = DEFAULT.name,
+    release: str = DEFAULT_RELEASE.name,
     timezone: str = "",
-    say: Callable[[str], None] = print,
+    report: Callable[[str], None] = print,
     until_stdin_closes: bool = False,
 ) -> int:
     """Run a lab in ``directory`` until a signal arrives or standard input closes, then remove everything.
@@ -48,66 +46,66 @@ def run(
     Once the lab is up, print the path of its clusters.toml. Return 0, EXIT_FAILED after an error message, or
     EXIT_USAGE.
     """
-    nodes = NODES_OF[topology] if nodes is None else nodes
+    nodes = NODE_COUNT_BY_TOPOLOGY[topology] if nodes is None else nodes
     try:
-        directory = checked(directory, nodes=nodes, ssh=ssh, keys=keys, pace=pace, timezone=timezone)
-        made = _claim(directory)
+        directory = validate_options(directory, nodes=nodes, ssh=ssh, keys=keys, pace=pace, timezone=timezone)
+        cleanup_paths = _claim_directory(directory)
     except EtcdTuiError as exc:
-        say(str(exc))
-        return USAGE
-    say = _unbreakable(say)
-    ending = threading.Event()
-    with _until(ending, until_stdin_closes):
+        report(str(exc))
+        return EXIT_USAGE
+    report = _ignore_output_errors(report)
+    stopping = threading.Event()
+    with _watch_for_shutdown(stopping, until_stdin_closes):
         reaper = Reaper()
-        for path in made:
-            reaper.remove(path)
+        for path in cleanup_paths:
+            reaper.register_for_removal(path)
         lab = None
         try:
-            lab = Supervisor(
+            lab = LabSupervisor(
                 directory,
                 reaper,
-                say,
-                nodes=nodes,
+                report,
+                node_count=nodes,
                 etcd_dir=etcd_dir,
                 ssh=ssh,
-                pace=Pace().scaled(pace),
-                era=ERAS[era],
+                pace=LabDelays().scale_by(pace),
+                release=LAB_RELEASES[release],
                 timezone=timezone,
             )
             supervisor = lab
             server = control.ControlServer(
-                directory, lambda name, node: actions.perform(supervisor, name, node)
+                directory, lambda name, node: actions.perform_action(supervisor, name, node)
             )
             server.publish(os.getpid())
             lab.start(keys)
             if topology != HIGHLY_AVAILABLE:
-                actions.perform(supervisor, "topology", topology)
-            say(str(lab.plan.config))
-            ending.wait()
+                actions.perform_action(supervisor, "topology", topology)
+            report(str(lab.layout.config_file))
+            stopping.wait()
             server.close()
             return 0
         except EtcdTuiError as exc:
-            say(str(exc))
-            return FAILED
+            report(str(exc))
+            return EXIT_FAILED
         except OSError as exc:
-            say(f"Cannot build the lab in {directory}: {exc}.")
-            return FAILED
+            report(f"Cannot build the lab in {directory}: {exc}.")
+            return EXIT_FAILED
         finally:
             if lab is not None:
                 lab.close()
             reaper.finish()
 
 
-def _unbreakable(say: Callable[[str], None]) -> Callable[[str], None]:
+def _ignore_output_errors(report: Callable[[str], None]) -> Callable[[str], None]:
     # A closed output must not prevent the cleanup.
-    def speak(line: str) -> None:
+    def report_safely(line: str) -> None:
         with contextlib.suppress(OSError):
-            say(line)
+            report(line)
 
-    return speak
+    return report_safely
 
 
-def checked(
+def validate_options(
     directory: Path, *, nodes: int, ssh: str, keys: int, pace: float = 1.0, timezone: str = ""
 ) -> Path:
     """Check the options and return the absolute directory. Raises ConfigError."""
@@ -128,7 +126,7 @@ def checked(
     return directory
 
 
-def _claim(directory: Path) -> list[Path]:
+def _claim_directory(directory: Path) -> list[Path]:
     """Create or take over the directory, and return the paths to remove at the end.
 
     Raises NotAllowed or ConfigError.
@@ -137,17 +135,17 @@ def _claim(directory: Path) -> list[Path]:
         if not directory.exists():
             directory.mkdir(parents=True, mode=0o700)
             return [directory]
-        if places.lab_file(directory).exists():
-            _take_over(directory)
+        if paths.get_lab_file_path(directory).exists():
+            _clean_up_stale_lab(directory)
         elif any(directory.iterdir()):
             raise NotAllowed(f"{directory} is not empty and is not a lab.", "Use a new or empty directory.")
     except OSError as exc:
         raise ConfigError(f"Cannot create the lab's directory {directory}: {exc.strerror}.") from exc
-    return [directory / name for name in _OURS]
+    return [directory / name for name in _LAB_ENTRIES]
 
 
 # Everything that a lab creates in its directory.
-_OURS = (
+_LAB_ENTRIES = (
     "nodes",
     "image",
     "bin",
@@ -164,38 +162,38 @@ _OURS = (
 )
 
 
-def _take_over(directory: Path) -> None:
-    pid = int(control.read(directory).get("pid", 0))
+def _clean_up_stale_lab(directory: Path) -> None:
+    pid = int(control.read_lab_file(directory).get("pid", 0))
     with contextlib.suppress(EtcdTuiError):
-        control.send(directory, "status", timeout=5)
+        control.send_action(directory, "status", timeout=5)
         raise NotAllowed(
             f"A lab is running in {directory} (process {pid}).", "Stop it, or use another directory."
         )
-    leftovers = Reaper()
-    for name in _OURS:
-        leftovers.remove(directory / name)
-    leftovers.finish()
+    reaper = Reaper()
+    for name in _LAB_ENTRIES:
+        reaper.register_for_removal(directory / name)
+    reaper.finish()
 
 
 @contextlib.contextmanager
-def _until(ending: threading.Event, until_stdin_closes: bool) -> Iterator[None]:
+def _watch_for_shutdown(stopping: threading.Event, until_stdin_closes: bool) -> Iterator[None]:
     """Set ``stopping`` at the first signal, or when standard input closes."""
-    main = threading.current_thread() is threading.main_thread()
-    before = {}
-    if main:
-        for number in _SIGNALS:
-            before[number] = signal.signal(number, lambda *_: ending.set())
+    is_main_thread = threading.current_thread() is threading.main_thread()
+    old_handlers = {}
+    if is_main_thread:
+        for signum in _STOP_SIGNALS:
+            old_handlers[signum] = signal.signal(signum, lambda *_: stopping.set())
     if until_stdin_closes:
-        threading.Thread(target=_wait_for_end_of_input, args=(ending,), daemon=True).start()
+        threading.Thread(target=_wait_for_end_of_input, args=(stopping,), daemon=True).start()
     try:
         yield
     finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
+        for signum, handler in old_handlers.items():
+            signal.signal(signum, handler)
 
 
-def _wait_for_end_of_input(ending: threading.Event) -> None:
+def _wait_for_end_of_input(stopping: threading.Event) -> None:
     with contextlib.suppress(OSError):
         while os.read(sys.stdin.fileno(), 4096):
             pass
-    ending.set()
+    stopping.set()

@@ -10,18 +10,18 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from etcdtui.errors import CommandFailed
-from etcdtui.lab.action_registry import On, action
+from etcdtui.lab.action_registry import ActionTarget, register_action
 from etcdtui.lab.background_writes import PREFIX
-from etcdtui.lab.members import encode
-from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.members import encode_base64
+from etcdtui.lab.supervisor import LabSupervisor
 
-_PAGE = 500
-_MORE = 40
-_OF_THE_CLUSTER = PREFIX.encode()  # constantly renewed by the cluster
+_KEYS_PER_PAGE = 500
+_EXTRA_KEY_COUNT = 40
+_RENEWED_LEASE_PREFIX = PREFIX.encode()  # constantly renewed by the cluster
 
 
 @dataclass(frozen=True, slots=True)
-class Difference:
+class KeyDifference:
     """How many of the recorded keys are missing or changed.
 
     ``before`` and ``now`` are digests of their values.
@@ -34,68 +34,77 @@ class Difference:
     now: str
 
 
-def compare(before: Mapping[bytes, bytes], now: Mapping[bytes, bytes]) -> Difference:
+def diff_keys(before: Mapping[bytes, bytes], now: Mapping[bytes, bytes]) -> KeyDifference:
     """Compare the recorded keys with the current ones. Keys that were added later are ignored."""
-    same = {key: now[key] for key in before if key in now}
-    return Difference(
+    remaining = {key: now[key] for key in before if key in now}
+    return KeyDifference(
         keys=len(before),
-        missing=len(before) - len(same),
-        changed=sum(1 for key, value in same.items() if value != before[key]),
-        before=digest(before),
-        now=digest(same),
+        missing=len(before) - len(remaining),
+        changed=sum(1 for key, value in remaining.items() if value != before[key]),
+        before=compute_digest(before),
+        now=compute_digest(remaining),
     )
 
 
-def digest(keys: Mapping[bytes, bytes]) -> str:
+def compute_digest(keys: Mapping[bytes, bytes]) -> str:
     """Return the SHA-256 of all keys and values, in hexadecimal."""
-    whole = hashlib.sha256()
+    hasher = hashlib.sha256()
     for key in sorted(keys):
-        whole.update(hashlib.sha256(key).digest() + keys[key])
-    return whole.hexdigest()
+        hasher.update(hashlib.sha256(key).digest() + keys[key])
+    return hasher.hexdigest()
 
 
-@action("remember-keys", On.LAB)
-def remember_keys(lab: Supervisor) -> str:
+@register_action("remember-keys", ActionTarget.LAB)
+def remember_keys(lab: LabSupervisor) -> str:
     """Record all user keys and their values, for compare-keys."""
-    lab.remembered = dict(_held(lab))
-    return f"Recorded {len(lab.remembered)} keys."
+    lab.remembered_keys = dict(_read_key_digests(lab))
+    return f"Recorded {len(lab.remembered_keys)} keys."
 
 
-@action("compare-keys", On.LAB, looks=True)
-def compare_keys(lab: Supervisor) -> str:
+@register_action("compare-keys", ActionTarget.LAB, read_only=True)
+def compare_keys(lab: LabSupervisor) -> str:
     """Compare the user keys with those from remember-keys, and print the result as JSON."""
-    return json.dumps(asdict(compare(lab.remembered, dict(_held(lab)))))
+    return json.dumps(asdict(diff_keys(lab.remembered_keys, dict(_read_key_digests(lab)))))
 
 
-@action("more-keys", On.LAB)
-def more_keys(lab: Supervisor) -> str:
+@register_action("more-keys", ActionTarget.LAB)
+def write_more_keys(lab: LabSupervisor) -> str:
     """Write a few more keys, as users would."""
-    for number in range(_MORE):
+    for number in range(_EXTRA_KEY_COUNT):
         key = f"/kubernetes.io/configmaps/shop-production/late-order-{number:03d}"
-        _answer(lab, "/v3/kv/put", {"key": encode(key.encode()), "value": encode(f"order {number}".encode())})
-    return f"{_MORE} keys were written."
+        _query_etcd(
+            lab,
+            "/v3/kv/put",
+            {"key": encode_base64(key.encode()), "value": encode_base64(f"order {number}".encode())},
+        )
+    return f"{_EXTRA_KEY_COUNT} keys were written."
 
 
-def _held(lab: Supervisor) -> Iterator[tuple[bytes, bytes]]:
+def _read_key_digests(lab: LabSupervisor) -> Iterator[tuple[bytes, bytes]]:
     """Yield each user key with a digest of its value, all from the same revision."""
     start, revision = b"\0", 0
     while True:
-        wanted = {"key": encode(start), "range_end": encode(b"\0"), "limit": _PAGE, "revision": revision}
-        page = _answer(lab, "/v3/kv/range", wanted)
+        request = {
+            "key": encode_base64(start),
+            "range_end": encode_base64(b"\0"),
+            "limit": _KEYS_PER_PAGE,
+            "revision": revision,
+        }
+        page = _query_etcd(lab, "/v3/kv/range", request)
         revision = revision or int(page["header"]["revision"])
-        found: Iterable[dict[str, str]] = page.get("kvs", [])
+        kvs: Iterable[dict[str, str]] = page.get("kvs", [])
         key = b""
-        for one in found:
-            key = base64.b64decode(one["key"])
-            if not key.startswith(_OF_THE_CLUSTER):
-                yield key, hashlib.sha256(base64.b64decode(one.get("value", ""))).digest()
+        for kv in kvs:
+            key = base64.b64decode(kv["key"])
+            if not key.startswith(_RENEWED_LEASE_PREFIX):
+                yield key, hashlib.sha256(base64.b64decode(kv.get("value", ""))).digest()
         if not page.get("more") or not key:
             return
         start = key + b"\0"
 
 
-def _answer(lab: Supervisor, path: str, body: dict[str, Any]) -> dict[str, Any]:
+def _query_etcd(lab: LabSupervisor, path: str, body: dict[str, Any]) -> dict[str, Any]:
     try:
-        return lab.post(path, body)
+        return lab.post_to_etcd(path, body)
     except OSError as exc:
         raise CommandFailed(f"etcd did not respond: {exc}.") from exc

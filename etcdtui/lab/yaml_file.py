@@ -17,7 +17,7 @@ except ImportError:
     from yaml import SafeDumper, SafeLoader  # type: ignore[assignment]
 
 
-def load(text: str) -> Any:
+def parse_yaml(text: str) -> Any:
     """Parse ``text``. Raises ValueError if it is not valid YAML."""
     try:
         return yaml.load(text, Loader=SafeLoader)
@@ -25,18 +25,20 @@ def load(text: str) -> Any:
         raise ValueError(f"not valid YAML: {exc}") from exc
 
 
-def dump(document: Any) -> str:
+def format_yaml(document: Any) -> str:
     """Return ``document`` as block-style YAML in which multi-line strings stay readable."""
-    return str(yaml.dump(document, Dumper=_Dumper, sort_keys=False, default_flow_style=False, width=10000))
+    return str(
+        yaml.dump(document, Dumper=_BlockStringDumper, sort_keys=False, default_flow_style=False, width=10000)
+    )
 
 
-class _Dumper(SafeDumper):
+class _BlockStringDumper(SafeDumper):
     pass
 
 
-def _text(dumper: Any, value: str) -> Any:
+def _represent_string(dumper: Any, value: str) -> Any:
     style = "|" if "\n" in value else None
     return dumper.represent_scalar("tag:yaml.org,2002:str", value, style=style)
 
 
-_Dumper.add_representer(str, _text)
+_BlockStringDumper.add_representer(str, _represent_string)

@@ -11,25 +11,28 @@ from typing import TYPE_CHECKING
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, HostKeyUnknown
 from etcdtui.etcd.commands import ClientAccess
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.measurements.profile import PROFILE_SHARED
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.measurements.profile import PROFILE_REUSE_SECONDS
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher, ProfileWatcher
-from etcdtui.monitoring.hosts.connections import ApiWay, Connect, connect
-from etcdtui.monitoring.hosts.host_way import HostWay
-from etcdtui.monitoring.hosts.host_ways import HostWays
-from etcdtui.monitoring.readiness import begun, places_listed
-from etcdtui.monitoring.saved_inventory import Memory, path_of
-from etcdtui.monitoring.watch_list import NAMED, WatchList
+from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, create_host_runner
+from etcdtui.monitoring.hosts.host_transport import HostTransport
+from etcdtui.monitoring.hosts.transport_pool import TransportPool
+from etcdtui.monitoring.readiness import are_locations_listed, is_startup_finished
+from etcdtui.monitoring.saved_inventory import SavedClusterState, get_inventory_path
+from etcdtui.monitoring.watch_list import HOST_NAMES_TIMEOUT, WatchList
 from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
-from etcdtui.monitoring.watchers.backup_watchers import Places
+from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.monitoring.watchers.prometheus_watcher import PrometheusWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.host.host_scripts import article_health, article_lines
+from etcdtui.openshift.host.host_scripts import (
+    build_documented_health_command,
+    format_documented_health_commands,
+)
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.factory import open_backup_locations
@@ -37,13 +40,13 @@ from etcdtui.stores.factory import open_backup_locations
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
 
-    from etcdtui.etcd.snapshot.contents import Contents
-    from etcdtui.model.cluster.probe import Probe
-    from etcdtui.model.space import Space
+    from etcdtui.etcd.snapshot.contents import SnapshotReader
+    from etcdtui.model.cluster.database_usage import SpaceUsage
+    from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.monitoring.listed_keys import ListedKeys
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.api_client import ApiClient
 
-HEALTH_TIMEOUT = 30.0  # seconds
+HEALTH_CHECK_TIMEOUT = 30.0  # seconds
 
 
 class Cluster:
@@ -59,7 +62,7 @@ class Cluster:
         state: Path,
         *,
         locations: BackupLocations | None = None,
-        connect: Connect = connect,
+        connect: RunnerFactory = create_host_runner,
         explain_lock: Callable[[Lock], Lock] = lambda lock: lock,
         clock: Callable[[], float] = time.time,
     ) -> None:
@@ -70,44 +73,50 @@ class Cluster:
         )
         self._clock = clock
         self._log = CommandLog(clock)
-        api = config.kubeconfig is not None
-        constants = ClusterSettings(config.name, config.read_only, api, self.backup_locations.max_age)
-        self._state = ClusterState(constants, clock)
-        self._places = Places(self._state, self.backup_locations, self.runner, self.layout_of, config.hosts)
-        self._objects = ApiWay(config, self._log)
-        self._ways = HostWays(config, connect, self._log, self._objects, self._state.view)
-        memory = Memory(path_of(state, config.inventory_name), config.api_cluster)
-        self._watched = WatchList(config, self._state, memory, self._ways, self._places, explain_lock)
-        self._selector = self._watched.selector
+        api_configured = config.kubeconfig is not None
+        settings = ClusterSettings(
+            config.name, config.read_only, api_configured, self.backup_locations.max_age
+        )
+        self._state = ClusterState(settings, clock)
+        self._backup_watchers = BackupWatchers(
+            self._state, self.backup_locations, self.runner, self.get_layout, config.hosts
+        )
+        self._api_client = SharedApiClient(config, self._log)
+        self._transports = TransportPool(config, connect, self._log, self._api_client, self._state.view)
+        saved_state = SavedClusterState(get_inventory_path(state, config.inventory_name), config.api_cluster)
+        self._watchers = WatchList(
+            config, self._state, saved_state, self._transports, self._backup_watchers, explain_lock
+        )
+        self._selector = self._watchers.selector
         # It is kept out of the watch list, because procedures wait for the polls of those watchers.
-        self._prometheus = PrometheusWatcher(config, self._state, self._objects.get)
-        self._profiling = threading.Lock()
+        self._prometheus = PrometheusWatcher(config, self._state, self._api_client.get)
+        self._profile_lock = threading.Lock()
 
     def start(self, on_change: Callable[[], None] = lambda: None) -> None:
         """Start monitoring and return immediately. ``on_change`` is called from other threads."""
-        self._state.listen(on_change)
-        self._watched.start()
+        self._state.set_listener(on_change)
+        self._watchers.start()
 
-    def keep_diagnosing(self) -> None:
+    def start_diagnosing(self) -> None:
         """Start adding diagnoses of unhealthy members, and a profile of a slow cluster, to the views."""
-        self._watched.watch(DiagnosisWatcher(self._state, self))
-        self._watched.watch(ProfileWatcher(self._state, self.profile))
+        self._watchers.start_watchers(DiagnosisWatcher(self._state, self))
+        self._watchers.start_watchers(ProfileWatcher(self._state, self.collect_profile))
 
-    def follow_prometheus(self) -> None:
+    def start_prometheus_polling(self) -> None:
         """Start adding what OpenShift's monitoring has recorded, or why it is unavailable, to the views."""
         self._prometheus.start()
 
-    def look_back(self, seconds: float) -> None:
+    def set_history_span(self, seconds: float) -> None:
         """Set how many seconds of history to read from Prometheus, or 0 for none. Returns immediately."""
-        self._prometheus.look_back(seconds)
+        self._prometheus.set_history_span(seconds)
 
     def close(self) -> None:
         """Close every watcher and connection. Calls in progress fail with an error."""
-        self._watched.close()
+        self._watchers.close()
         self._prometheus.close()
-        for way in self._ways.all():
-            way.close()
-        self._objects.close()
+        for transport in self._transports.list_transports():
+            transport.close()
+        self._api_client.close()
 
     # views
 
@@ -119,64 +128,87 @@ class Cluster:
 
     def refresh(self) -> None:
         """Poll every source and backup location now, including hosts that are backing off after a failure."""
-        self._ask(lambda watcher: True)
-        self._prometheus.poke()
+        self._trigger_polls(lambda watcher: True)
+        self._prometheus.request_poll()
 
-    def _ask(self, chosen: Callable[[Watcher], bool]) -> Mapping[object, float]:
+    def _trigger_polls(self, should_poll: Callable[[Watcher], bool]) -> Mapping[object, float]:
         """Make the watchers that ``should_poll`` selects poll now.
 
         Return the watchers that are worth waiting for, each with the time of the request.
         """
-        for way in self._ways.all():
-            way.reconnect()
-        asked = {watcher: watcher.poke() for watcher in self._watched.all() if chosen(watcher)}
+        for transport in self._transports.list_transports():
+            transport.reconnect()
+        requested_at = {
+            watcher: watcher.request_poll()
+            for watcher in self._watchers.list_watchers()
+            if should_poll(watcher)
+        }
         # Hosts that are already unreachable are queried, but not waited for.
-        dark = {f"{w} {h.name}" for h in self.view().hosts if h.link.problem for w in ("link", "host")}
-        return {watcher: at for watcher, at in asked.items() if watcher.name not in dark}
+        unreachable_watchers = {
+            f"{prefix} {host.name}"
+            for host in self.view().hosts
+            if host.link.problem
+            for prefix in ("link", "host")
+        }
+        return {
+            watcher: timestamp
+            for watcher, timestamp in requested_at.items()
+            if watcher.name not in unreachable_watchers
+        }
 
-    def look_again(self, timeout: float) -> ClusterView:
+    def refresh_view(self, timeout: float) -> ClusterView:
         """Poll every source except the backup locations, and wait up to ``timeout`` seconds for them."""
-        end = time.monotonic() + timeout
-        self._watched.wait_for_names(min(NAMED, timeout / 2))
-        self.wait(begun, timeout / 2)
-        asked = self._ask(lambda watcher: not self._places.own(watcher))
-        self._state.wait_rounds(asked, end - time.monotonic())
+        deadline = time.monotonic() + timeout
+        self._watchers.wait_for_host_names(min(HOST_NAMES_TIMEOUT, timeout / 2))
+        self.wait(is_startup_finished, timeout / 2)
+        requested_at = self._trigger_polls(lambda watcher: not self._backup_watchers.includes(watcher))
+        self._state.wait_for_polls(requested_at, deadline - time.monotonic())
         return self.view()
 
-    def look_at_places(self, timeout: float = 0.0) -> ClusterView:
+    def refresh_backup_listings(self, timeout: float = 0.0) -> ClusterView:
         """List the backups in every location again, and wait up to ``timeout`` seconds for the listings.
 
         The API is polled too if it is responding, because a node may just have been cordoned.
         """
-        end = time.monotonic() + timeout
-        kinds = (HostWatcher,) if self.view().api.problem else (HostWatcher, ApiWatcher)
-        asked = self._ask(lambda watcher: isinstance(watcher, kinds) or self._places.lists(watcher))
-        self._state.wait_rounds(asked, timeout)
+        deadline = time.monotonic() + timeout
+        watcher_types = (HostWatcher,) if self.view().api.problem else (HostWatcher, ApiWatcher)
+        requested_at = self._trigger_polls(
+            lambda watcher: (
+                isinstance(watcher, watcher_types) or self._backup_watchers.is_location_watcher(watcher)
+            )
+        )
+        self._state.wait_for_polls(requested_at, timeout)
         # Right after startup, some locations may not have been listed yet.
-        self.wait(places_listed, end - time.monotonic())
-        self._state.wait_rounds(self._ask(self._places.reads), end - time.monotonic())
+        self.wait(are_locations_listed, deadline - time.monotonic())
+        self._state.wait_for_polls(
+            self._trigger_polls(self._backup_watchers.is_manifest_watcher), deadline - time.monotonic()
+        )
         return self.view()
 
-    def wait(self, settled: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
+    def wait(self, condition: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
         """Block until the view meets ``condition``, for at most ``timeout`` seconds."""
-        return self._state.wait(settled, timeout)
+        return self._state.wait(condition, timeout)
 
-    def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
+    def probe_member(
+        self, member_id: int, on_progress: Callable[[MemberProbeResult], None]
+    ) -> MemberProbeResult:
         """Probe a member. See ``MemberProber.probe_member``."""
         # imported late to speed up startup
-        from etcdtui.monitoring.member_probe import Examiner
+        from etcdtui.monitoring.member_probe import MemberProber
 
-        return Examiner(self, self._selector.usable, self._clock, self.profile).examine(member_id, hear)
+        return MemberProber(
+            self, self._selector.list_usable_hosts, self._clock, self.collect_profile
+        ).probe_member(member_id, on_progress)
 
-    def profile(self) -> None:
+    def collect_profile(self) -> None:
         """Take a profile and add it to the view. Blocks. Callers at about the same time share one profile."""
         from etcdtui.monitoring.profiler import take_profile
 
-        asked = self._clock()
-        with self._profiling:
-            last = self.view().profile
-            if last is None or last.at < asked - PROFILE_SHARED:
-                self._state.set_profile(take_profile(self, self._selector.usable(), self._clock))
+        requested_at = self._clock()
+        with self._profile_lock:
+            last_profile = self.view().profile
+            if last_profile is None or last_profile.at < requested_at - PROFILE_REUSE_SECONDS:
+                self._state.set_profile(take_profile(self, self._selector.list_usable_hosts(), self._clock))
 
     def read_audit(self) -> None:
         """Read the most recent entries of the API servers' audit logs into the view. Blocks."""
@@ -189,85 +221,93 @@ class Cluster:
 
     # connections
 
-    def runner(self, host: str) -> HostWay:
+    def runner(self, host: str) -> HostTransport:
         """Return the transport to a host. Raises ConfigError if the host is unknown.
 
         Right after startup, this waits until the hosts' names are known.
         """
-        self._watched.wait_for_names()
-        way = self._ways.find(self._watched.roster.kept(host))
-        if way is None:
+        self._watchers.wait_for_host_names()
+        transport = self._transports.find(self._watchers.registry.get_canonical_name(host))
+        if transport is None:
             raise ConfigError(f"Cluster {self.name} has no host named {host!r}.")
-        return way
+        return transport
 
-    def layout_of(self, host: str) -> Layout:
-        known = self._watched.roster.host(host)
-        return known.layout if known else self.config.layout
+    def get_layout(self, host: str) -> Layout:
+        registered = self._watchers.registry.get_host(host)
+        return registered.layout if registered else self.config.layout
 
-    def looking_layout(self, host: str, *, etcd: bool = False) -> Layout:
+    def get_read_layout(self, host: str, *, etcd: bool = False) -> Layout:
         """Return the layout for commands that read the host or, with ``etcd``, that query etcd.
 
         Such commands may run inside the etcd pod.
         """
-        way = self.runner(host)
-        return way.asking if etcd else way.looking
+        transport = self.runner(host)
+        return transport.etcd_query_layout if etcd else transport.host_read_layout
 
-    def open_host(self, host: str) -> Reach:
+    def open_host(self, host: str) -> AccessMethod:
         """Give commands access to the host itself, using a debug pod if only the API can reach it. Blocks.
 
         Raises Forbidden, which names the missing permission, or Unreachable or one of its subclasses.
         """
-        way = self.runner(host)
-        way.open()
-        self._ask(lambda watcher: isinstance(watcher, HostWatcher))
-        return way.reach
+        transport = self.runner(host)
+        transport.open_host_access()
+        self._trigger_polls(lambda watcher: isinstance(watcher, HostWatcher))
+        return transport.access_method
 
-    def shut_hosts(self) -> None:
+    def delete_debug_pods(self) -> None:
         """Delete every debug pod that ``open_host`` created. Raises the API's errors."""
-        self._ways.shut()
+        self._transports.delete_debug_pods()
 
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
+    def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
         """Return a host other than ``avoid`` that has etcdctl, and its command prefix. Raises Unreachable."""
-        return self._selector.etcdctl(avoid)
+        return self._selector.find_etcdctl(avoid)
 
-    def objects(self) -> Api:
+    def get_api_client(self) -> ApiClient:
         """Return the logged-in Kubernetes API client.
 
-        Raises ConfigError if no API is configured, and the errors of ``Api.load``.
+        Raises ConfigError if no API is configured, and the errors of ``ApiClient.load``.
         """
-        return self._objects.get()
+        return self._api_client.get()
 
-    def canonical_health(self) -> tuple[str, str, str]:
+    def run_etcdctl_health(self) -> tuple[str, str, str]:
         """Run ``etcdctl endpoint health``. Return the host, the command as a user would type it, and its raw
         output.
         """
-        query_host = self._selector.chosen()
-        layout = self.looking_layout(query_host.host, etcd=True)
-        done = query_host.runner.run(article_health(layout), timeout=HEALTH_TIMEOUT)
-        said = "\n".join(part for part in (done.out().rstrip(), done.err().rstrip()) if part)
-        return query_host.host, "\n".join(article_lines(layout)), f"{said}\nexit {done.status}"
+        query_host = self._selector.get_selected_host()
+        layout = self.get_read_layout(query_host.host, etcd=True)
+        completed = query_host.runner.run(
+            build_documented_health_command(layout), timeout=HEALTH_CHECK_TIMEOUT
+        )
+        output = "\n".join(
+            part for part in (completed.stdout_text().rstrip(), completed.stderr_text().rstrip()) if part
+        )
+        return (
+            query_host.host,
+            "\n".join(format_documented_health_commands(layout)),
+            f"{output}\nexit {completed.status}",
+        )
 
     def open_contents(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
-    ) -> AbstractContextManager[Contents | ListedKeys]:
+    ) -> AbstractContextManager[SnapshotReader | ListedKeys]:
         """Open the keys of the running cluster. Blocks, and raises the errors of ``open_live_contents``."""
-        from etcdtui.monitoring.live_snapshot import open_live
+        from etcdtui.monitoring.live_snapshot import open_live_contents
 
-        return open_live(self._selector.chosen(), self.view(), progress, cancelled)
+        return open_live_contents(self._selector.get_selected_host(), self.view(), progress, cancelled)
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
-    ) -> Space:
+    ) -> SpaceUsage:
         """Measure what fills the database. Blocks, and raises the errors of ``measure_live_space``."""
-        from etcdtui.monitoring.live_snapshot import measure_live
+        from etcdtui.monitoring.live_snapshot import measure_live_space
 
-        return measure_live(self._selector.chosen(), self.view(), progress, cancelled)
+        return measure_live_space(self._selector.get_selected_host(), self.view(), progress, cancelled)
 
     def unknown_host_keys(self) -> Sequence[HostKeyUnknown]:
         """Return the host keys that are not in any known_hosts file."""
-        return self._watched.keys.unknown()
+        return self._watchers.unknown_keys.list_keys()
 
     def trust(self, key: HostKeyUnknown) -> None:
         """Add a host key to known_hosts once the user has checked its fingerprint, and reconnect."""
-        self._watched.keys.trust(key, self._watched.roster.host, self.config.ssh)
+        self._watchers.unknown_keys.trust(key, self._watchers.registry.get_host, self.config.ssh)
         self.refresh()

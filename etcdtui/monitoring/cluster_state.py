@@ -13,19 +13,19 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
-from etcdtui.model.cluster.measurements.history import History
-from etcdtui.model.cluster.measurements.profile import Audit, Profile
-from etcdtui.model.cluster.measurements.recorded import Recorded
+from etcdtui.model.cluster.measurements.history import MetricHistory
+from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
+from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.cluster.view import BACKUP_AGE, ClusterView, EndpointView, HostView
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.members import MemberList
-from etcdtui.model.problems import Problem
-from etcdtui.model.readings import Reading
-from etcdtui.monitoring.figure_history import record
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.view import DEFAULT_MAX_BACKUP_AGE_SECONDS, ClusterView, EndpointView, HostView
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.problems import Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.metric_recording import record_endpoint_metrics
 
-WAYS = 10  # kept for each host
+MAX_ROUND_TRIP_SAMPLES = 10  # kept for each host
 
 log = logging.getLogger(__name__)
 
@@ -37,84 +37,84 @@ class ClusterSettings:
     name: str
     read_only: bool
     api_configured: bool
-    max_backup_age: float = BACKUP_AGE  # seconds
+    max_backup_age: float = DEFAULT_MAX_BACKUP_AGE_SECONDS  # seconds
 
 
 class ClusterState:
     """Mutable state behind a lock. ``clock`` returns epoch seconds."""
 
-    def __init__(self, constants: ClusterSettings, clock: Callable[[], float] = time.time) -> None:
+    def __init__(self, settings: ClusterSettings, clock: Callable[[], float] = time.time) -> None:
         self.clock = clock
-        self._constants = constants
+        self._settings = settings
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
         self._listener: Callable[[], None] | None = None
         self._members: Reading[MemberList] = Reading()
-        self._told = False
+        self._has_live_member_list = False
         self._endpoints: dict[str, EndpointView] = {}
         self._hosts: dict[str, HostView] = {}
         self._api: Reading[ApiFacts] = Reading()
         self._stored_openshift = ClusterVersion()
-        self._places: dict[Location, LocationView] = {}
-        self._probes: Mapping[int, Probe] = {}
+        self._locations: dict[Location, LocationView] = {}
+        self._probes: Mapping[int, MemberProbeResult] = {}
         self._profile: Profile | None = None
-        self._audit: Audit | None = None
-        self._history = History()
-        self._recorded = Recorded()
-        self._speaking = ""
-        self._voices = 0
-        self._seen_from: tuple[str, ...] = ()
+        self._audit: AuditSample | None = None
+        self._history = MetricHistory()
+        self._prometheus = PrometheusData()
+        self._query_host = ""
+        self._query_host_count = 0
+        self._checked_from: tuple[str, ...] = ()
         self._started = clock()
-        self._ways: dict[str, deque[float]] = {}
+        self._round_trips: dict[str, deque[float]] = {}
         # For each source, the monotonic time at which its last completed poll started.
-        self._rounds: dict[object, float] = {}
+        self._last_poll_starts: dict[object, float] = {}
 
-    def listen(self, listener: Callable[[], None]) -> None:
+    def set_listener(self, listener: Callable[[], None]) -> None:
         """Call ``listener``, from any thread, after each change."""
         self._listener = listener
 
     def view(self) -> ClusterView:
         with self._lock:
             return ClusterView(
-                name=self._constants.name,
+                name=self._settings.name,
                 now=self.clock(),
                 members=self._members,
                 endpoints=tuple(self._endpoints.values()),
                 hosts=tuple(self._hosts.values()),
                 api=self._api,
-                api_configured=self._constants.api_configured,
-                speaking=self._speaking,
-                voices=self._voices,
-                seen_from=self._seen_from,
+                api_configured=self._settings.api_configured,
+                query_host=self._query_host,
+                query_host_count=self._query_host_count,
+                checked_from=self._checked_from,
                 started=self._started,
-                read_only=self._constants.read_only,
-                places=tuple(self._places.values()),
-                max_backup_age=self._constants.max_backup_age,
+                read_only=self._settings.read_only,
+                locations=tuple(self._locations.values()),
+                max_backup_age=self._settings.max_backup_age,
                 stored_openshift=self._stored_openshift,
                 probes=self._probes,
                 profile=self._profile,
                 audit=self._audit,
                 history=self._history,
-                recorded=self._recorded,
+                prometheus=self._prometheus,
             )
 
-    def wait(self, settled: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
+    def wait(self, condition: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
         """Block until the view meets ``condition`` or ``timeout`` seconds pass, and return the view."""
         deadline = time.monotonic() + timeout
         while True:
             view = self.view()
-            left = deadline - time.monotonic()
-            if left <= 0 or settled(view):
+            remaining = deadline - time.monotonic()
+            if remaining <= 0 or condition(view):
                 return view
             with self._changed:
-                self._changed.wait(min(left, 0.1))
+                self._changed.wait(min(remaining, 0.1))
 
-    def way_to(self, host: str) -> float | None:
+    def get_min_round_trip(self, host: str) -> float | None:
         """Return the shortest recent round trip to ``host`` in seconds, which is the latency without
         queueing.
         """
         with self._lock:
-            return min(self._ways.get(host, ()), default=None)
+            return min(self._round_trips.get(host, ()), default=None)
 
     # written by watchers
 
@@ -124,178 +124,190 @@ class ClusterState:
             if name in self._hosts or any(host.node == name for host in self._hosts.values()):
                 return False
             self._hosts[name] = HostView(name, address)
-        self._tell()
+        self._notify()
         return True
 
-    def merge_host(self, name: str, kept: str) -> None:
+    def merge_host(self, name: str, canonical_name: str) -> None:
         """Record that the node ``name`` is the host ``canonical_name``, and drop its separate entry."""
         with self._lock:
             self._hosts.pop(name, None)
-            host = self._hosts.get(kept)
+            host = self._hosts.get(canonical_name)
             if host is not None and not host.node:
-                self._hosts[kept] = replace(host, node=name)
-        self._tell()
+                self._hosts[canonical_name] = replace(host, node=name)
+        self._notify()
 
-    def host(self, name: str, change: Callable[[HostView], HostView]) -> None:
+    def update_host(self, name: str, update: Callable[[HostView], HostView]) -> None:
         with self._lock:
             if name in self._hosts:
-                self._hosts[name] = change(self._hosts[name])
-        self._tell()
+                self._hosts[name] = update(self._hosts[name])
+        self._notify()
 
-    def host_answered(self, name: str, seconds: float) -> None:
+    def record_round_trip(self, name: str, seconds: float) -> None:
         """Record a round trip to a host. The listener is notified only if the host was not up before."""
-        now, news = self.clock(), False
+        now, is_significant = self.clock(), False
         with self._lock:
-            self._ways.setdefault(name, deque(maxlen=WAYS)).append(seconds)
+            self._round_trips.setdefault(name, deque(maxlen=MAX_ROUND_TRIP_SAMPLES)).append(seconds)
             if name in self._hosts:
                 host = self._hosts[name]
-                news = host.link.at is None or host.link.problem is not None
-                self._hosts[name] = replace(host, link=host.link.good(seconds, now))
-        self._tell(news)
+                is_significant = host.link.read_at is None or host.link.problem is not None
+                self._hosts[name] = replace(host, link=host.link.with_value(seconds, now))
+        self._notify(is_significant)
 
-    def host_silent(self, name: str, problem: Problem) -> None:
+    def record_host_failure(self, name: str, problem: Problem) -> None:
         """Record that the host did not respond to a ping."""
         now = self.clock()
-        self.host(name, lambda host: replace(host, link=host.link.failed(problem, now)))
+        self.update_host(name, lambda host: replace(host, link=host.link.with_problem(problem, now)))
 
-    def endpoint(self, url: str, change: Callable[[EndpointView], EndpointView]) -> None:
+    def update_endpoint(self, url: str, update: Callable[[EndpointView], EndpointView]) -> None:
         with self._lock:
             if url in self._endpoints:
                 before = self._endpoints[url]
-                after = self._endpoints[url] = change(before)
+                after = self._endpoints[url] = update(before)
                 if (problem := after.status.problem) != before.status.problem:
                     log.info("etcd at %s: %s", url, problem or "responding again", extra={"about": url})
-                self._history = record(self._history, self._members.value, before, after, self.clock())
-        self._tell()
+                self._history = record_endpoint_metrics(
+                    self._history, self._members.value, before, after, self.clock()
+                )
+        self._notify()
 
     def set_endpoints(self, urls: Iterable[str]) -> tuple[set[str], set[str]]:
         """Replace the set of monitored endpoints, and return the added and the removed ones."""
-        wanted = list(dict.fromkeys(urls))
+        unique_urls = list(dict.fromkeys(urls))
         with self._lock:
-            gone = set(self._endpoints) - set(wanted)
-            new = set(wanted) - set(self._endpoints)
-            self._endpoints = {url: self._endpoints.get(url, EndpointView(url)) for url in wanted}
-        if gone or new:
-            self._tell()
-        return new, gone
+            removed = set(self._endpoints) - set(unique_urls)
+            added = set(unique_urls) - set(self._endpoints)
+            self._endpoints = {url: self._endpoints.get(url, EndpointView(url)) for url in unique_urls}
+        if removed or added:
+            self._notify()
+        return added, removed
 
-    def members(self, listed: MemberList) -> None:
+    def set_members(self, member_list: MemberList) -> None:
         with self._lock:
-            self._told = True
-            self._members = self._members.good(listed, self.clock())
-        self._tell()
+            self._has_live_member_list = True
+            self._members = self._members.with_value(member_list, self.clock())
+        self._notify()
 
-    def suppose_members(self, supposed: MemberList, at: float | None = None) -> None:
+    def set_provisional_members(self, member_list: MemberList, saved_at: float | None = None) -> None:
         """Set a member list from an earlier run or from a host, to be used until a member reports the real
         one.
         """
         with self._lock:
-            if not self._told:
-                self._members = Reading(supposed, at)
-        self._tell()
+            if not self._has_live_member_list:
+                self._members = Reading(member_list, saved_at)
+        self._notify()
 
     @property
-    def members_told(self) -> bool:
+    def has_live_member_list(self) -> bool:
         """Whether a member has reported the member list during this run."""
         with self._lock:
-            return self._told
+            return self._has_live_member_list
 
-    def api(self, facts: ApiFacts) -> None:
+    def set_api_facts(self, facts: ApiFacts) -> None:
         log.info("the API is responding", extra={"about": "api"})
         with self._lock:
-            self._api = self._api.good(facts, self.clock())
-        self._tell()
+            self._api = self._api.with_value(facts, self.clock())
+        self._notify()
 
-    def api_failed(self, problem: Problem) -> None:
+    def record_api_failure(self, problem: Problem) -> None:
         log.info("the API request failed: %s", problem, extra={"about": "api"})
         with self._lock:
-            self._api = self._api.failed(problem, self.clock())
-        self._tell()
+            self._api = self._api.with_problem(problem, self.clock())
+        self._notify()
 
-    def stored_openshift(self, found: ClusterVersion) -> None:
+    def set_stored_openshift(self, version: ClusterVersion) -> None:
         """Set OpenShift's cluster ID and release, as stored in etcd or saved by an earlier run."""
         with self._lock:
-            self._stored_openshift = found
-        self._tell()
+            self._stored_openshift = version
+        self._notify()
 
-    def set_probe(self, member_id: int, probe: Probe | None) -> None:
+    def set_probe(self, member_id: int, probe: MemberProbeResult | None) -> None:
         """Record the probe of a member, or remove it if ``probe`` is None."""
         with self._lock:
-            others = {one: kept for one, kept in self._probes.items() if one != member_id}
-            self._probes = others if probe is None else {**others, member_id: probe}
-        self._tell()
+            other_probes = {
+                probed_id: other_probe
+                for probed_id, other_probe in self._probes.items()
+                if probed_id != member_id
+            }
+            self._probes = other_probes if probe is None else {**other_probes, member_id: probe}
+        self._notify()
 
-    def set_recorded(self, recorded: Recorded) -> None:
+    def set_prometheus_data(self, data: PrometheusData) -> None:
         with self._lock:
-            self._recorded = recorded
-        self._tell()
+            self._prometheus = data
+        self._notify()
 
     def set_profile(self, profile: Profile) -> None:
         self._profile = profile
-        self._tell()
+        self._notify()
 
-    def set_audit(self, audit: Audit) -> None:
+    def set_audit(self, audit: AuditSample) -> None:
         self._audit = audit
-        self._tell()
+        self._notify()
 
-    def add_place(self, place: Location) -> None:
+    def add_location(self, location: Location) -> None:
         """Register a backup location that has not been listed yet."""
         with self._lock:
-            self._places.setdefault(place, LocationView(place))
-        self._tell()
+            self._locations.setdefault(location, LocationView(location))
+        self._notify()
 
-    def place_found(self, place: Location, sets: tuple[BackupCopy, ...]) -> None:
+    def record_listing(self, location: Location, copies: tuple[BackupCopy, ...]) -> None:
         """Record the backups in a location. The listener is not notified if nothing has changed."""
         with self._lock:
-            seen = self._places.get(place, LocationView(place))
+            listing = self._locations.get(location, LocationView(location))
             # An unchanged listing keeps its tuple, whose identity is a cache key, so nothing is regrouped.
-            same = seen.sets.value == sets
-            kept = seen.sets.value if same and seen.sets.value is not None else sets
-            self._places[place] = replace(seen, sets=seen.sets.good(kept, self.clock()))
-        if not same:
+            is_unchanged = listing.copies.value == copies
+            copies_to_store = (
+                listing.copies.value if is_unchanged and listing.copies.value is not None else copies
+            )
+            self._locations[location] = replace(
+                listing, copies=listing.copies.with_value(copies_to_store, self.clock())
+            )
+        if not is_unchanged:
             # Fill the cache in this thread, so that the UI does not have to.
             _ = self.view().known_backups
-        self._tell(not same or seen.sets.problem is not None)
+        self._notify(not is_unchanged or listing.copies.problem is not None)
 
-    def place_failed(self, place: Location, problem: Problem) -> None:
+    def record_listing_failure(self, location: Location, problem: Problem) -> None:
         with self._lock:
-            seen = self._places.get(place, LocationView(place))
-            self._places[place] = replace(seen, sets=seen.sets.failed(problem, self.clock()))
-        self._tell()
+            listing = self._locations.get(location, LocationView(location))
+            self._locations[location] = replace(
+                listing, copies=listing.copies.with_problem(problem, self.clock())
+            )
+        self._notify()
 
-    def query_host(self, host: str, usable: int) -> None:
+    def set_query_host(self, host: str, usable_count: int) -> None:
         """Record the host through which etcd is queried, and how many hosts could be used for that."""
         log.info("etcd is queried via %s", host or "no host", extra={"about": "query host"})
         with self._lock:
-            self._speaking, self._voices = host, usable
-        self._tell()
+            self._query_host, self._query_host_count = host, usable_count
+        self._notify()
 
-    def seen_from(self, hosts: tuple[str, ...]) -> None:
+    def set_checked_from(self, hosts: tuple[str, ...]) -> None:
         """Record the hosts from which the current problem was checked."""
         with self._lock:
-            if hosts == self._seen_from:
+            if hosts == self._checked_from:
                 return
-            self._seen_from = hosts
-        self._tell()
+            self._checked_from = hosts
+        self._notify()
 
-    def source_here(self, source: object) -> None:
+    def register_source(self, source: object) -> None:
         """Register ``source``, so that ``wait_for_polls`` waits for it."""
         with self._lock:
-            self._rounds.setdefault(source, float("-inf"))
+            self._last_poll_starts.setdefault(source, float("-inf"))
 
-    def round_done(self, source: object, began: float) -> None:
+    def record_poll_finished(self, source: object, started_at: float) -> None:
         """Record that ``source`` finished a poll that started at the monotonic time ``started_at``."""
         with self._changed:
-            self._rounds[source] = began
+            self._last_poll_starts[source] = started_at
             self._changed.notify_all()
 
-    def source_gone(self, source: object) -> None:
+    def unregister_source(self, source: object) -> None:
         """Remove ``source``, so that ``wait_for_polls`` does not wait for it."""
         with self._changed:
-            self._rounds.pop(source, None)
+            self._last_poll_starts.pop(source, None)
             self._changed.notify_all()
 
-    def wait_rounds(self, asked: Mapping[object, float], timeout: float) -> bool:
+    def wait_for_polls(self, requested_at: Mapping[object, float], timeout: float) -> bool:
         """Wait until every source has finished a poll that started after its monotonic time in
         ``requested_at``.
 
@@ -304,15 +316,17 @@ class ClusterState:
         """
         deadline = time.monotonic() + timeout
         with self._changed:
-            while any(self._rounds.get(source, since) < since for source, since in asked.items()):
-                left = deadline - time.monotonic()
-                if left <= 0:
+            while any(
+                self._last_poll_starts.get(source, since) < since for source, since in requested_at.items()
+            ):
+                remaining = deadline - time.monotonic()
+                if remaining <= 0:
                     return False
-                self._changed.wait(left)
+                self._changed.wait(remaining)
         return True
 
-    def _tell(self, news: bool = True) -> None:
+    def _notify(self, is_significant: bool = True) -> None:
         with self._changed:
             self._changed.notify_all()
-        if news and self._listener is not None:
+        if is_significant and self._listener is not None:
             self._listener()

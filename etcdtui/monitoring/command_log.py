@@ -11,12 +11,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import EtcdTuiError, TimedOut
-from etcdtui.monitoring.reading_commands import only_reads
-from etcdtui.remote.runner import Completed, Runner, Stream
-from etcdtui.text import command_line
+from etcdtui.monitoring.read_only_commands import is_read_only_command
+from etcdtui.remote.runner import CommandResult, Runner, Stream
+from etcdtui.text import format_shell_command
 
-KEPT = 500
-REASON = 400
+MAX_RECORDS = 500
+MAX_ERROR_CHARS = 400
 
 log = logging.getLogger(__name__)
 
@@ -37,9 +37,9 @@ class CommandRecord:
     status: int | None = None
     seconds: float | None = None
     error: str = ""
-    reads: bool = False
+    is_read_only: bool = False
     # Consecutive failures with the same reason. This record is the last of them.
-    times: int = 1
+    repeat_count: int = 1
 
 
 class CommandLog:
@@ -51,67 +51,72 @@ class CommandLog:
         self._clock, self._monotonic = clock, monotonic
         self._lock = threading.Lock()
         self._records: dict[int, CommandRecord] = {}
-        self._began: dict[int, float] = {}  # monotonic, for running commands
-        self._failed: dict[tuple[str, str], int] = {}  # record numbers, by host and command
+        self._start_times: dict[int, float] = {}  # monotonic, for running commands
+        self._last_failures: dict[tuple[str, str], int] = {}  # record numbers, by host and command
         self._count = 0
 
     def records(self) -> Sequence[CommandRecord]:
         with self._lock:
             return tuple(self._records.values())
 
-    def began(self, host: str, argv: Sequence[str]) -> int:
+    def record_start(self, host: str, argv: Sequence[str]) -> int:
         """Record the start of a command, and return its number."""
         with self._lock:
             self._count += 1
             number = self._count
             self._records[number] = CommandRecord(
-                number, self._clock(), host, command_line(argv), shlex.join(argv), reads=only_reads(argv)
+                number,
+                self._clock(),
+                host,
+                format_shell_command(argv),
+                shlex.join(argv),
+                is_read_only=is_read_only_command(argv),
             )
-            self._began[number] = self._monotonic()
-            if len(self._records) > KEPT:
-                self._forget()
+            self._start_times[number] = self._monotonic()
+            if len(self._records) > MAX_RECORDS:
+                self._evict_oldest()
             return number
 
-    def ended(self, number: int, status: int | None, error: str = "") -> None:
+    def record_finish(self, number: int, status: int | None, error: str = "") -> None:
         """Record that a command has finished. Only the first call for a command counts."""
         with self._lock:
-            began, record = self._began.pop(number, None), self._records.get(number)
-            if began is not None and record is not None:
-                took = self._monotonic() - began
-                record = replace(record, status=status, seconds=took, error=error[:REASON])
-                self._records[number] = replace(record, times=self._times(record))
-        if began is not None and record is not None:
+            started_at, record = self._start_times.pop(number, None), self._records.get(number)
+            if started_at is not None and record is not None:
+                duration = self._monotonic() - started_at
+                record = replace(record, status=status, seconds=duration, error=error[:MAX_ERROR_CHARS])
+                self._records[number] = replace(record, repeat_count=self._collapse_repeated_failure(record))
+        if started_at is not None and record is not None:
             _log_outcome(record)
 
-    def _times(self, record: CommandRecord) -> int:
+    def _collapse_repeated_failure(self, record: CommandRecord) -> int:
         """Merge a failure with the identical one before it, and return the total count.
 
         An unreachable host fails every second, which would otherwise push all other records out of the log.
         """
         key = record.host, record.command
-        before = self._records.get(self._failed.pop(key, 0))
+        previous = self._records.get(self._last_failures.pop(key, 0))
         if not record.error:
             return 1
-        self._failed[key] = record.number
-        if before is None or (before.error, before.status) != (record.error, record.status):
+        self._last_failures[key] = record.number
+        if previous is None or (previous.error, previous.status) != (record.error, record.status):
             return 1
-        del self._records[before.number]
-        return before.times + 1
+        del self._records[previous.number]
+        return previous.repeat_count + 1
 
-    def _forget(self) -> None:
+    def _evict_oldest(self) -> None:
         """Drop the oldest finished record, preferring read-only commands.
 
         A running command is dropped only if all commands are running.
         """
-        ended = [n for n in self._records if n not in self._began]
-        read = (n for n in ended if self._records[n].reads)
-        oldest = next(read, None)
+        finished = [number for number in self._records if number not in self._start_times]
+        read_only = (number for number in finished if self._records[number].is_read_only)
+        oldest = next(read_only, None)
         if oldest is None:
-            oldest = ended[0] if ended else next(iter(self._records))
+            oldest = finished[0] if finished else next(iter(self._records))
         record = self._records.pop(oldest)
-        self._began.pop(oldest, None)
-        if self._failed.get((record.host, record.command)) == oldest:
-            del self._failed[record.host, record.command]
+        self._start_times.pop(oldest, None)
+        if self._last_failures.get((record.host, record.command)) == oldest:
+            del self._last_failures[record.host, record.command]
 
 
 class LoggedRunner:
@@ -122,24 +127,26 @@ class LoggedRunner:
         self._log = log
         self.host = inner.host
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
-        number = self._log.began(self.host, argv)
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
+        number = self._log.record_start(self.host, argv)
         try:
             completed = self._inner.run(argv, timeout=timeout, stdin=stdin)
         except BaseException as error:
-            self._log.ended(number, None, _reason(error))
+            self._log.record_finish(number, None, _describe_error(error))
             raise
-        self._log.ended(number, completed.status, "" if completed.ok else _last_line(completed.stderr))
+        self._log.record_finish(
+            number, completed.status, "" if completed.ok else _get_last_line(completed.stderr)
+        )
         return completed
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
-        number = self._log.began(self.host, argv)
+        number = self._log.record_start(self.host, argv)
         try:
             stream = self._inner.stream(argv, timeout=timeout, bulk=bulk)
         except BaseException as error:
-            self._log.ended(number, None, _reason(error))
+            self._log.record_finish(number, None, _describe_error(error))
             raise
-        return _LoggedStream(stream, lambda status, error: self._log.ended(number, status, error))
+        return _LoggedStream(stream, lambda status, error: self._log.record_finish(number, status, error))
 
     def reconnect(self) -> None:
         self._inner.reconnect()
@@ -151,16 +158,16 @@ class LoggedRunner:
 class _LoggedStream:
     """A Stream that logs when it breaks or is closed. A timeout does not end it."""
 
-    def __init__(self, inner: Stream, ended: Callable[[int | None, str], None]) -> None:
+    def __init__(self, inner: Stream, on_finish: Callable[[int | None, str], None]) -> None:
         self._inner = inner
-        self._ended = ended
+        self._on_finish = on_finish
 
     def send(self, data: bytes, timeout: float) -> None:
-        with self._told():
+        with self._logging_errors():
             self._inner.send(data, timeout)
 
     def receive(self, timeout: float) -> bytes:
-        with self._told():
+        with self._logging_errors():
             return self._inner.receive(timeout)
 
     def stderr(self) -> bytes:
@@ -171,31 +178,31 @@ class _LoggedStream:
 
     def close(self) -> None:
         status = self._inner.status()
-        self._ended(status, _last_line(self._inner.stderr()) if status else "")
+        self._on_finish(status, _get_last_line(self._inner.stderr()) if status else "")
         self._inner.close()
 
     @contextmanager
-    def _told(self) -> Iterator[None]:
+    def _logging_errors(self) -> Iterator[None]:
         try:
             yield
         except TimedOut:
             raise
         except EtcdTuiError as error:
-            self._ended(self._inner.status(), _last_line(self._inner.stderr()) or error.message)
+            self._on_finish(self._inner.status(), _get_last_line(self._inner.stderr()) or error.message)
             raise
 
 
 def _log_outcome(record: CommandRecord) -> None:
     outcome = "no exit code" if record.status is None else f"exit={record.status}"
     about = f"{record.host} $ {record.title}"
-    said = f" ({record.error})" if record.error else ""
-    log.info("%s after %.2f s%s: %s", outcome, record.seconds, said, about, extra={"about": about})
+    error_note = f" ({record.error})" if record.error else ""
+    log.info("%s after %.2f s%s: %s", outcome, record.seconds, error_note, about, extra={"about": about})
 
 
-def _reason(error: BaseException) -> str:
+def _describe_error(error: BaseException) -> str:
     return error.message if isinstance(error, EtcdTuiError) else type(error).__name__
 
 
-def _last_line(said: bytes) -> str:
-    lines = said.decode("utf-8", "replace").strip().splitlines()
+def _get_last_line(output: bytes) -> str:
+    lines = output.decode("utf-8", "replace").strip().splitlines()
     return lines[-1].strip() if lines else ""

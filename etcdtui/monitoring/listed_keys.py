@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from etcdtui.errors import Cancelled, CommandFailed, UnexpectedOutput
-from etcdtui.etcd import commands, json_shapes
-from etcdtui.etcd.snapshot.contents import Entry
+from etcdtui.etcd import commands, json_fields
+from etcdtui.etcd.snapshot.contents import LiveKey
 from etcdtui.monitoring.hosts.query_host import QueryHost
 
-PAGE = 500
-TIMEOUT = 30.0  # seconds
+KEYS_PER_PAGE = 500
+PAGE_TIMEOUT = 30.0  # seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,10 +25,10 @@ class ListedKeys:
     A listing reveals neither sizes nor the order of writes within a transaction.
     """
 
-    entries: tuple[Entry, ...]
+    entries: tuple[LiveKey, ...]
     revision: int
 
-    def live(self) -> Iterator[Entry]:
+    def iter_live_keys(self) -> Iterator[LiveKey]:
         return iter(self.entries)
 
     def find_last_revision(self) -> int:
@@ -42,44 +42,52 @@ def list_keys(
 
     Raises Cancelled, CommandFailed, UnexpectedOutput, and the errors of ``Runner.run``.
     """
-    access = query_host.access.client(query_host.sudo).lasting
-    found: dict[bytes, int] = {}
-    last, revision, total = b"", 0, 0
+    access = query_host.access.make_client_access(query_host.sudo).with_container_lookup
+    revision_by_key: dict[bytes, int] = {}
+    last_key, revision, total = b"", 0, 0
     while not cancelled():
-        options = ("--from-key", "--keys-only", f"--limit={PAGE}", "--consistency=s", f"--rev={revision}")
+        options = (
+            "--from-key",
+            "--keys-only",
+            f"--limit={KEYS_PER_PAGE}",
+            "--consistency=s",
+            f"--rev={revision}",
+        )
         # Each page starts at the previous page's last key, cut off where it cannot be passed as an argument.
-        start = last.decode("utf-8", "replace").replace("\ufffd", "\0").partition("\0")[0]
-        argv = commands.etcdctl(
+        start = last_key.decode("utf-8", "replace").replace("\ufffd", "\0").partition("\0")[0]
+        argv = commands.make_etcdctl_command(
             access, "get", *options, "--", start, endpoints=(url,), json=True, timeout="20s"
         )
-        done = query_host.runner.run(argv, timeout=TIMEOUT)
-        if not done.ok:
+        completed = query_host.runner.run(argv, timeout=PAGE_TIMEOUT)
+        if not completed.ok:
             raise CommandFailed(
-                f"etcdctl on {query_host.host} cannot list the keys: {done.reason}.", "Try again."
+                f"etcdctl on {query_host.host} cannot list the keys: {completed.reason}.", "Try again."
             )
-        page = json_shapes.table(json_shapes.load(done.out(), "etcdctl get"), "The list of keys")
-        header = json_shapes.table(page.get("header"), "The header of the list of keys")
-        revision = revision or json_shapes.number(header.get("revision"), "revision")
-        total = total or json_shapes.number(page.get("count"), "count")
-        known = len(found)
-        for row in json_shapes.rows(page.get("kvs"), "The list of keys"):
-            last, changed = _parse_key(row)
-            found[last] = changed
-        progress(len(found), total)
+        page = json_fields.require_object(
+            json_fields.parse_json(completed.stdout_text(), "etcdctl get"), "The list of keys"
+        )
+        header = json_fields.require_object(page.get("header"), "The header of the list of keys")
+        revision = revision or json_fields.parse_uint64(header.get("revision"), "revision")
+        total = total or json_fields.parse_uint64(page.get("count"), "count")
+        previous_count = len(revision_by_key)
+        for row in json_fields.require_list(page.get("kvs"), "The list of keys"):
+            last_key, mod_revision = _parse_key(row)
+            revision_by_key[last_key] = mod_revision
+        progress(len(revision_by_key), total)
         if page.get("more") is not True:
-            entries = (Entry(key, (main, 0), 0) for key, main in found.items())
+            entries = (LiveKey(key, (key_revision, 0), 0) for key, key_revision in revision_by_key.items())
             return ListedKeys(tuple(sorted(entries, key=lambda entry: entry.revision)), revision)
-        if len(found) == known:
+        if len(revision_by_key) == previous_count:
             raise UnexpectedOutput(
-                f"etcdctl cannot list the keys after {last[:80]!r}.", "Compare two backups."
+                f"etcdctl cannot list the keys after {last_key[:80]!r}.", "Compare two backups."
             )
     raise Cancelled("Listing the keys was stopped.")
 
 
 def _parse_key(row: object) -> tuple[bytes, int]:
-    fields = json_shapes.table(row, "A key")
+    fields = json_fields.require_object(row, "A key")
     try:
-        key = base64.b64decode(json_shapes.word(fields.get("key"), "key"), validate=True)
+        key = base64.b64decode(json_fields.require_string(fields.get("key"), "key"), validate=True)
     except ValueError as error:
         raise UnexpectedOutput("The list of keys contains a key that is not base64.") from error
-    return key, json_shapes.number(fields.get("mod_revision"), "mod_revision")
+    return key, json_fields.parse_uint64(fields.get("mod_revision"), "mod_revision")

@@ -17,39 +17,49 @@ from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, NotFound, UnexpectedOutput
-from etcdtui.model.cluster.measurements.slowness import is_slow_cluster, may_run
-from etcdtui.model.cluster.member_state import member_rows
-from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Try
+from etcdtui.model.cluster.measurements.slowness import may_be_running, needs_profiling
+from etcdtui.model.cluster.member_state import build_member_rows
+from etcdtui.model.cluster.probe import (
+    ConnectionAttempt,
+    ContainerInfo,
+    HostInspection,
+    MemberProbeResult,
+    Port,
+)
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.report import settled
-from etcdtui.model.members import Member
-from etcdtui.model.problems import Fault, Problem
+from etcdtui.model.diagnosis.report import is_diagnosis_final
+from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.hosts.query_host import QueryHost
-from etcdtui.monitoring.problems import problem_of
+from etcdtui.monitoring.problems import make_problem
 from etcdtui.openshift import pod_containers
-from etcdtui.openshift.api_objects import PODS
-from etcdtui.openshift.etcd_pod import is_exec, pod_on
-from etcdtui.openshift.host.host_clock import Asked
-from etcdtui.openshift.host.host_output import script_failed
-from etcdtui.openshift.host.probe_output import parse_machine, parse_member, parse_try
-from etcdtui.openshift.host.probe_scripts import member_script, try_script
+from etcdtui.openshift.api_objects import PODS_PATH
+from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
+from etcdtui.openshift.host.host_clock import RequestTimes
+from etcdtui.openshift.host.host_output import make_script_error
+from etcdtui.openshift.host.probe_output import (
+    parse_connection_attempts,
+    parse_machine_of_node,
+    parse_member_probe,
+)
+from etcdtui.openshift.host.probe_scripts import build_connect_script, build_member_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
 
-SOON = 4.6
-LATE = 25.0
+QUICK_RESULT_SECONDS = 4.6
+PROBE_TIMEOUT = 25.0
 # Seconds for a port to respond: at first, and on a retry if it accepted the connection.
-FIRST, SECOND = 3, 15
-ON_HOST = 10  # seconds for each command on the member's own host
+PORT_TIMEOUT, CONNECTED_PORT_TIMEOUT = 3, 15
+HOST_COMMAND_TIMEOUT = 10  # seconds for each command on the member's own host
 
-MACHINES = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
+MACHINES_API_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
 
 log = logging.getLogger(__name__)
 
-Hear = Callable[[Probe], None]
+ProbeCallback = Callable[[MemberProbeResult], None]
 
 
-class Objects(Protocol):
+class ProbeApi(Protocol):
     """The part of the Kubernetes API that a probe needs."""
 
     def get_list(
@@ -60,7 +70,9 @@ class Objects(Protocol):
     def get(self, path: str) -> dict[str, Any]:
         """Return one object. Raises EtcdTuiError."""
 
-    def text(self, path: str, query: Sequence[tuple[str, str]], timeout: tuple[float, float] = ...) -> str:
+    def get_text(
+        self, path: str, query: Sequence[tuple[str, str]], timeout: tuple[float, float] = ...
+    ) -> str:
         """Return a container's log. Raises EtcdTuiError."""
 
 
@@ -69,235 +81,293 @@ class ProbedCluster(Protocol):
 
     def view(self) -> ClusterView: ...
     def runner(self, host: str) -> Runner: ...
-    def looking_layout(self, host: str, *, etcd: bool = False) -> Layout: ...
-    def objects(self) -> Objects: ...
+    def get_read_layout(self, host: str, *, etcd: bool = False) -> Layout: ...
+    def get_api_client(self) -> ProbeApi: ...
 
 
 @dataclass(frozen=True, slots=True)
-class Examiner:
+class MemberProber:
     """Probes members.
 
     ``list_query_hosts`` returns the hosts that can query etcd now, and ``clock`` returns epoch seconds.
     """
 
-    known: ProbedCluster
-    query_hosts: Callable[[], Sequence[QueryHost]]
+    cluster: ProbedCluster
+    list_query_hosts: Callable[[], Sequence[QueryHost]]
     clock: Callable[[], float] = time.time
-    profile: Callable[[], None] = lambda: None  # adds a new profile to the view
+    collect_profile: Callable[[], None] = lambda: None  # adds a new profile to the view
 
-    def examine(self, member_id: int, hear: Hear) -> Probe:
+    def probe_member(self, member_id: int, on_progress: ProbeCallback) -> MemberProbeResult:
         """Probe a member, blocking for at most ``PROBE_TIMEOUT`` seconds.
 
         ``on_progress`` receives partial results from any thread, and the complete result last. The result is
         empty if the member is not in the list.
         """
-        view = self.known.view()
+        view = self.cluster.view()
         members = view.members.value.members if view.members.value else ()
-        member = next((m for m in members if m.id == member_id), None)
+        member = next((candidate for candidate in members if candidate.id == member_id), None)
         if member is None:
-            return Probe(began=self.clock(), took=0.0)
-        return _Round(self, view, member, hear).run()
+            return MemberProbeResult(started_at=self.clock(), duration=0.0)
+        return _ProbeRun(self, view, member, on_progress).run()
 
 
-class _Round:
+class _ProbeRun:
     """One run of a probe. Results that arrive after it has finished are ignored."""
 
-    def __init__(self, ways: Examiner, view: ClusterView, member: Member, hear: Hear) -> None:
-        self._ways, self._known, self._clock, self._hear = ways, ways.known, ways.clock, hear
+    def __init__(
+        self, prober: MemberProber, view: ClusterView, member: Member, on_progress: ProbeCallback
+    ) -> None:
+        self._prober, self._cluster, self._clock, self._on_progress = (
+            prober,
+            prober.cluster,
+            prober.clock,
+            on_progress,
+        )
         self._member = member
-        self._own = view.host_of(member)
-        self._targets = _targets(member)
+        self._own_host = view.find_member_host(member)
+        self._targets = _list_targets(member)
         self._hosts = view.hosts
-        node = (self._own.node if self._own else "") or member.name
+        node = (self._own_host.node if self._own_host else "") or member.name
         # Skip an API that is down, instead of waiting for its timeout.
-        answers = view.api_configured and view.api.problem is None
-        self._node = node if answers and view.holds_name(member) else ""
+        api_is_responding = view.api_configured and view.api.problem is None
+        self._node = node if api_is_responding and view.is_name_owner(member) else ""
         # Do not spend time on a profile while a member is down, as a replacement or a restore may be waiting.
-        self._slow = is_slow_cluster(view) and all(map(may_run, member_rows(view)))
+        self._should_profile = needs_profiling(view) and all(map(may_be_running, build_member_rows(view)))
         self._lock = threading.Lock()
-        self._answered = threading.Condition(self._lock)
-        self._probe = Probe(began=ways.clock())
-        self._over = False
+        self._result_arrived = threading.Condition(self._lock)
+        self._probe = MemberProbeResult(started_at=prober.clock())
+        self._is_finished = False
 
-    def run(self) -> Probe:
-        began = time.monotonic()
-        questions = self._questions()
-        self._probe = replace(self._probe, pending=tuple(word for word, _ in questions))
-        self._hear(self._probe)
-        for word, ask in questions:
-            threading.Thread(target=self._ask, args=(word, ask), name=f"examine {word}", daemon=True).start()
-        with self._answered:
+    def run(self) -> MemberProbeResult:
+        started_at = time.monotonic()
+        checks = self._plan_checks()
+        self._probe = replace(self._probe, pending=tuple(check_name for check_name, _ in checks))
+        self._on_progress(self._probe)
+        for check_name, check in checks:
+            threading.Thread(
+                target=self._run_check, args=(check_name, check), name=f"examine {check_name}", daemon=True
+            ).start()
+        with self._result_arrived:
             while self._probe.pending:
-                spent = time.monotonic() - began
-                if spent >= LATE or (spent >= SOON and self._settled()):
+                elapsed = time.monotonic() - started_at
+                if elapsed >= PROBE_TIMEOUT or (
+                    elapsed >= QUICK_RESULT_SECONDS and self._is_diagnosis_final()
+                ):
                     break
-                self._answered.wait((SOON if spent < SOON else LATE) - spent)
-            self._over = True
-            late, spent = self._probe.pending, time.monotonic() - began
-            done = replace(self._probe, pending=(), took=spent)
-        if late:
-            silent = Problem(Fault.SILENT, f"no response within {spent:.0f} s")
-            heard = {_OWN, _MACHINE, _LOAD, *(tried.host for tried in done.tries)}
-            missed = tuple((word, silent) for word in late if word not in heard)
-            own = silent if _OWN in late else done.own_problem
-            done = replace(done, unasked=(*done.unasked, *missed), own_problem=own)
-        self._hear(done)
-        return done
+                self._result_arrived.wait(
+                    (QUICK_RESULT_SECONDS if elapsed < QUICK_RESULT_SECONDS else PROBE_TIMEOUT) - elapsed
+                )
+            self._is_finished = True
+            unfinished, elapsed = self._probe.pending, time.monotonic() - started_at
+            final = replace(self._probe, pending=(), duration=elapsed)
+        if unfinished:
+            timeout_problem = Problem(Fault.SILENT, f"no response within {elapsed:.0f} s")
+            accounted_for = {
+                _OWN_HOST_CHECK,
+                _MACHINE_CHECK,
+                _LOAD_CHECK,
+                *(attempt.host for attempt in final.attempts),
+            }
+            timed_out_hosts = tuple(
+                (check_name, timeout_problem) for check_name in unfinished if check_name not in accounted_for
+            )
+            own_host_problem = timeout_problem if _OWN_HOST_CHECK in unfinished else final.own_host_problem
+            final = replace(
+                final,
+                skipped_hosts=(*final.skipped_hosts, *timed_out_hosts),
+                own_host_problem=own_host_problem,
+            )
+        self._on_progress(final)
+        return final
 
-    def _settled(self) -> bool:
-        awaited = _LOAD in self._probe.pending
-        return settled(self._known.view(), self._member.id, self._probe, profiling=awaited)
+    def _is_diagnosis_final(self) -> bool:
+        profile_pending = _LOAD_CHECK in self._probe.pending
+        return is_diagnosis_final(
+            self._cluster.view(), self._member.id, self._probe, profiling=profile_pending
+        )
 
-    def _questions(self) -> list[tuple[str, Callable[[], Probe]]]:
-        questions: list[tuple[str, Callable[[], Probe]]] = []
-        query_hosts = {query_host.host: query_host for query_host in self._ways.query_hosts()}
+    def _plan_checks(self) -> list[tuple[str, Callable[[], MemberProbeResult]]]:
+        checks: list[tuple[str, Callable[[], MemberProbeResult]]] = []
+        query_hosts = {query_host.host: query_host for query_host in self._prober.list_query_hosts()}
         for host in self._hosts:
             query_host = query_hosts.get(host.name)
             if (
                 query_host is not None
-                and query_host.access.can_pipe
+                and query_host.access.can_open_pipe
                 and query_host.access.openssl
                 and self._targets
             ):
-                questions.append((host.name, lambda v=query_host: self._try_twice(v)))  # type: ignore[misc]
+                checks.append((host.name, lambda source=query_host: self._check_ports_with_retry(source)))  # type: ignore[misc]
             elif self._targets:
-                self._probe = replace(self._probe, unasked=(*self._probe.unasked, (host.name, _why(host))))
-        if self._own is not None:
-            own = self._own
-            questions.append((_OWN, lambda: self._look(own)))
+                self._probe = replace(
+                    self._probe,
+                    skipped_hosts=(*self._probe.skipped_hosts, (host.name, _explain_unusable_host(host))),
+                )
+        if self._own_host is not None:
+            own_host = self._own_host
+            checks.append((_OWN_HOST_CHECK, lambda: self._inspect_host(own_host)))
         if self._node:
-            questions.append((_MACHINE, self._machine))
-        if self._slow:
-            questions.append((_LOAD, self._profile))
-        return questions
+            checks.append((_MACHINE_CHECK, self._read_machine))
+        if self._should_profile:
+            checks.append((_LOAD_CHECK, self._collect_profile))
+        return checks
 
-    def _ask(self, word: str, ask: Callable[[], Probe]) -> None:
+    def _run_check(self, check_name: str, check: Callable[[], MemberProbeResult]) -> None:
         try:
-            change = ask()
+            result = check()
         except EtcdTuiError as error:
-            problem = problem_of(error)
-            change = _failed(word, problem)
+            problem = make_problem(error)
+            result = _make_failed_result(check_name, problem)
         # Our own bugs must not show up as a traceback on the screen.
         except Exception as error:
-            log.exception("examine %s", word)
-            problem = Problem(Fault.ODD, f"Bug in etcdtui: {type(error).__name__}: {error}")
-            change = _failed(word, problem)
-        self._add(change, word)
+            log.exception("examine %s", check_name)
+            problem = Problem(Fault.UNEXPECTED_RESPONSE, f"Bug in etcdtui: {type(error).__name__}: {error}")
+            result = _make_failed_result(check_name, problem)
+        self._merge_result(result, check_name)
 
-    def _add(self, change: Probe, ended: str = "") -> bool:
+    def _merge_result(self, result: MemberProbeResult, finished_check: str = "") -> bool:
         """Merge a result into the probe. ``finished_check`` names the check that this result completes, if
         any.
 
         Return False if the probe has already finished.
         """
-        with self._answered:
-            if self._over:
+        with self._result_arrived:
+            if self._is_finished:
                 return False
-            known = self._probe
-            again = {(tried.host, tried.port) for tried in change.tries}
-            tries = (*(t for t in known.tries if (t.host, t.port) not in again), *change.tries)
-            self._probe = replace(
-                known,
-                tries=tuple(sorted(tries, key=lambda t: t.host)),
-                own=change.own or known.own,
-                machine=change.machine or known.machine,
-                own_problem=change.own_problem or known.own_problem,
-                unasked=known.unasked + change.unasked,
-                pending=tuple(word for word in known.pending if word != ended),
+            current = self._probe
+            retried = {(attempt.host, attempt.port) for attempt in result.attempts}
+            attempts = (
+                *(attempt for attempt in current.attempts if (attempt.host, attempt.port) not in retried),
+                *result.attempts,
             )
-            self._answered.notify_all()
-            heard = self._probe
-            if heard.pending:  # ``run`` reports the complete probe
-                self._hear(heard)
+            self._probe = replace(
+                current,
+                attempts=tuple(sorted(attempts, key=lambda attempt: attempt.host)),
+                own_host=result.own_host or current.own_host,
+                machine=result.machine or current.machine,
+                own_host_problem=result.own_host_problem or current.own_host_problem,
+                skipped_hosts=current.skipped_hosts + result.skipped_hosts,
+                pending=tuple(check_name for check_name in current.pending if check_name != finished_check),
+            )
+            self._result_arrived.notify_all()
+            merged = self._probe
+            if merged.pending:  # ``run`` reports the complete probe
+                self._on_progress(merged)
             return True
 
-    def _try_twice(self, query_host: QueryHost) -> Probe:
+    def _check_ports_with_retry(self, query_host: QueryHost) -> MemberProbeResult:
         """Try the member's ports, report the results, and try again if a port timed out.
 
         The retry waits longer if the port accepted the connection: a process may respond late, but the kernel
         of a running host does not.
         """
-        first = self._try(query_host, FIRST)
-        late = [t for t in first.tries if t.problem is not None and t.problem.fault is Fault.SILENT]
-        if not late or not self._add(first):
-            return first
-        return self._try(query_host, SECOND if any(t.connected for t in late) else FIRST)
-
-    def _try(self, query_host: QueryHost, seconds: int) -> Probe:
-        argv = try_script(
-            self._known.looking_layout(query_host.host, etcd=True), query_host.access, self._targets, seconds
+        first_result = self._check_ports(query_host, PORT_TIMEOUT)
+        timed_out = [
+            attempt
+            for attempt in first_result.attempts
+            if attempt.problem is not None and attempt.problem.fault is Fault.SILENT
+        ]
+        if not timed_out or not self._merge_result(first_result):
+            return first_result
+        return self._check_ports(
+            query_host,
+            CONNECTED_PORT_TIMEOUT if any(attempt.connected for attempt in timed_out) else PORT_TIMEOUT,
         )
-        completed = query_host.runner.run(argv, timeout=LATE)
-        if not completed.ok and not completed.stdout:
-            raise script_failed(query_host.host, completed.status, completed.err())
-        named = {port: f"{address}:{number}" for port, address, number in self._targets}
-        tries: tuple[Try, ...] = parse_try(completed.stdout, query_host.host, named, seconds)
-        return Probe(tries=tries)
 
-    def _look(self, host: HostView) -> Probe:
-        layout = self._known.looking_layout(host.name)
-        began = self._clock()
-        completed = self._known.runner(host.name).run(member_script(layout, ON_HOST), timeout=LATE)
+    def _check_ports(self, query_host: QueryHost, seconds: int) -> MemberProbeResult:
+        argv = build_connect_script(
+            self._cluster.get_read_layout(query_host.host, etcd=True),
+            query_host.access,
+            self._targets,
+            seconds,
+        )
+        completed = query_host.runner.run(argv, timeout=PROBE_TIMEOUT)
         if not completed.ok and not completed.stdout:
-            raise script_failed(host.name, completed.status, completed.err())
-        asked = Asked(began, self._clock())
-        own: HostSeen = parse_member(completed.stdout, host.name, layout, asked)
-        if is_exec(layout.sudo):
-            own = replace(own, runtime=True, whole=False, containers=self._by_pod(host))
-        return Probe(own=own)
+            raise make_script_error(query_host.host, completed.status, completed.stderr_text())
+        target_by_port = {port: f"{address}:{number}" for port, address, number in self._targets}
+        attempts: tuple[ConnectionAttempt, ...] = parse_connection_attempts(
+            completed.stdout, query_host.host, target_by_port, seconds
+        )
+        return MemberProbeResult(attempts=attempts)
 
-    def _by_pod(self, host: HostView) -> tuple[ContainerSeen, ...]:
+    def _inspect_host(self, host: HostView) -> MemberProbeResult:
+        layout = self._cluster.get_read_layout(host.name)
+        started_at = self._clock()
+        completed = self._cluster.runner(host.name).run(
+            build_member_script(layout, HOST_COMMAND_TIMEOUT), timeout=PROBE_TIMEOUT
+        )
+        if not completed.ok and not completed.stdout:
+            raise make_script_error(host.name, completed.status, completed.stderr_text())
+        request_times = RequestTimes(started_at, self._clock())
+        inspection: HostInspection = parse_member_probe(completed.stdout, host.name, layout, request_times)
+        if has_exec_prefix(layout.sudo):
+            inspection = replace(
+                inspection,
+                runtime_responded=True,
+                has_host_access=False,
+                containers=self._read_containers_from_api(host),
+            )
+        return MemberProbeResult(own_host=inspection)
+
+    def _read_containers_from_api(self, host: HostView) -> tuple[ContainerInfo, ...]:
         """Return the state of etcd's containers from the API, for a host whose container runtime is
         inaccessible.
         """
-        api, path = self._known.objects(), f"{PODS}/{pod_on(host.node or host.name)}"
+        api, path = self._cluster.get_api_client(), f"{PODS_PATH}/{format_pod_name(host.node or host.name)}"
         logs = []
-        for query in pod_containers.queries():
+        for query in pod_containers.build_log_queries():
             try:
-                logs.append(api.text(f"{path}/log", query))
+                logs.append(api.get_text(f"{path}/log", query))
             except (NotFound, UnexpectedOutput):  # no previous container, or its log is gone
                 logs.append("")
-        return pod_containers.containers_of(api.get(path), logs, self._clock())
+        return pod_containers.parse_pod_containers(api.get(path), logs, self._clock())
 
-    def _profile(self) -> Probe:
-        self._ways.profile()
-        return Probe()
+    def _collect_profile(self) -> MemberProbeResult:
+        self._prober.collect_profile()
+        return MemberProbeResult()
 
-    def _machine(self) -> Probe:
+    def _read_machine(self) -> MemberProbeResult:
         try:
-            items = self._known.objects().get_list(MACHINES, timeout=(1.5, 2.5))
+            items = self._cluster.get_api_client().get_list(MACHINES_API_PATH, timeout=(1.5, 2.5))
         except NotFound:  # without a Machine API, the hosts are managed manually
             items = []
-        return Probe(machine=parse_machine(items, self._node))
+        return MemberProbeResult(machine=parse_machine_of_node(items, self._node))
 
 
-_OWN = "its own host"
-_MACHINE = "its machine"
-_LOAD = "the load of the hosts"
+_OWN_HOST_CHECK = "its own host"
+_MACHINE_CHECK = "its machine"
+_LOAD_CHECK = "the load of the hosts"
 
 
-def _failed(word: str, problem: Problem) -> Probe:
+def _make_failed_result(check_name: str, problem: Problem) -> MemberProbeResult:
     """Return the result of a check that failed. An unreachable API is reported elsewhere."""
-    if word == _MACHINE:
-        return Probe()
-    return Probe(own_problem=problem) if word == _OWN else Probe(unasked=((word, problem),))
+    if check_name == _MACHINE_CHECK:
+        return MemberProbeResult()
+    return (
+        MemberProbeResult(own_host_problem=problem)
+        if check_name == _OWN_HOST_CHECK
+        else MemberProbeResult(skipped_hosts=((check_name, problem),))
+    )
 
 
-def _targets(member: Member) -> tuple[tuple[Port, str, int], ...]:
+def _list_targets(member: Member) -> tuple[tuple[Port, str, int], ...]:
     """Return the address and number of the member's client port and peer port, from its first URLs."""
-    found = []
-    for port, urls, usual in ((Port.CLIENT, member.client_urls, 2379), (Port.PEER, member.peer_urls, 2380)):
+    targets = []
+    for port, urls, default_port in (
+        (Port.CLIENT, member.client_urls, 2379),
+        (Port.PEER, member.peer_urls, 2380),
+    ):
         parts = urlsplit(urls[0]) if urls else None
         if parts is not None and parts.hostname:
-            found.append((port, parts.hostname, parts.port or usual))
-    return tuple(found)
+            targets.append((port, parts.hostname, parts.port or default_port))
+    return tuple(targets)
 
 
-def _why(host: HostView) -> Problem:
+def _explain_unusable_host(host: HostView) -> Problem:
     """Return the reason why a host cannot try the member's ports."""
     if host.link.problem is not None:
         return host.link.problem
     if host.facts.problem is not None:
         return host.facts.problem
-    missing = "; ".join(host.missing) or "it has no openssl, or its access to etcd is not known yet"
+    missing = "; ".join(host.missing_tools) or "it has no openssl, or its access to etcd is not known yet"
     return Problem(Fault.NO_TOOLS, missing)

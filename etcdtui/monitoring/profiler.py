@@ -15,48 +15,53 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
 from etcdtui.etcd import gateway_api
-from etcdtui.etcd.client_load import WATCH_ALL, parse_slow_ranges, sample_writes
-from etcdtui.etcd.http1 import Request
-from etcdtui.etcd.metrics import Scrape, between, scrape
+from etcdtui.etcd.client_load import WATCH_ALL_REQUEST, parse_slow_ranges, sample_writes
+from etcdtui.etcd.http1 import HttpRequest
+from etcdtui.etcd.metrics import Scrape, compute_disk_metrics, parse_scrape
 from etcdtui.model.cluster.measurements.profile import (
-    Audit,
+    AuditSample,
     HostLoad,
-    Link,
     MemberProfile,
+    PeerLink,
     Profile,
     SlowRange,
     WriteSample,
 )
-from etcdtui.model.cluster.measurements.slowness import LOOP, PROMPT, may_run, writes_much
-from etcdtui.model.cluster.member_state import MemberHealth, member_rows
-from etcdtui.model.members import DiskMetrics
-from etcdtui.monitoring.gateway_connection import open_pipe
+from etcdtui.model.cluster.measurements.slowness import (
+    LOOP_WRITES_PER_SECOND,
+    RESPONSIVE_PROCESS_SECONDS,
+    has_heavy_writes,
+    may_be_running,
+)
+from etcdtui.model.cluster.member_state import MemberHealth, build_member_rows
+from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.member_probe import ProbedCluster
-from etcdtui.monitoring.problems import problem_of
+from etcdtui.monitoring.problems import make_problem
 from etcdtui.openshift import pod_containers
-from etcdtui.openshift.api_objects import PODS
-from etcdtui.openshift.etcd_pod import is_exec, pod_on
+from etcdtui.openshift.api_objects import PODS_PATH
+from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
 from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.host.host_load import build_load_script, parse_load
-from etcdtui.openshift.host.host_output import script_failed
+from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-WINDOW = 3.0  # between the two readings of each counter
-LONGEST = 8.0  # seconds; a part that takes longer is left out
-PATIENCE = 4  # seconds
-RUNTIME = 2  # seconds for each call
-PAUSE = 0.1  # seconds
-PEER_PINGS = 12
-WATCH = 1.5
-AUDIT = 30.0  # seconds
-_PEER_PAGE = Request("GET", "/raft/probing")  # the same request that etcd's own probes send
+SAMPLE_WINDOW_SECONDS = 3.0  # between the two readings of each counter
+PROFILE_TIMEOUT = 8.0  # seconds; a part that takes longer is left out
+RESPONSE_TIMEOUT = 4  # seconds
+CONTAINER_RUNTIME_TIMEOUT = 2  # seconds for each call
+PING_INTERVAL = 0.1  # seconds
+MAX_PEER_PINGS = 12
+WRITE_SAMPLE_SECONDS = 1.5
+AUDIT_READ_TIMEOUT = 30.0  # seconds
+_PEER_PROBE_REQUEST = HttpRequest("GET", "/raft/probing")  # the same request that etcd's own probes send
 
 log = logging.getLogger(__name__)
 
 _T = TypeVar("_T")
-_Measured = tuple[DiskMetrics, tuple[float, ...]]
-_Loaded = tuple[HostLoad, tuple[SlowRange, ...]]
+_MetricsAndPings = tuple[DiskMetrics, tuple[float, ...]]
+_LoadAndSlowRanges = tuple[HostLoad, tuple[SlowRange, ...]]
 
 
 def take_profile(
@@ -65,74 +70,86 @@ def take_profile(
     """Profile all members that may be running. Blocks for at most ``PROFILE_TIMEOUT`` plus
     ``WRITE_SAMPLE_SECONDS``.
     """
-    rows = [row for row in member_rows(cluster.view()) if may_run(row)]
-    pipes = {query_host.host: query_host for query_host in query_hosts if query_host.access.can_pipe}
-    own = {row.member.id: pipes[row.host.name] for row in rows if row.host and row.host.name in pipes}
-    through = {row.member.id: own.get(row.member.id) or next(iter(pipes.values()), None) for row in rows}
-    measured = [_start(partial(_measure_member, through[row.member.id], row)) for row in rows]
-    loaded = [_start(partial(_read_load, cluster, row, clock)) for row in rows]
-    trips = {
-        (row.member.id, other.member.id): _start(partial(_ping_peer, own[row.member.id], other))
+    rows = [row for row in build_member_rows(cluster.view()) if may_be_running(row)]
+    pipe_hosts = {
+        query_host.host: query_host for query_host in query_hosts if query_host.access.can_open_pipe
+    }
+    own_hosts = {
+        row.member.id: pipe_hosts[row.host.name] for row in rows if row.host and row.host.name in pipe_hosts
+    }
+    query_host_by_member = {
+        row.member.id: own_hosts.get(row.member.id) or next(iter(pipe_hosts.values()), None) for row in rows
+    }
+    metrics_futures = [
+        _run_in_background(partial(_measure_member, query_host_by_member[row.member.id], row)) for row in rows
+    ]
+    load_futures = [_run_in_background(partial(_read_host_load, cluster, row, clock)) for row in rows]
+    round_trip_futures = {
+        (row.member.id, other.member.id): _run_in_background(
+            partial(_measure_peer_round_trip, own_hosts[row.member.id], other)
+        )
         for row in rows
         for other in rows
-        if row.member.id in own and other is not row
+        if row.member.id in own_hosts and other is not row
     }
-    early = _start(partial(_watch_if_busy, cluster, through))
-    parts: list[Future[Any]] = [*measured, *loaded, *trips.values(), early]
-    wait(parts, LONGEST)
+    early_sample = _run_in_background(partial(_sample_writes_if_busy, cluster, query_host_by_member))
+    futures: list[Future[Any]] = [*metrics_futures, *load_futures, *round_trip_futures.values(), early_sample]
+    wait(futures, PROFILE_TIMEOUT)
     pings = {
-        row.member.id: done.result()[1]
-        for row, done in zip(rows, measured, strict=True)
-        if row.member.id in own and _has_result(done)
+        row.member.id: future.result()[1]
+        for row, future in zip(rows, metrics_futures, strict=True)
+        if row.member.id in own_hosts and _has_result(future)
     }
     members = [
-        _join(row, metrics_future, load, pings.get(row.member.id, ()))
-        for row, metrics_future, load in zip(rows, measured, loaded, strict=True)
+        _build_member_profile(row, metrics_future, load_future, pings.get(row.member.id, ()))
+        for row, metrics_future, load_future in zip(rows, metrics_futures, load_futures, strict=True)
     ]
     # Every ping includes the round trip from this machine to the host. The fastest ping of the host's own
     # member is little more than that, so it serves as the baseline.
-    ways = {member_id: min(times) for member_id, times in pings.items() if times}
+    baselines = {member_id: min(times) for member_id, times in pings.items() if times}
     links = [
-        Link(source, target, max(0.0, trip.result() - ways[source]))
-        for (source, target), trip in trips.items()
-        if source in ways and _has_result(trip)
+        PeerLink(source, target, max(0.0, round_trip.result() - baselines[source]))
+        for (source, target), round_trip in round_trip_futures.items()
+        if source in baselines and _has_result(round_trip)
     ]
-    busy = [
+    busy_rows = [
         row
         for row, member in zip(rows, members, strict=True)
-        if member.metrics and writes_much(member.metrics)
+        if member.metrics and has_heavy_writes(member.metrics)
     ]
-    writes = early.result() if _has_result(early) else None
-    if busy and writes is None:
-        late = _start(partial(_watch_writes, through[busy[0].member.id], busy[0]))
-        writes = None if late.exception() else late.result()
+    writes = early_sample.result() if _has_result(early_sample) else None
+    if busy_rows and writes is None:
+        late_sample = _run_in_background(
+            partial(_watch_and_sample_writes, query_host_by_member[busy_rows[0].member.id], busy_rows[0])
+        )
+        writes = None if late_sample.exception() else late_sample.result()
     return Profile(clock(), tuple(members), tuple(links), writes)
 
 
-def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> Audit:
+def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> AuditSample:
     """Read the audit logs of all hosts. Blocks for at most ``AUDIT_READ_TIMEOUT`` seconds."""
 
-    def read(host: str) -> bytes:
-        layout = cluster.looking_layout(host)
-        if is_exec(layout.sudo):
+    def read_host_log(host: str) -> bytes:
+        layout = cluster.get_read_layout(host)
+        if has_exec_prefix(layout.sudo):
             raise Unreachable(f"The audit log of {host} can be read only over SSH.")
-        done = cluster.runner(host).run(audit_log.build_audit_script(layout), timeout=AUDIT)
-        if done.status == audit_log.MISSING:
-            raise Unreachable(f"{host} has no {audit_log.PATH}.")
-        if not done.ok:
-            raise script_failed(host, done.status, done.err())
-        return done.stdout
+        completed = cluster.runner(host).run(audit_log.build_audit_script(layout), timeout=AUDIT_READ_TIMEOUT)
+        if completed.status == audit_log.MISSING_LOG_EXIT_CODE:
+            raise Unreachable(f"{host} has no {audit_log.AUDIT_LOG_PATH}.")
+        if not completed.ok:
+            raise make_script_error(host, completed.status, completed.stderr_text())
+        return completed.stdout
 
-    outputs, unread = [], []
-    for future in [_start(partial(read, host.name)) for host in cluster.view().hosts]:
+    outputs, read_errors = [], []
+    for future in [_run_in_background(partial(read_host_log, host.name)) for host in cluster.view().hosts]:
         try:
             outputs.append(future.result())
         except Exception as error:
-            unread.append(_explain_error(error).message)
-    return audit_log.parse_audit(outputs, clock(), tuple(unread))
+            read_errors.append(_wrap_error(error).message)
+    return audit_log.parse_audit(outputs, clock(), tuple(read_errors))
 
 
-def _start(work: Callable[[], _T]) -> Future[_T]:
+def _run_in_background(work: Callable[[], _T]) -> Future[_T]:
     """Run ``work`` in a daemon thread, because an executor's threads would delay the program's exit."""
     future: Future[_T] = Future()
 
@@ -152,117 +169,140 @@ def _has_result(future: Future[Any]) -> bool:
     return future.done() and future.exception() is None
 
 
-def _join(
-    row: MemberHealth, measured: Future[_Measured], loaded: Future[_Loaded], pings: Sequence[float]
+def _build_member_profile(
+    row: MemberHealth,
+    metrics_future: Future[_MetricsAndPings],
+    load_future: Future[_LoadAndSlowRanges],
+    pings: Sequence[float],
 ) -> MemberProfile:
     response_delay = sum(pings) / len(pings) - min(pings) if pings else None
-    found = MemberProfile(row.member.id, lateness=response_delay)
+    member_profile = MemberProfile(row.member.id, response_delay=response_delay)
     try:
-        host, ranges = loaded.result(0)
-        found = replace(found, host=host, ranges=ranges)
+        host, ranges = load_future.result(0)
+        member_profile = replace(member_profile, host=host, slow_ranges=ranges)
     except Exception as error:
-        found = _note_problem(found, error)
+        member_profile = _attach_problem(member_profile, error)
     try:
-        found = replace(found, metrics=measured.result(0)[0])
+        member_profile = replace(member_profile, metrics=metrics_future.result(0)[0])
     except Exception as error:
-        found = _note_problem(found, error)
-    return found
+        member_profile = _attach_problem(member_profile, error)
+    return member_profile
 
 
-def _note_problem(found: MemberProfile, error: Exception) -> MemberProfile:
-    return replace(found, problem=problem_of(_explain_error(error)))
+def _attach_problem(member_profile: MemberProfile, error: Exception) -> MemberProfile:
+    return replace(member_profile, problem=make_problem(_wrap_error(error)))
 
 
-def _explain_error(error: Exception) -> EtcdTuiError:
+def _wrap_error(error: Exception) -> EtcdTuiError:
     if isinstance(error, EtcdTuiError):
         return error
     if isinstance(error, TimeoutError):
-        return TimedOut(f"No response within {LONGEST:g} s.")
+        return TimedOut(f"No response within {PROFILE_TIMEOUT:g} s.")
     return EtcdTuiError(
         f"etcdtui failed to read this: {type(error).__name__}.", "To log the details, add --log-file PATH."
     )
 
 
-def _open(query_host: QueryHost | None, row: MemberHealth, *, bulk: bool = False) -> GatewayPipe:
+def _open_member_pipe(query_host: QueryHost | None, row: MemberHealth, *, bulk: bool = False) -> GatewayPipe:
     if query_host is None or row.endpoint is None:
         raise Unreachable(f"No host can query {row.member.label} for its metrics.")
-    return open_pipe(query_host, row.endpoint.url, row.endpoint.port or None, bulk=bulk)
+    return open_gateway_pipe(query_host, row.endpoint.url, row.endpoint.port or None, bulk=bulk)
 
 
-def _ping(pipe: GatewayPipe, request: Request) -> float:
-    return next(pipe.ask([request], PATIENCE)).seconds
+def _time_request(pipe: GatewayPipe, request: HttpRequest) -> float:
+    return next(pipe.send_requests([request], RESPONSE_TIMEOUT)).seconds
 
 
-def _scrape(pipe: GatewayPipe) -> Scrape:
-    answer = next(pipe.ask([gateway_api.metrics()], PATIENCE))
-    return scrape(gateway_api.parse_metrics(answer.response), time.monotonic())
+def _scrape_metrics(pipe: GatewayPipe) -> Scrape:
+    reply = next(pipe.send_requests([gateway_api.make_metrics_request()], RESPONSE_TIMEOUT))
+    return parse_scrape(gateway_api.parse_metrics(reply.response), time.monotonic())
 
 
-def _measure_member(query_host: QueryHost | None, row: MemberHealth) -> _Measured:
-    with contextlib.closing(_open(query_host, row)) as pipe:
-        before, pings = _scrape(pipe), []
-        while time.monotonic() - before.taken < WINDOW:
-            pings.append(_ping(pipe, gateway_api.unknown_page()))
-            time.sleep(PAUSE)
-        return between(before, _scrape(pipe)), tuple(pings)
+def _measure_member(query_host: QueryHost | None, row: MemberHealth) -> _MetricsAndPings:
+    with contextlib.closing(_open_member_pipe(query_host, row)) as pipe:
+        first_scrape, pings = _scrape_metrics(pipe), []
+        while time.monotonic() - first_scrape.taken_at < SAMPLE_WINDOW_SECONDS:
+            pings.append(_time_request(pipe, gateway_api.make_ping_request()))
+            time.sleep(PING_INTERVAL)
+        return compute_disk_metrics(first_scrape, _scrape_metrics(pipe)), tuple(pings)
 
 
-def _ping_peer(query_host: QueryHost, row: MemberHealth) -> float:
+def _measure_peer_round_trip(query_host: QueryHost, row: MemberHealth) -> float:
     """Return the fastest of several round trips to the member's peer port.
 
     A busy process delays only some of them, whereas a slow network delays all.
     """
     url = row.member.peer_urls[0]
-    with contextlib.closing(open_pipe(query_host, url, urlsplit(url).port or 2380)) as pipe:
-        _ping(pipe, _PEER_PAGE)  # includes the TLS handshake
-        times = [_ping(pipe, _PEER_PAGE)]
-        while len(times) < PEER_PINGS and min(times) > PROMPT / 2 and sum(times) < WINDOW / 2:
-            times.append(_ping(pipe, _PEER_PAGE))
+    with contextlib.closing(open_gateway_pipe(query_host, url, urlsplit(url).port or 2380)) as pipe:
+        _time_request(pipe, _PEER_PROBE_REQUEST)  # includes the TLS handshake
+        times = [_time_request(pipe, _PEER_PROBE_REQUEST)]
+        while (
+            len(times) < MAX_PEER_PINGS
+            and min(times) > RESPONSIVE_PROCESS_SECONDS / 2
+            and sum(times) < SAMPLE_WINDOW_SECONDS / 2
+        ):
+            times.append(_time_request(pipe, _PEER_PROBE_REQUEST))
         return min(times)
 
 
-def _read_load(cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], float]) -> _Loaded:
+def _read_host_load(
+    cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], float]
+) -> _LoadAndSlowRanges:
     if row.host is None:
         raise Unreachable(f"The host of {row.member.label} is not known.")
-    name, layout = row.host.name, cluster.looking_layout(row.host.name)
-    done = cluster.runner(name).run(build_load_script(layout, WINDOW, RUNTIME), timeout=LONGEST)
-    if not done.ok:
-        raise script_failed(name, done.status, done.err())
-    load, ranges = parse_load(done.stdout, name)
-    if is_exec(layout.sudo):
-        load = replace(load, others=())  # a container sees only its own processes
+    name, layout = row.host.name, cluster.get_read_layout(row.host.name)
+    completed = cluster.runner(name).run(
+        build_load_script(layout, SAMPLE_WINDOW_SECONDS, CONTAINER_RUNTIME_TIMEOUT), timeout=PROFILE_TIMEOUT
+    )
+    if not completed.ok:
+        raise make_script_error(name, completed.status, completed.stderr_text())
+    load, ranges = parse_load(completed.stdout, name)
+    if has_exec_prefix(layout.sudo):
+        load = replace(load, other_processes=())  # a container sees only its own processes
         with contextlib.suppress(EtcdTuiError):
-            path = f"{PODS}/{pod_on(row.host.node or name)}/log"
+            path = f"{PODS_PATH}/{format_pod_name(row.host.node or name)}/log"
             ranges = parse_slow_ranges(
-                cluster.objects().text(path, pod_containers.queries()[0]).split("\n"), clock()
+                cluster.get_api_client().get_text(path, pod_containers.build_log_queries()[0]).split("\n"),
+                clock(),
             )
     return load, ranges
 
 
-def _watch_if_busy(cluster: ProbedCluster, through: Mapping[int, QueryHost | None]) -> WriteSample | None:
+def _sample_writes_if_busy(
+    cluster: ProbedCluster, query_host_by_member: Mapping[int, QueryHost | None]
+) -> WriteSample | None:
     """Sample the writes during the profile's window if the revision is rising fast.
 
     The revision reveals heavy writing sooner than the metrics do.
     """
-    before = {row.member.id: row.status.revision for row in member_rows(cluster.view()) if row.status}
-    time.sleep(WINDOW - WATCH)
-    for row in member_rows(cluster.view()):
-        grown = row.status.revision - before.get(row.member.id, row.status.revision) if row.status else 0
+    initial_revisions = {
+        row.member.id: row.status.revision for row in build_member_rows(cluster.view()) if row.status
+    }
+    time.sleep(SAMPLE_WINDOW_SECONDS - WRITE_SAMPLE_SECONDS)
+    for row in build_member_rows(cluster.view()):
+        new_revisions = (
+            row.status.revision - initial_revisions.get(row.member.id, row.status.revision)
+            if row.status
+            else 0
+        )
         # Statuses arrive every second, so these two are up to two seconds apart.
-        if grown >= 2 * LOOP:
-            return _watch_writes(through.get(row.member.id), row)
+        if new_revisions >= 2 * LOOP_WRITES_PER_SECOND:
+            return _watch_and_sample_writes(query_host_by_member.get(row.member.id), row)
     return None
 
 
-def _watch_writes(query_host: QueryHost | None, row: MemberHealth) -> WriteSample | None:
+def _watch_and_sample_writes(query_host: QueryHost | None, row: MemberHealth) -> WriteSample | None:
     def download(pipe: GatewayPipe) -> Iterator[bytes]:
-        end = time.monotonic() + WATCH
+        deadline = time.monotonic() + WRITE_SAMPLE_SECONDS
         with contextlib.suppress(TimedOut):
-            for part in pipe.download(WATCH_ALL, WATCH):
+            for part in pipe.stream_response(WATCH_ALL_REQUEST, WRITE_SAMPLE_SECONDS):
                 yield part.body
-                if time.monotonic() > end:
+                if time.monotonic() > deadline:
                     return
 
-    with contextlib.suppress(EtcdTuiError), contextlib.closing(_open(query_host, row, bulk=True)) as pipe:
+    with (
+        contextlib.suppress(EtcdTuiError),
+        contextlib.closing(_open_member_pipe(query_host, row, bulk=True)) as pipe,
+    ):
         return sample_writes(download(pipe))
     return None

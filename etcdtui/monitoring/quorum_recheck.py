@@ -5,14 +5,14 @@ from __future__ import annotations
 import time
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import Level, MemberHealth, judge
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.problems import Fault
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 
-LOOK = 1.4  # from each host
+OBSERVATION_SECONDS = 1.4  # from each host
 
 
 class QuorumRecheck(Watcher):
@@ -23,35 +23,39 @@ class QuorumRecheck(Watcher):
     def __init__(self, state: ClusterState, selector: QueryHostSelector) -> None:
         super().__init__("doubt", state)
         self._selector = selector
-        self._from = ""
-        self._since = 0.0
+        self._observing_host = ""
+        self._observing_since = 0.0
 
-    def round(self) -> None:
+    def poll(self) -> None:
         view = self.state.view()
-        doubtful = _doubtful(view)
-        if not doubtful:
-            self._from = ""
-            if judge(view).level is not Level.NO_QUORUM:
-                self.state.seen_from(())
+        failed_rows = _list_unconfirmed_failures(view)
+        if not failed_rows:
+            self._observing_host = ""
+            if assess_cluster_health(view).level is not HealthLevel.NO_QUORUM:
+                self.state.set_checked_from(())
             return
-        if view.speaking != self._from:
-            self._from, self._since = view.speaking, time.monotonic()
+        if view.query_host != self._observing_host:
+            self._observing_host, self._observing_since = view.query_host, time.monotonic()
         # Until a busy host has queried the members, their problems are still those that the previous host
         # saw.
-        asked = all(row.endpoint and row.endpoint.asked_through == view.speaking for row in doubtful)
-        if not asked or time.monotonic() - self._since < LOOK or view.speaking in view.seen_from:
+        all_queried = all(row.endpoint and row.endpoint.query_host == view.query_host for row in failed_rows)
+        if (
+            not all_queried
+            or time.monotonic() - self._observing_since < OBSERVATION_SECONDS
+            or view.query_host in view.checked_from
+        ):
             return
-        seen = (*view.seen_from, view.speaking)
-        self.state.seen_from(seen)
-        self._selector.another(seen)
+        checked_from = (*view.checked_from, view.query_host)
+        self.state.set_checked_from(checked_from)
+        self._selector.select_untried_host(checked_from)
 
-    def failed(self, error: EtcdTuiError) -> None:
+    def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing, because this watcher only reads the shared state."""
 
 
-def _doubtful(view: ClusterView) -> list[MemberHealth]:
+def _list_unconfirmed_failures(view: ClusterView) -> list[MemberHealth]:
     """Return the members that failed to respond, if the cluster's health is unknown."""
-    health = judge(view)
-    if not view.speaking or health.level is not Level.UNKNOWN:
+    health = assess_cluster_health(view)
+    if not view.query_host or health.level is not HealthLevel.UNKNOWN:
         return []
-    return [row for row in health.members if row.problem and row.problem.fault is not Fault.NOT_ASKED]
+    return [row for row in health.members if row.problem and row.problem.fault is not Fault.NOT_QUERIED]

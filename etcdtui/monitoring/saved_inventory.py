@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import Any
 
 from etcdtui.config.cluster_names import UNIDENTIFIED
-from etcdtui.config.clusters import Host
+from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import Member, MemberList
-from etcdtui.monitoring.disk_history import DiskHistory
-from etcdtui.monitoring.state_files import file_name, write_whole
+from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.monitoring.state_files import make_state_file_name, write_json_atomically
+from etcdtui.monitoring.trend_history import TrendHistory
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,64 +31,68 @@ class Inventory:
     hosts: tuple[tuple[str, str], ...] = ()
     members: MemberList | None = None
     at: float = 0.0
-    speaking: str = ""
+    query_host: str = ""
     openshift_id: str = ""
     api_cluster: str = ""  # as in ClusterConfig
 
 
-class Memory:
+class SavedClusterState:
     """What is kept about one cluster between runs: its inventory, and the history of a few metrics."""
 
     def __init__(self, path: Path, api_cluster: str = "") -> None:
         self._path = path
         self._api_cluster = api_cluster
-        self.disks = DiskHistory(path.parent.parent / "disks" / path.name)
-        self.changes = DiskHistory(path.parent.parent / "elections" / path.name, every=30.0, kept=600.0)
-        self.sizes = DiskHistory(path.parent.parent / "sizes" / path.name, every=300.0, kept=4 * 3600.0)
-        self._known = Inventory()
+        self.disk_usage = TrendHistory(path.parent.parent / "disks" / path.name)
+        self.leader_changes = TrendHistory(
+            path.parent.parent / "elections" / path.name, interval=30.0, retention=600.0
+        )
+        self.database_sizes = TrendHistory(
+            path.parent.parent / "sizes" / path.name, interval=300.0, retention=4 * 3600.0
+        )
+        self._inventory = Inventory()
 
-    def recall(self) -> Inventory:
-        self._known = recall(self._path, self._api_cluster)
-        return self._known
+    def load(self) -> Inventory:
+        self._inventory = load_inventory(self._path, self._api_cluster)
+        return self._inventory
 
-    def keep(self, view: ClusterView, hosts: Iterable[Host]) -> None:
-        old = self._known
-        listed, at = view.members.value, view.members.at or 0.0
-        if listed is None or listed.provisional:
-            listed, at = old.members, old.at
+    def save_if_changed(self, view: ClusterView, hosts: Iterable[ConfiguredHost]) -> None:
+        old = self._inventory
+        member_list, listed_at = view.members.value, view.members.read_at or 0.0
+        if member_list is None or member_list.is_provisional:
+            member_list, listed_at = old.members, old.at
         new = Inventory(
             tuple((host.name, host.address) for host in hosts),
-            listed,
-            at,
-            view.speaking or old.speaking,
+            member_list,
+            listed_at,
+            view.query_host or old.query_host,
             view.openshift.cluster_id,
             self._api_cluster or old.api_cluster,
         )
         if replace(new, at=0.0) != replace(old, at=0.0) and (new.members or new.hosts):
-            self._known = new
-            remember(self._path, new)
+            self._inventory = new
+            save_inventory(self._path, new)
 
 
-def path_of(state: Path, cluster: str) -> Path:
+def get_inventory_path(state: Path, cluster: str) -> Path:
     """Return the path of the inventory file of ``cluster``."""
-    return state / "clusters" / file_name(cluster)
+    return state / "clusters" / make_state_file_name(cluster)
 
 
-def recall(path: Path, api_cluster: str = "") -> Inventory:
+def load_inventory(path: Path, api_cluster: str = "") -> Inventory:
     """Load the inventory. It is empty if the file is missing, unreadable or possibly another cluster's."""
-    saved = _load(path)
-    other_api = api_cluster and saved.api_cluster and api_cluster != saved.api_cluster
-    return Inventory() if other_api or api_cluster == UNIDENTIFIED else saved
+    saved = _read_inventory_file(path)
+    is_other_cluster = api_cluster and saved.api_cluster and api_cluster != saved.api_cluster
+    return Inventory() if is_other_cluster or api_cluster == UNIDENTIFIED else saved
 
 
-def _load(path: Path) -> Inventory:
+def _read_inventory_file(path: Path) -> Inventory:
     try:
         raw = json.loads(path.read_text(encoding="utf-8"))
         hosts = tuple((str(name), str(address)) for name, address in raw["hosts"])
-        listed = raw.get("members")
+        raw_members = raw.get("members")
         return Inventory(
             hosts,
-            _members(listed) if listed else None,
+            _parse_member_list(raw_members) if raw_members else None,
             float(raw["at"]),
             str(raw["speaking"]),
             str(raw.get("openshift_id", "")),
@@ -98,37 +102,38 @@ def _load(path: Path) -> Inventory:
         return Inventory()
 
 
-def remember(path: Path, inventory: Inventory) -> None:
+def save_inventory(path: Path, inventory: Inventory) -> None:
     """Save the inventory atomically. A full or read-only disk is ignored."""
     members = inventory.members
     raw = {
         "hosts": inventory.hosts,
         "at": inventory.at,
-        "speaking": inventory.speaking,
+        "speaking": inventory.query_host,
         "openshift_id": inventory.openshift_id,
         "api_cluster": inventory.api_cluster,
         "members": members
         and {
             "cluster_id": members.cluster_id,
             "members": [
-                [m.id, m.name, list(m.peer_urls), list(m.client_urls), m.learner] for m in members.members
+                [member.id, member.name, list(member.peer_urls), list(member.client_urls), member.learner]
+                for member in members.members
             ],
         },
     }
-    write_whole(path, raw)
+    write_json_atomically(path, raw)
 
 
-def _members(raw: Any) -> MemberList | None:
+def _parse_member_list(raw: Any) -> MemberList | None:
     """Parse a saved member list.
 
     Return None for a provisional list, which earlier versions saved, because its IDs would be mistaken for
     real ones.
     """
-    listed = MemberList(
+    member_list = MemberList(
         int(raw["cluster_id"]),
         tuple(
-            Member(int(i), str(name), tuple(map(str, peers)), tuple(map(str, clients)), bool(learner))
-            for i, name, peers, clients, learner in raw["members"]
+            Member(int(member_id), str(name), tuple(map(str, peers)), tuple(map(str, clients)), bool(learner))
+            for member_id, name, peers, clients, learner in raw["members"]
         ),
     )
-    return None if listed.provisional else listed
+    return None if member_list.is_provisional else member_list

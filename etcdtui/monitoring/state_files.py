@@ -9,27 +9,27 @@ import tempfile
 from pathlib import Path
 
 from etcdtui.config.cluster_names import qualify_name
-from etcdtui.model.backups.file_names import safe
+from etcdtui.model.backups.file_names import make_safe_name
 
 
-def file_name(cluster: str) -> str:
+def make_state_file_name(cluster: str) -> str:
     """Return the name of the state file of ``cluster``.
 
     Special characters are replaced so that the file stays in its directory. A suffix then distinguishes names
     that differ only in those characters.
     """
-    stem = safe(cluster).lstrip(".") or "_"
+    stem = make_safe_name(cluster).lstrip(".") or "_"
     return f"{stem if stem == cluster else qualify_name(stem, cluster)}.json"
 
 
-def write_whole(path: Path, told: object) -> None:
+def write_json_atomically(path: Path, data: object) -> None:
     """Write ``data`` to ``path`` as JSON, atomically. A full or read-only disk is ignored."""
     with contextlib.suppress(OSError):
         path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         handle, temporary = tempfile.mkstemp(dir=path.parent, prefix=".new")
         try:
             with os.fdopen(handle, "w", encoding="utf-8") as file:
-                json.dump(told, file)
+                json.dump(data, file)
             os.replace(temporary, path)
         except OSError:
             os.unlink(temporary)

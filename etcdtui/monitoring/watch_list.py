@@ -5,38 +5,38 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Sequence
 
-from etcdtui.config.clusters import ClusterConfig, Host
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import judge, not_in_cluster
+from etcdtui.model.cluster.health import assess_cluster_health, is_host_outside_cluster
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import NodeFacts
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.members import MemberList
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import MemberList
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.hosts.discovery import host_part, supposed, urls_of
-from etcdtui.monitoring.hosts.host_keys import HostKeys
+from etcdtui.monitoring.hosts.discovery import get_url_host, list_client_urls, make_provisional_member_list
+from etcdtui.monitoring.hosts.host_keys import UnknownHostKeys
 from etcdtui.monitoring.hosts.host_registry import HostRegistry
-from etcdtui.monitoring.hosts.host_ways import HostWays
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
-from etcdtui.monitoring.problems import problem_of
+from etcdtui.monitoring.hosts.transport_pool import TransportPool
+from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.quorum_recheck import QuorumRecheck
-from etcdtui.monitoring.readiness import heard_since, verdict_due
-from etcdtui.monitoring.saved_inventory import Memory
+from etcdtui.monitoring.readiness import has_responded_since, is_verdict_due
+from etcdtui.monitoring.saved_inventory import SavedClusterState
 from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
-from etcdtui.monitoring.watchers.backup_watchers import Places
+from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
 from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.host.host_output import HostAccess
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 # For this long, a list from a member that has a leader takes priority over other lists.
-LIST_HOLDS = 8.0
-PROOF = 0.6  # seconds
+MEMBER_LIST_PRIORITY_SECONDS = 8.0
+LIVENESS_CHECK_TIMEOUT = 0.6  # seconds
 # How long the API watcher waits for the members' first responses before it starts.
-GIVE_WAY = 1.5
-NAMED = 5.0  # seconds, right after startup
+MAX_API_START_DELAY_SECONDS = 1.5
+HOST_NAMES_TIMEOUT = 5.0  # seconds, right after startup
 
 
 class WatchList:
@@ -46,70 +46,75 @@ class WatchList:
         self,
         config: ClusterConfig,
         state: ClusterState,
-        memory: Memory,
-        ways: HostWays,
-        places: Places,
+        saved_state: SavedClusterState,
+        transports: TransportPool,
+        backup_watchers: BackupWatchers,
         explain_lock: Callable[[Lock], Lock],
     ) -> None:
-        self._config, self._state, self._memory, self._ways = config, state, memory, ways
-        self._places, self._explain_lock = places, explain_lock
-        self.selector = QueryHostSelector(state, self._query_host_changed)
-        self.roster = HostRegistry(config)
-        self.keys = HostKeys()
+        self._config, self._state, self._saved_state, self._transports = (
+            config,
+            state,
+            saved_state,
+            transports,
+        )
+        self._backup_watchers, self._explain_lock = backup_watchers, explain_lock
+        self.selector = QueryHostSelector(state, self._handle_query_host_change)
+        self.registry = HostRegistry(config)
+        self.unknown_keys = UnknownHostKeys()
         self._lock = threading.Lock()
         self._watchers: list[Watcher] = []
-        self._links: dict[str, LinkWatcher] = {}
-        self._lookers: dict[str, HostWatcher] = {}
-        self._endpoints: dict[str, EndpointWatcher] = {}
+        self._link_watchers: dict[str, LinkWatcher] = {}
+        self._host_watchers: dict[str, HostWatcher] = {}
+        self._endpoint_watchers: dict[str, EndpointWatcher] = {}
         self._closed = False
-        self._saving = threading.Lock()  # so that the newest view is saved last
-        self._named = threading.Event()  # set once the hosts are known by name
-        self._named.set()  # nothing to wait for before ``start``
+        self._save_lock = threading.Lock()  # so that the newest view is saved last
+        self._names_known = threading.Event()  # set once the hosts are known by name
+        self._names_known.set()  # nothing to wait for before ``start``
 
     def start(self) -> None:
         """Start the watchers in the background, and return immediately."""
-        self._named.clear()
-        threading.Thread(target=self._begin, name="begin", daemon=True).start()
+        self._names_known.clear()
+        threading.Thread(target=self._start_initial_watchers, name="begin", daemon=True).start()
 
     def close(self) -> None:
         """Close every watcher, and prevent new ones from starting."""
         with self._lock:
             self._closed = True
-        for watcher in self.all():
+        for watcher in self.list_watchers():
             watcher.close()
 
-    def all(self) -> tuple[Watcher, ...]:
+    def list_watchers(self) -> tuple[Watcher, ...]:
         """Return all running watchers."""
         with self._lock:
-            return (*self._watchers, *self._endpoints.values())
+            return (*self._watchers, *self._endpoint_watchers.values())
 
-    def wait_for_names(self, timeout: float = NAMED) -> None:
+    def wait_for_host_names(self, timeout: float = HOST_NAMES_TIMEOUT) -> None:
         """Wait until the hosts' names are known. This blocks only right after startup."""
-        self._named.wait(timeout)
+        self._names_known.wait(timeout)
 
-    def _begin(self) -> None:
-        remembered = self._memory.recall()
-        if remembered.members is not None:
-            self._state.suppose_members(remembered.members, remembered.at)
-            self._watch_endpoints(urls_of(remembered.members))
-        self._state.stored_openshift(ClusterVersion(remembered.openshift_id))
-        self.selector.prefer(remembered.speaking)
+    def _start_initial_watchers(self) -> None:
+        inventory = self._saved_state.load()
+        if inventory.members is not None:
+            self._state.set_provisional_members(inventory.members, inventory.at)
+            self._watch_endpoints(list_client_urls(inventory.members))
+        self._state.set_stored_openshift(ClusterVersion(inventory.openshift_id))
+        self.selector.set_preferred_host(inventory.query_host)
         for host in self._config.hosts:
             self._add_host(host)
         if self._config.discover:
-            for name, address in remembered.hosts:
-                self._add_found(name, address)
-        self._named.set()
-        self.watch(QuorumRecheck(self._state, self.selector), *self._places.near)
-        self.watch(StoredVersionWatcher(self._state, self.selector, self.remember))
+            for name, address in inventory.hosts:
+                self._add_discovered_host(name, address)
+        self._names_known.set()
+        self.start_watchers(QuorumRecheck(self._state, self.selector), *self._backup_watchers.fast_watchers)
+        self.start_watchers(StoredVersionWatcher(self._state, self.selector, self.persist_inventory))
         if self._config.kubeconfig is not None:
             # Importing kubernetes slows down every thread, so wait for the first verdict.
-            self._state.wait(lambda view: self._closed or verdict_due(view), GIVE_WAY)
+            self._state.wait(lambda view: self._closed or is_verdict_due(view), MAX_API_START_DELAY_SECONDS)
             login = self._config.kubeconfig or None, self._config.context
-            self.watch(ApiWatcher(*login, self._state, self.nodes_told, self.api_answered))
-        self.watch(*self._places.stores)
+            self.start_watchers(ApiWatcher(*login, self._state, self.handle_nodes, self.handle_api_response))
+        self.start_watchers(*self._backup_watchers.store_watchers)
 
-    def watch(self, *watchers: Watcher) -> None:
+    def start_watchers(self, *watchers: Watcher) -> None:
         with self._lock:
             if self._closed:
                 return
@@ -119,147 +124,169 @@ class WatchList:
 
     # hosts
 
-    def _add_host(self, host: Host) -> None:
+    def _add_host(self, host: ConfiguredHost) -> None:
         with self._lock:
-            if self._closed or self._ways.find(host.name):
+            if self._closed or self._transports.find(host.name):
                 return
         if not self._state.add_host(host.name, host.address):
             return
         try:
-            way = self._ways.add(host)
+            transport = self._transports.add(host)
         except EtcdTuiError as error:
-            self._state.host_silent(host.name, problem_of(error))
+            self._state.record_host_failure(host.name, make_problem(error))
             return
-        disks = self._memory.disks
+        disk_usage = self._saved_state.disk_usage
         watcher = HostWatcher(
-            host, way, self._state, self.selector, self._host_told, self._explain_lock, disks
+            host,
+            transport,
+            self._state,
+            self.selector,
+            self._handle_host_access,
+            self._explain_lock,
+            disk_usage,
         )
-        link = LinkWatcher(host, way, self._state, self.selector, watcher.poke, self.keys.heard)
+        link = LinkWatcher(
+            host, transport, self._state, self.selector, watcher.request_poll, self.unknown_keys.record_key
+        )
         with self._lock:
-            self._links[host.name] = link
-            self._lookers[host.name] = watcher
-        self.roster.add(host)
-        self.watch(link, watcher)
+            self._link_watchers[host.name] = link
+            self._host_watchers[host.name] = watcher
+        self.registry.add(host)
+        self.start_watchers(link, watcher)
 
-    def _add_found(self, name: str, address: str) -> None:
+    def _add_discovered_host(self, name: str, address: str) -> None:
         """Add a discovered host, unless it is a known host under another name."""
         try:
-            found = self.roster.find(name, address)
+            resolved = self.registry.resolve_discovered_host(name, address)
         except EtcdTuiError as error:
-            if self._state.add_host(clean(name), clean(address)):
-                self._state.host_silent(clean(name), problem_of(error))
+            if self._state.add_host(sanitize(name), sanitize(address)):
+                self._state.record_host_failure(sanitize(name), make_problem(error))
             return
-        if isinstance(found, Host):
-            self._add_host(found)
-        elif found is not None:
-            self._state.merge_host(name, found)
+        if isinstance(resolved, ConfiguredHost):
+            self._add_host(resolved)
+        elif resolved is not None:
+            self._state.merge_host(name, resolved)
 
-    def identified(self, host: Host, access: HostAccess) -> None:
+    def merge_duplicate_hosts(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Merge discovered hosts that turn out to be the same machine as ``host``."""
-        same = self.roster.identified(host.name, access)
-        for name, kept in same.items():
+        duplicates = self.registry.record_identity(host.name, access)
+        for name, canonical_name in duplicates.items():
             with self._lock:
                 # Leave the runner open, because a command may still be using it.
-                self.keys.heard(name, None)
-                watchers: list[Watcher] = [self._links.pop(name), self._lookers.pop(name)]
+                self.unknown_keys.record_key(name, None)
+                watchers: list[Watcher] = [self._link_watchers.pop(name), self._host_watchers.pop(name)]
                 self._watchers = [watcher for watcher in self._watchers if watcher not in watchers]
             for watcher in watchers:
                 watcher.close()
-            self.selector.unable(name)
-            self._state.merge_host(name, kept)
-        if same:
-            self.remember()
+            self.selector.remove_candidate(name)
+            self._state.merge_host(name, canonical_name)
+        if duplicates:
+            self.persist_inventory()
 
-    def _host_told(self, host: Host, access: HostAccess) -> None:
+    def _handle_host_access(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Watch the endpoints from a host's etcd.env. They correct a saved member list until a member
         responds.
         """
-        self.identified(host, access)
-        if self._state.members_told or not access.endpoints:
+        self.merge_duplicate_hosts(host, access)
+        if self._state.has_live_member_list or not access.endpoints:
             return
-        known = self._state.view().members.value
-        if known is None or set(urls_of(known)) != set(access.endpoints):
-            self._state.suppose_members(supposed(access))
-            self._places.identify_again()
+        known_members = self._state.view().members.value
+        if known_members is None or set(list_client_urls(known_members)) != set(access.endpoints):
+            self._state.set_provisional_members(make_provisional_member_list(access))
+            self._backup_watchers.recheck_backup_origins()
         self._watch_endpoints(access.endpoints)
 
-    def nodes_told(self, nodes: Sequence[NodeFacts]) -> None:
+    def handle_nodes(self, nodes: Sequence[NodeFacts]) -> None:
         """Add the control plane nodes that the API reported as hosts, if discovery is enabled."""
         if self._config.discover:
-            self.wait_for_names()
+            self.wait_for_host_names()
             for node in nodes:
                 if node.address:
-                    self._add_found(node.name, node.address)
+                    self._add_discovered_host(node.name, node.address)
 
-    def api_answered(self) -> None:
-        self._ways.sweep()
-        self.remember()
+    def handle_api_response(self) -> None:
+        self._transports.clean_up_old_debug_pods()
+        self.persist_inventory()
 
-    def _alive(self, host: str) -> bool:
+    def _is_host_responding(self, host: str) -> bool:
         """Ping ``host`` now, and return whether it responds."""
         with self._lock:
-            link = self._links.get(host)
+            link = self._link_watchers.get(host)
         if link is None:
             return False
-        began = self._state.clock()
-        link.poke()
-        view = self._state.wait(lambda view: heard_since(view, host, began) is not None, PROOF)
-        return heard_since(view, host, began) is True
+        started_at = self._state.clock()
+        link.request_poll()
+        view = self._state.wait(
+            lambda view: has_responded_since(view, host, started_at) is not None, LIVENESS_CHECK_TIMEOUT
+        )
+        return has_responded_since(view, host, started_at) is True
 
     # members
 
-    def members_told(self, listed: MemberList, leader_known: bool) -> None:
+    def handle_member_list(self, member_list: MemberList, has_leader: bool) -> None:
         """Handle a member list. ``has_leader`` says whether the member that reported it has a leader."""
-        before = self._state.view().members
-        known = before.value
-        holds = self._state.members_told and before.current(self._state.clock(), LIST_HOLDS) is not None
+        previous = self._state.view().members
+        known_members = previous.value
+        is_previous_current = (
+            self._state.has_live_member_list
+            and previous.get_if_fresh(self._state.clock(), MEMBER_LIST_PRIORITY_SECONDS) is not None
+        )
         # Ignore doubtful lists while another member responds. The list of a member that is cut off may be
         # outdated, and a member that was restored or bootstrapped on its own belongs to another cluster.
-        foreign = known is not None and known.cluster_id != listed.cluster_id
-        if holds and (foreign or not leader_known):
+        is_other_cluster = known_members is not None and known_members.cluster_id != member_list.cluster_id
+        if is_previous_current and (is_other_cluster or not has_leader):
             return
-        self._state.members(listed)
+        self._state.set_members(member_list)
         # Do this every time, because a thread with an older list may have run in between.
-        self._watch_endpoints(urls_of(listed))
-        if known is not None and known.members == listed.members:
+        self._watch_endpoints(list_client_urls(member_list))
+        if known_members is not None and known_members.members == member_list.members:
             return
-        self._places.identify_again()
+        self._backup_watchers.recheck_backup_origins()
         if self._config.discover:
             # Otherwise a configured host could be added as a discovered one.
-            self.wait_for_names()
-            for member in listed.members:
-                address = host_part(member.client_urls[0]) if member.client_urls else ""
+            self.wait_for_host_names()
+            for member in member_list.members:
+                address = get_url_host(member.client_urls[0]) if member.client_urls else ""
                 # If members share a name, only the API knows which of them runs on the host.
                 if member.name and address and not member.apart:
-                    self._add_found(member.name, address)
-        self.remember()
+                    self._add_discovered_host(member.name, address)
+        self.persist_inventory()
 
     def _watch_endpoints(self, urls: Sequence[str]) -> None:
         with self._lock:
-            new, gone = self._state.set_endpoints(urls)
-            ended = [self._endpoints.pop(url) for url in gone if url in self._endpoints]
-            begun = [
-                EndpointWatcher(url, self._state, self.selector, self.members_told, self._alive, self._memory)
+            added, removed = self._state.set_endpoints(urls)
+            to_stop = [self._endpoint_watchers.pop(url) for url in removed if url in self._endpoint_watchers]
+            to_start = [
+                EndpointWatcher(
+                    url,
+                    self._state,
+                    self.selector,
+                    self.handle_member_list,
+                    self._is_host_responding,
+                    self._saved_state,
+                )
                 for url in urls
-                if url in new and not self._closed
+                if url in added and not self._closed
             ]
-            self._endpoints.update({watcher.url: watcher for watcher in begun})
-        for watcher in ended:
+            self._endpoint_watchers.update({watcher.url: watcher for watcher in to_start})
+        for watcher in to_stop:
             watcher.close()
-        for watcher in begun:
+        for watcher in to_start:
             watcher.start()
 
-    def _query_host_changed(self) -> None:
+    def _handle_query_host_change(self) -> None:
         with self._lock:
-            watchers = list(self._endpoints.values())
+            watchers = list(self._endpoint_watchers.values())
         for watcher in watchers:
-            watcher.turn()
-        self.remember()
+            watcher.switch_query_host()
+        self.persist_inventory()
 
-    def remember(self) -> None:
+    def persist_inventory(self) -> None:
         """Save the inventory, without hosts that are no longer in the cluster."""
-        with self._saving:
+        with self._save_lock:
             view = self._state.view()
-            health = judge(view)
-            gone = {host.name for host in view.hosts if not_in_cluster(view, health, host)}
-            self._memory.keep(view, [host for host in self.roster.hosts() if host.name not in gone])
+            health = assess_cluster_health(view)
+            removed_hosts = {host.name for host in view.hosts if is_host_outside_cluster(view, health, host)}
+            self._saved_state.save_if_changed(
+                view, [host for host in self.registry.list_hosts() if host.name not in removed_hosts]
+            )

@@ -20,43 +20,43 @@ from etcdtui.errors import (
 from etcdtui.etcd import cluster_version
 from etcdtui.model.cluster.platform import (
     ApiFacts,
-    Condition,
     NodeFacts,
     NodeUpdate,
+    OperatorCondition,
     OperatorFacts,
-    OperatorWord,
+    OperatorMemberReport,
     PodFacts,
     PoolFacts,
 )
 from etcdtui.model.cluster.restore_pod import recognize_restore_pod
-from etcdtui.openshift import machines
-from etcdtui.openshift import operator_activity as activity
-from etcdtui.openshift import quorum_guard as guard
-from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, moment, text_at
-from etcdtui.text import clean
+from etcdtui.openshift import machine_api, operator_activity, quorum_guard
+from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at
+from etcdtui.text import sanitize
 
 NAMESPACE = "openshift-etcd"
-NODES = "/api/v1/nodes"
-PODS = f"/api/v1/namespaces/{NAMESPACE}/pods"
-ETCD = "/apis/operator.openshift.io/v1/etcds/cluster"
-VERSION = "/apis/config.openshift.io/v1/clusterversions/version"
-OPERATORS = "/apis/config.openshift.io/v1/clusteroperators"
-POOLS = "/apis/machineconfiguration.openshift.io/v1/machineconfigpools"
-INFRASTRUCTURE = "/apis/config.openshift.io/v1/infrastructures/cluster"
+NODES_PATH = "/api/v1/nodes"
+PODS_PATH = f"/api/v1/namespaces/{NAMESPACE}/pods"
+ETCD_PATH = "/apis/operator.openshift.io/v1/etcds/cluster"
+CLUSTER_VERSION_PATH = "/apis/config.openshift.io/v1/clusterversions/version"
+OPERATORS_PATH = "/apis/config.openshift.io/v1/clusteroperators"
+POOLS_PATH = "/apis/machineconfiguration.openshift.io/v1/machineconfigpools"
+INFRASTRUCTURE_PATH = "/apis/config.openshift.io/v1/infrastructures/cluster"
 
 GetList = Callable[..., Iterable[Any]]
 Get = Callable[[str], Any]
 T = TypeVar("T")
 
-_CONTROL = tuple(f"node-role.kubernetes.io/{role}" for role in ("master", "control-plane", "arbiter"))
-_CONTROL_POOLS = ("master", "arbiter")
-_MACHINE_CONFIG = "machineconfiguration.openshift.io"
-_OTHERS = ("etcd-quorum-guard", "etcd-guard", "installer-", "revision-pruner-")
-_OF = re.compile(r"\A\s*(\d{1,3}) of (\d{1,3}) members are available")
-_ALL = re.compile(r"\A\s*(\d{1,3}) members are available")
+_CONTROL_PLANE_LABELS = tuple(
+    f"node-role.kubernetes.io/{role}" for role in ("master", "control-plane", "arbiter")
+)
+_CONTROL_PLANE_POOLS = ("master", "arbiter")
+_MACHINE_CONFIG_GROUP = "machineconfiguration.openshift.io"
+_AUXILIARY_POD_PREFIXES = ("etcd-quorum-guard", "etcd-guard", "installer-", "revision-pruner-")
+_SOME_AVAILABLE_PATTERN = re.compile(r"\A\s*(\d{1,3}) of (\d{1,3}) members are available")
+_ALL_AVAILABLE_PATTERN = re.compile(r"\A\s*(\d{1,3}) members are available")
 
 
-def collect(get_list: GetList, get: Get) -> ApiFacts:
+def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
     """Read the platform's state from the API.
 
     ``get_list`` returns the items of a list for a path and an optional query, ``get`` one
@@ -65,40 +65,54 @@ def collect(get_list: GetList, get: Get) -> ApiFacts:
     """
     failures: list[EtcdTuiError] = []
     missing: list[str] = []
-    parts = 0
+    part_count = 0
 
-    def part(what: str, read: Callable[[], T]) -> T | None:
-        nonlocal parts
-        parts += 1
+    def read_part(label: str, read: Callable[[], T]) -> T | None:
+        nonlocal part_count
+        part_count += 1
         try:
             return read()
         except EtcdTuiError as exc:
-            if len(failures) == parts - 1 and isinstance(exc, Unreachable | TlsFailed | AuthFailed):
+            if len(failures) == part_count - 1 and isinstance(exc, Unreachable | TlsFailed | AuthFailed):
                 raise  # the other parts would only run into the same timeout
             failures.append(exc)
-            why = "not readable with this login" if isinstance(exc, Forbidden) else clean(exc.message, 200)
-            if isinstance(exc, Forbidden) and exc.right:
-                why += f", which lacks the permission “{clean(exc.right)}”"
-            missing.append(f"{what}: {why.rstrip('.')}.")
+            reason = (
+                "not readable with this login" if isinstance(exc, Forbidden) else sanitize(exc.message, 200)
+            )
+            if isinstance(exc, Forbidden) and exc.permission:
+                reason += f", which lacks the permission “{sanitize(exc.permission)}”"
+            missing.append(f"{label}: {reason.rstrip('.')}.")
             return None
 
-    etcd = part("The etcd operator's conditions", lambda: dict_at(get(ETCD))) or {}
+    etcd = read_part("The etcd operator's conditions", lambda: dict_at(get(ETCD_PATH))) or {}
     conditions = parse_conditions(etcd)
-    nodes, other_nodes = part("The nodes", lambda: _by_role(get_list(NODES))) or ((), ())
-    pods = part("The etcd pods", lambda: parse_pods(get_list(PODS))) or ()
-    cluster_version = part("The cluster version", lambda: _cluster_version(get(VERSION)))
+    nodes, other_nodes = read_part("The nodes", lambda: _split_nodes_by_role(get_list(NODES_PATH))) or (
+        (),
+        (),
+    )
+    pods = read_part("The etcd pods", lambda: parse_pods(get_list(PODS_PATH))) or ()
+    cluster_version = read_part(
+        "The cluster version", lambda: _parse_cluster_version(get(CLUSTER_VERSION_PATH))
+    )
     version, cluster_id, updating, installed = cluster_version or ("", "", False, None)
-    operators = part("The cluster operators", lambda: parse_operators(get_list(OPERATORS))) or ()
-    pools = part("The machine config pools", lambda: parse_pools(_known(get_list, POOLS)))
+    operators = read_part("The cluster operators", lambda: parse_operators(get_list(OPERATORS_PATH))) or ()
+    pools = read_part(
+        "The machine config pools", lambda: parse_pools(_list_if_supported(get_list, POOLS_PATH))
+    )
     machine_objects = (
-        part("The machines", lambda: list(_known(get_list, machines.MACHINES, machines.OF_CONTROL_PLANE)))
+        read_part(
+            "The machines",
+            lambda: list(
+                _list_if_supported(get_list, machine_api.MACHINES_PATH, machine_api.CONTROL_PLANE_QUERY)
+            ),
+        )
         or []
     )
-    if len(failures) == parts:
+    if len(failures) == part_count:
         raise failures[0]
     latest = count_at(etcd, "status", "latestAvailableRevision")
     behind, installing = _parse_node_statuses(etcd, latest)
-    endpoints = _get_optional(get, activity.endpoints_path(latest)) if latest else {}
+    endpoints = _get_optional(get, operator_activity.build_endpoints_path(latest)) if latest else {}
     return ApiFacts(
         version=version,
         cluster_id=cluster_id,
@@ -110,22 +124,26 @@ def collect(get_list: GetList, get: Get) -> ApiFacts:
         pods=pods,
         operators=operators,
         pools=pools,
-        word=operator_word(conditions),
-        guard_off=guard.is_off(etcd),
+        member_report=parse_member_availability(conditions),
+        quorum_guard_off=quorum_guard.is_disabled(etcd),
         nodes_behind=behind,
-        installing=installing,
-        revision_voters=activity.parse_voters(endpoints),
-        lease_renewed=activity.parse_renewal(_get_optional(get, activity.LEASE)) if latest else None,
+        installing_node=installing,
+        revision_voters=operator_activity.parse_voters(endpoints),
+        lease_renewed=operator_activity.parse_lease_renewal_time(
+            _get_optional(get, operator_activity.LEASE_PATH)
+        )
+        if latest
+        else None,
         replicas=parse_replicas(etcd),
-        topology=parse_topology(_get_optional(get, INFRASTRUCTURE)),
-        missing=tuple(missing),
+        topology=parse_topology(_get_optional(get, INFRASTRUCTURE_PATH)),
+        unreadable_parts=tuple(missing),
     )
 
 
 def _add_machines(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) -> tuple[NodeFacts, ...]:
-    leaving = machines.leaving(machine_objects)
+    leaving = machine_api.find_nodes_being_deleted(machine_objects)
     names = {
-        machine.node: machine.name for machine in map(machines.parse_machine, machine_objects) if machine
+        machine.node: machine.name for machine in map(machine_api.parse_machine, machine_objects) if machine
     }
     return tuple(
         replace(node, deleting=node.deleting or node.name in leaving, machine=names.get(node.name, ""))
@@ -141,7 +159,7 @@ def _parse_node_statuses(etcd: Any, latest: int) -> tuple[tuple[str, ...], str]:
     return tuple(text_at(status, "nodeName") for status in behind), text_at(installing, "nodeName")
 
 
-def _known(get_list: GetList, path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[Any]:
+def _list_if_supported(get_list: GetList, path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[Any]:
     """Return the items of a list, or nothing if the cluster does not have this resource type."""
     try:
         return get_list(path, query)
@@ -149,93 +167,97 @@ def _known(get_list: GetList, path: str, query: Sequence[tuple[str, str]] = ()) 
         return ()
 
 
-def parse_conditions(resource: Any) -> tuple[Condition, ...]:
+def parse_conditions(resource: Any) -> tuple[OperatorCondition, ...]:
     """Parse ``.status.conditions`` of an operator's resource."""
     conditions = []
-    for item in dicts_at(_status(resource), "conditions"):
+    for item in dicts_at(_get_status(resource), "conditions"):
         kind = text_at(item, "type")
         if kind:
             conditions.append(
-                Condition(
+                OperatorCondition(
                     kind,
                     text_at(item, "status") or "Unknown",
                     text_at(item, "reason"),
                     text_at(item, "message"),
-                    moment(item.get("lastTransitionTime")),
+                    parse_timestamp(item.get("lastTransitionTime")),
                 )
             )
     return tuple(conditions)
 
 
-def operator_word(conditions: Sequence[Condition]) -> OperatorWord | None:
+def parse_member_availability(conditions: Sequence[OperatorCondition]) -> OperatorMemberReport | None:
     """Parse the member counts in the message of EtcdMembersAvailable. Return None if it has none."""
-    condition = next((c for c in conditions if c.type == "EtcdMembersAvailable"), None)
+    condition = next(
+        (candidate for candidate in conditions if candidate.type == "EtcdMembersAvailable"), None
+    )
     if condition is None:
         return None
-    if match := _OF.match(condition.message):
+    if match := _SOME_AVAILABLE_PATTERN.match(condition.message):
         available, members = int(match[1]), int(match[2])
-    elif match := _ALL.match(condition.message):
+    elif match := _ALL_AVAILABLE_PATTERN.match(condition.message):
         available = members = int(match[1])
     else:
         return None
-    return OperatorWord(available, members, condition.message.strip(), condition.changed)
+    return OperatorMemberReport(available, members, condition.message.strip(), condition.changed_at)
 
 
 def parse_nodes(items: Iterable[Any]) -> tuple[NodeFacts, ...]:
     """Return the nodes that run etcd, sorted by name: the control plane nodes and any arbiter."""
-    found = []
-    for node in _items(items):
+    nodes = []
+    for node in _get_items(items):
         meta = dict_at(node, "metadata")
         name = text_at(meta, "name")
-        if name and any(label in dict_at(meta, "labels") for label in _CONTROL):
-            found.append(_node(node, name))
-    return tuple(sorted(found, key=lambda n: n.name))
+        if name and any(label in dict_at(meta, "labels") for label in _CONTROL_PLANE_LABELS):
+            nodes.append(_parse_node(node, name))
+    return tuple(sorted(nodes, key=lambda facts: facts.name))
 
 
-def _by_role(items: Iterable[Any]) -> tuple[tuple[NodeFacts, ...], tuple[NodeFacts, ...]]:
+def _split_nodes_by_role(items: Iterable[Any]) -> tuple[tuple[NodeFacts, ...], tuple[NodeFacts, ...]]:
     """Return the control plane nodes, and all other nodes."""
-    items = list(_items(items))
+    items = list(_get_items(items))
     nodes = parse_nodes(items)
     names = {node.name for node in nodes}
     named = ((node, text_at(node, "metadata", "name")) for node in items)
-    return nodes, tuple(_node(node, name) for node, name in named if name and name not in names)
+    return nodes, tuple(_parse_node(node, name) for node, name in named if name and name not in names)
 
 
 def parse_pods(items: Iterable[Any]) -> tuple[PodFacts, ...]:
     """Return the etcd pods sorted by node, without guard, installer and pruner pods."""
     pods = []
-    for pod in _items(items):
+    for pod in _get_items(items):
         meta = dict_at(pod, "metadata")
         name, labels = text_at(meta, "name"), dict_at(meta, "labels")
-        if not name.startswith("etcd-") or name.startswith(_OTHERS):
+        if not name.startswith("etcd-") or name.startswith(_AUXILIARY_POD_PREFIXES):
             continue
         if labels and "etcd" not in (labels.get("k8s-app"), labels.get("app")):
             continue
-        pods.append(_pod(pod, name))
-    return tuple(sorted(pods, key=lambda p: (p.node, p.name)))
+        pods.append(_parse_pod(pod, name))
+    return tuple(sorted(pods, key=lambda facts: (facts.node, facts.name)))
 
 
 def parse_version(resource: Any) -> tuple[str, str]:
     """Return the version and the ID of the cluster. During an update this is the desired version."""
-    told = cluster_version.parse(resource)
-    return told.version, told.cluster_id
+    parsed = cluster_version.parse_resource(resource)
+    return parsed.version, parsed.cluster_id
 
 
-def _cluster_version(resource: Any) -> tuple[str, str, bool, float | None]:
+def _parse_cluster_version(resource: Any) -> tuple[str, str, bool, float | None]:
     return *parse_version(resource), parse_updating(resource), parse_installed(resource)
 
 
 def parse_updating(resource: Any) -> bool:
     """Return whether an OpenShift update is in progress, according to the newest history entry."""
-    newest = next(iter(dicts_at(_status(resource), "history")), {})
+    newest = next(iter(dicts_at(_get_status(resource), "history")), {})
     return newest.get("state") == "Partial"
 
 
 def parse_installed(resource: Any) -> float | None:
     """Return when the installation finished (the oldest completed history entry), in epoch seconds."""
-    history = dicts_at(_status(resource), "history")
-    ends = [moment(entry.get("completionTime")) for entry in history if entry.get("state") == "Completed"]
-    return min((end for end in ends if end is not None), default=None)
+    history = dicts_at(_get_status(resource), "history")
+    completion_times = [
+        parse_timestamp(entry.get("completionTime")) for entry in history if entry.get("state") == "Completed"
+    ]
+    return min((end for end in completion_times if end is not None), default=None)
 
 
 def parse_replicas(etcd: Any) -> int:
@@ -246,7 +268,7 @@ def parse_replicas(etcd: Any) -> int:
 
 def parse_topology(infrastructure: Any) -> str:
     """Return HighlyAvailable, SingleReplica, DualReplica, HighlyAvailableArbiter or External."""
-    return text_at(_status(infrastructure), "controlPlaneTopology")
+    return text_at(_get_status(infrastructure), "controlPlaneTopology")
 
 
 def _get_optional(get: Get, path: str) -> Mapping[str, Any]:
@@ -260,13 +282,17 @@ def _get_optional(get: Get, path: str) -> Mapping[str, Any]:
 def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
     """Return the cluster operators sorted by name, each with the message of its most serious condition."""
     operators = []
-    for item in _items(items):
+    for item in _get_items(items):
         name = text_at(item, "metadata", "name")
         if not name:
             continue
-        conditions = {c.type: c for c in parse_conditions(item)}
-        holds = {kind for kind, c in conditions.items() if c.status == "True"}
-        available, progressing, degraded = "Available" in holds, "Progressing" in holds, "Degraded" in holds
+        conditions = {condition.type: condition for condition in parse_conditions(item)}
+        true_conditions = {kind for kind, condition in conditions.items() if condition.status == "True"}
+        available, progressing, degraded = (
+            "Available" in true_conditions,
+            "Progressing" in true_conditions,
+            "Degraded" in true_conditions,
+        )
         if degraded:
             worst = "Degraded"
         elif not available:
@@ -275,27 +301,29 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
             worst = "Progressing"
         message = conditions[worst].message if worst in conditions else ""
         operators.append(OperatorFacts(name, available, progressing, degraded, message))
-    return tuple(sorted(operators, key=lambda o: o.name))
+    return tuple(sorted(operators, key=lambda operator: operator.name))
 
 
 def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
     """Return the machine config pools of the nodes that run etcd, sorted by name."""
     pools = []
-    for pool in _items(items):
-        name, status = text_at(pool, "metadata", "name"), _status(pool)
-        if name in _CONTROL_POOLS:
-            holds = {c.type for c in parse_conditions(pool) if c.status == "True"}
+    for pool in _get_items(items):
+        name, status = text_at(pool, "metadata", "name"), _get_status(pool)
+        if name in _CONTROL_PLANE_POOLS:
+            true_conditions = {
+                condition.type for condition in parse_conditions(pool) if condition.status == "True"
+            }
             pools.append(
                 PoolFacts(
                     name,
                     nodes=count_at(status, "machineCount"),
                     updated=count_at(status, "updatedMachineCount"),
-                    updating="Updating" in holds or _has_new_configuration(pool),
+                    updating="Updating" in true_conditions or _has_new_configuration(pool),
                     paused=dict_at(pool, "spec").get("paused") is True,
-                    degraded="Degraded" in holds,
+                    degraded="Degraded" in true_conditions,
                 )
             )
-    return tuple(sorted(pools, key=lambda p: p.name))
+    return tuple(sorted(pools, key=lambda facts: facts.name))
 
 
 def _has_new_configuration(pool: Mapping[str, Any]) -> bool:
@@ -304,19 +332,19 @@ def _has_new_configuration(pool: Mapping[str, Any]) -> bool:
     The status is updated within seconds, but can take minutes if its
     controller is itself moved to another node.
     """
-    wanted, had = (text_at(pool, part, "configuration", "name") for part in ("spec", "status"))
-    return bool(wanted and had) and wanted != had
+    desired, current = (text_at(pool, part, "configuration", "name") for part in ("spec", "status"))
+    return bool(desired and current) and desired != current
 
 
-def _node(node: Mapping[str, Any], name: str) -> NodeFacts:
-    status = _status(node)
-    addresses = [a for a in dicts_at(status, "addresses") if a.get("type") == "InternalIP"]
-    address = next((text_at(a, "address") for a in addresses if text_at(a, "address")), "")
-    ready = next((c for c in parse_conditions(node) if c.type == "Ready"), None)
+def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
+    status = _get_status(node)
+    addresses = [entry for entry in dicts_at(status, "addresses") if entry.get("type") == "InternalIP"]
+    address = next((text_at(entry, "address") for entry in addresses if text_at(entry, "address")), "")
+    ready = next((condition for condition in parse_conditions(node) if condition.type == "Ready"), None)
     meta, spec = dict_at(node, "metadata"), dict_at(node, "spec")
     reason = ""
     if ready is None or ready.status != "True":
-        taints = [text_at(t, "key") for t in dicts_at(spec, "taints")]
+        taints = [text_at(taint, "key") for taint in dicts_at(spec, "taints")]
         if "node.kubernetes.io/unreachable" in taints:
             reason = "unreachable"
         elif ready:
@@ -329,32 +357,35 @@ def _node(node: Mapping[str, Any], name: str) -> NodeFacts:
         ready is not None and ready.status == "True",
         reason,
         cordoned=spec.get("unschedulable") is True,
-        update=_update(dict_at(meta, "annotations")),
+        update=_parse_node_update(dict_at(meta, "annotations")),
         deleting=bool(meta.get("deletionTimestamp")),
         disk_pressure=has_disk_pressure(node),
     )
 
 
 def has_disk_pressure(node: Mapping[str, Any]) -> bool:
-    return any(c.type == "DiskPressure" and c.status == "True" for c in parse_conditions(node))
+    return any(
+        condition.type == "DiskPressure" and condition.status == "True"
+        for condition in parse_conditions(node)
+    )
 
 
-def _update(annotations: Mapping[str, Any]) -> NodeUpdate:
+def _parse_node_update(annotations: Mapping[str, Any]) -> NodeUpdate:
     """Parse the update state of a node from the annotations of the machine-config operator."""
     current, desired, state, drain = (
-        text_at(annotations, f"{_MACHINE_CONFIG}/{key}")
+        text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/{key}")
         for key in ("currentConfig", "desiredConfig", "state", "desiredDrain")
     )
-    wanted = bool(desired) and current != desired
-    if wanted and state in ("Degraded", "Unreconcilable"):
+    update_pending = bool(desired) and current != desired
+    if update_pending and state in ("Degraded", "Unreconcilable"):
         return NodeUpdate.FAILED
-    if wanted or state in ("Working", "Rebooting") or drain.startswith("drain-"):
+    if update_pending or state in ("Working", "Rebooting") or drain.startswith("drain-"):
         return NodeUpdate.RUNNING
     return NodeUpdate.NONE
 
 
-def _pod(pod: Mapping[str, Any], name: str) -> PodFacts:
-    spec, status = dict_at(pod, "spec"), _status(pod)
+def _parse_pod(pod: Mapping[str, Any], name: str) -> PodFacts:
+    spec, status = dict_at(pod, "spec"), _get_status(pod)
     statuses = dicts_at(status, "containerStatuses")
     containers = len(dicts_at(spec, "containers")) or len(statuses)
     waiting = ""
@@ -381,12 +412,12 @@ def _join_commands(spec: Mapping[str, Any]) -> str:
     return " ".join(str(container.get(key, "")) for container in containers for key in ("command", "args"))
 
 
-def _items(value: Any) -> list[Mapping[str, Any]]:
+def _get_items(value: Any) -> list[Mapping[str, Any]]:
     """Return the items of a plain list or of a Kubernetes list object."""
     return dicts_at(value, "items") or dicts_at(value)
 
 
-def _status(resource: Any) -> Mapping[str, Any]:
+def _get_status(resource: Any) -> Mapping[str, Any]:
     if not isinstance(resource, dict):
         raise UnexpectedOutput("The API sent an unexpected response instead of an object.")
     return dict_at(resource, "status")

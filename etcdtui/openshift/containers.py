@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 ETCD_POD_FILTER = "--label io.kubernetes.pod.namespace=openshift-etcd"  # for crictl ps
 _STATIC_POD_NAMESPACES = frozenset(
@@ -26,13 +26,13 @@ class RunningContainer:
 def parse_containers(lines: Iterable[str]) -> tuple[RunningContainer, ...]:
     """Parse the lines of shell/common/containers.sh, without their keyword; invalid ones are skipped."""
     rows = (line.split() for line in lines)
-    return tuple(RunningContainer(*words) for words in rows if len(words) == 3)
+    return tuple(RunningContainer(*fields) for fields in rows if len(fields) == 3)
 
 
 def list_foreign_pods(containers: Iterable[RunningContainer], names: Collection[str]) -> list[str]:
     """Return ``namespace/pod`` for each pod outside the control plane with a container in ``names``."""
     pods = {
-        clean(f"{container.namespace}/{container.pod}", 320)
+        sanitize(f"{container.namespace}/{container.pod}", 320)
         for container in containers
         if container.name in names and container.namespace not in _STATIC_POD_NAMESPACES
     }

@@ -19,24 +19,24 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError, NotFound
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.openshift.json_values import dict_at, dicts_at, moment, text_at
-from etcdtui.text import age, clean, listed
+from etcdtui.openshift.json_values import dict_at, dicts_at, parse_timestamp, text_at
+from etcdtui.text import format_duration, join_with_and, sanitize
 
-V1 = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
-V1BETA1 = "/apis/certificates.k8s.io/v1beta1/certificatesigningrequests"
+V1_PATH = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
+V1BETA1_PATH = "/apis/certificates.k8s.io/v1beta1/certificatesigningrequests"
 """The only version in Kubernetes before 1.19 (OpenShift before 4.6)."""
 
-CLIENT = "kubernetes.io/kube-apiserver-client-kubelet"
-SERVING = "kubernetes.io/kubelet-serving"
+CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client-kubelet"
+SERVING_SIGNER = "kubernetes.io/kubelet-serving"
 BOOTSTRAPPER = "system:serviceaccount:openshift-machine-config-operator:node-bootstrapper"
-YOUNG = 600.0  # new workers' requests are approved within this time
+AUTO_APPROVAL_SECONDS = 600.0  # new workers' requests are approved within this time
 
-_NODE, _NODES = "system:node:", "system:nodes"
-_USAGES = {CLIENT: "client auth", SERVING: "server auth"}
-_HARMLESS = frozenset({"digital signature", "key encipherment"})
-_WANTS = {
-    CLIENT: "a kubelet client certificate",
-    SERVING: "a kubelet serving certificate",
+_NODE_USER_PREFIX, _NODES_GROUP = "system:node:", "system:nodes"
+_USAGE_BY_SIGNER = {CLIENT_SIGNER: "client auth", SERVING_SIGNER: "server auth"}
+_HARMLESS_USAGES = frozenset({"digital signature", "key encipherment"})
+_PURPOSE_BY_SIGNER = {
+    CLIENT_SIGNER: "a kubelet client certificate",
+    SERVING_SIGNER: "a kubelet serving certificate",
 }
 
 
@@ -67,91 +67,109 @@ class CertificateRequest:
     state: CsrState = CsrState.PENDING
     created: float | None = None  # epoch seconds
     lifetime: int | None = None
-    unreadable: str = ""
+    parse_error: str = ""
     uid: str = ""  # distinguishes objects with the same name
 
     @property
     def node(self) -> str:
         """Node name in the subject; empty if there is none."""
-        return self.subject.removeprefix(_NODE) if self.subject.startswith(_NODE) else ""
+        return (
+            self.subject.removeprefix(_NODE_USER_PREFIX) if self.subject.startswith(_NODE_USER_PREFIX) else ""
+        )
 
     @property
-    def wanted(self) -> str:
+    def summary(self) -> str:
         """Requestor and purpose of a request that may be approved."""
-        which = "client" if self.signer == CLIENT else "serving"
-        who = "its bootstrapper" if self.requestor == BOOTSTRAPPER else "itself"
-        return f"{which} certificate of {clean(self.node)}, requested by {who}"
+        kind = "client" if self.signer == CLIENT_SIGNER else "serving"
+        requestor = "its bootstrapper" if self.requestor == BOOTSTRAPPER else "itself"
+        return f"{kind} certificate of {sanitize(self.node)}, requested by {requestor}"
 
-    def sentence(self, now: float) -> str:
+    def describe(self, now: float) -> str:
         """Return a full description of the request."""
-        wants = _WANTS.get(self.signer, f"a certificate from {clean(self.signer) or 'no signer'}")
+        purpose = _PURPOSE_BY_SIGNER.get(
+            self.signer, f"a certificate from {sanitize(self.signer) or 'no signer'}"
+        )
         if self.node:
-            whom = f" for {clean(self.node)}"
+            subject = f" for {sanitize(self.node)}"
         elif self.subject:
-            whom = f" for “{clean(self.subject)}”"
+            subject = f" for “{sanitize(self.subject)}”"
         else:
-            whom = ""
-        valid = f", valid for {age(self.lifetime)}" if self.lifetime else ""
-        old = f", {age(now - self.created)} ago" if self.created is not None else ""
-        shown = f", with the names {listed([clean(n) for n in self.names])}" if self.names else ""
-        asks = f"{clean(self.name)}: {clean(self.requestor)} requests {wants}{whom}"
-        return f"{asks}{shown}{valid}{old}. It is {self.state}."
+            subject = ""
+        validity = f", valid for {format_duration(self.lifetime)}" if self.lifetime else ""
+        created = f", {format_duration(now - self.created)} ago" if self.created is not None else ""
+        names = (
+            f", with the names {join_with_and([sanitize(name) for name in self.names])}" if self.names else ""
+        )
+        headline = f"{sanitize(self.name)}: {sanitize(self.requestor)} requests {purpose}{subject}"
+        return f"{headline}{names}{validity}{created}. It is {self.state}."
 
 
-def parse(document: Mapping[str, Any]) -> CertificateRequest | None:
+def parse_csr(document: Mapping[str, Any]) -> CertificateRequest | None:
     """Parse a certificate signing request. Return None for an object without a name."""
     meta, spec, status = (dict_at(document, key) for key in ("metadata", "spec", "status"))
     name = text_at(meta, "name")
     if not name:
         return None
-    asked = _Asked()
-    unreadable = ""
+    identity = _RequestedIdentity()
+    parse_error = ""
     try:
-        asked = _read(text_at(spec, "request"))
+        identity = _parse_pkcs10(text_at(spec, "request"))
     except ValueError as exc:
-        unreadable = clean(str(exc), 120)
+        parse_error = sanitize(str(exc), 120)
     lifetime = spec.get("expirationSeconds")
     return CertificateRequest(
         name=name,
         signer=text_at(spec, "signerName"),
         requestor=text_at(spec, "username"),
-        groups=_texts(spec.get("groups")),
-        usages=_texts(spec.get("usages")),
-        subject=asked.subject,
-        organizations=asked.organizations,
-        names=asked.names,
-        state=_state(status),
-        created=moment(meta.get("creationTimestamp")),
+        groups=_filter_strings(spec.get("groups")),
+        usages=_filter_strings(spec.get("usages")),
+        subject=identity.subject,
+        organizations=identity.organizations,
+        names=identity.names,
+        state=_parse_state(status),
+        created=parse_timestamp(meta.get("creationTimestamp")),
         lifetime=lifetime if isinstance(lifetime, int) and not isinstance(lifetime, bool) else None,
-        unreadable=unreadable,
+        parse_error=parse_error,
         uid=text_at(meta, "uid"),
     )
 
 
-def parse_all(items: Iterable[Any]) -> tuple[CertificateRequest, ...]:
+def parse_csrs(items: Iterable[Any]) -> tuple[CertificateRequest, ...]:
     """Parse requests and sort them oldest first. A node's client request comes before its serving request."""
-    found = [r for item in items if isinstance(item, dict) and (r := parse(item))]
-    return tuple(sorted(found, key=lambda r: (r.created or 0.0, r.signer != CLIENT, r.name)))
+    requests = [request for item in items if isinstance(item, dict) and (request := parse_csr(item))]
+    return tuple(
+        sorted(
+            requests,
+            key=lambda request: (request.created or 0.0, request.signer != CLIENT_SIGNER, request.name),
+        )
+    )
 
 
-def pending_count(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now: float) -> int:
+def count_pending_csrs(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now: float) -> int:
     """Count the pending kubelet requests. Return 0 if the API or the permissions do not show them.
 
     A recent request counts only if it may come from a control plane node, because those of new workers are
     approved within minutes.
     """
-    own = {f"{_NODE}{node.name}" for node in facts.nodes}
-    complete = sum(node.ready for node in facts.nodes) >= max(facts.replicas, len(facts.nodes))
+    control_plane_users = {f"{_NODE_USER_PREFIX}{node.name}" for node in facts.nodes}
+    control_plane_complete = sum(node.ready for node in facts.nodes) >= max(facts.replicas, len(facts.nodes))
 
-    def waits(item: Mapping[str, Any]) -> bool:
-        spec, created = dict_at(item, "spec"), moment(text_at(item, "metadata", "creationTimestamp"))
-        if text_at(spec, "signerName") not in _USAGES or _state(dict_at(item, "status")) != CsrState.PENDING:
+    def needs_attention(item: Mapping[str, Any]) -> bool:
+        spec, created = dict_at(item, "spec"), parse_timestamp(text_at(item, "metadata", "creationTimestamp"))
+        if (
+            text_at(spec, "signerName") not in _USAGE_BY_SIGNER
+            or _parse_state(dict_at(item, "status")) != CsrState.PENDING
+        ):
             return False
-        return not complete or text_at(spec, "username") in own or now - (created or 0) > YOUNG
+        return (
+            not control_plane_complete
+            or text_at(spec, "username") in control_plane_users
+            or now - (created or 0) > AUTO_APPROVAL_SECONDS
+        )
 
-    for path in (V1, V1BETA1):
+    for path in (V1_PATH, V1BETA1_PATH):
         try:
-            return sum(waits(dict_at(item)) for item in get_list(path))
+            return sum(needs_attention(dict_at(item)) for item in get_list(path))
         except NotFound:
             continue
         except EtcdTuiError:
@@ -159,104 +177,111 @@ def pending_count(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now
     return 0
 
 
-def may_approve(request: CertificateRequest, awaited: Mapping[str, Collection[str]]) -> CheckResult:
+def check_approvable(
+    request: CertificateRequest, expected_nodes: Mapping[str, Collection[str]]
+) -> CheckResult:
     """Check whether a request may be approved.
 
     ``expected_nodes`` maps the nodes that are expected to join to the known names and addresses of their
     Machine or Node. If none are known, a serving certificate may contain only the node name.
     """
-    wrong = _wrong(request, awaited)
-    if wrong:
-        return CheckResult(False, f"etcdtui will not approve {clean(request.name)}: {wrong}")
-    which = "initial or renewed client" if request.signer == CLIENT else "serving"
-    who = "its bootstrapper" if request.requestor == BOOTSTRAPPER else "itself"
+    objection = _find_objection(request, expected_nodes)
+    if objection:
+        return CheckResult(False, f"etcdtui will not approve {sanitize(request.name)}: {objection}")
+    kind = "initial or renewed client" if request.signer == CLIENT_SIGNER else "serving"
+    requestor = "its bootstrapper" if request.requestor == BOOTSTRAPPER else "itself"
     return CheckResult(
         True,
-        f"{clean(request.name)} may be approved: the {which} certificate of {clean(request.node)}, an "
-        f"expected node, requested by {who}.",
+        f"{sanitize(request.name)} may be approved: the {kind} certificate of {sanitize(request.node)}, an "
+        f"expected node, requested by {requestor}.",
     )
 
 
-def approval_path(path: str, name: str) -> str:
+def build_approval_path(path: str, name: str) -> str:
     """Return the path of a request's approval subresource. ``path`` is ``V1_PATH`` or ``V1BETA1_PATH``."""
     return f"{path}/{name}/approval"
 
 
-def approval(document: Mapping[str, Any], now: float, who: str) -> dict[str, Any]:
-    """Return the object with an added approval, for its ``approval`` subresource. ``now`` is in epoch
+def build_approval(document: Mapping[str, Any], now: float, approver: str) -> dict[str, Any]:
+    """Return the object with an added approval, for its ``build_approval`` subresource. ``now`` is in epoch
     seconds.
 
     The object keeps its resourceVersion, so a request that has changed in the meantime is not approved.
     """
     body = copy.deepcopy(dict(document))
     status = dict(dict_at(body, "status"))
-    decided = {
+    condition = {
         "type": "Approved",
         "status": "True",
         "reason": "EtcdtuiApprove",
-        "message": f"Looked at and approved by {who} with etcdtui.",
+        "message": f"Looked at and approved by {approver} with etcdtui.",
         "lastUpdateTime": f"{datetime.fromtimestamp(now, UTC):%Y-%m-%dT%H:%M:%SZ}",
     }
-    body["status"] = status | {"conditions": [*dicts_at(status, "conditions"), decided]}
+    body["status"] = status | {"conditions": [*dicts_at(status, "conditions"), condition]}
     return body
 
 
-def _wrong(request: CertificateRequest, awaited: Mapping[str, Collection[str]]) -> str:
+def _find_objection(request: CertificateRequest, expected_nodes: Mapping[str, Collection[str]]) -> str:
     """Return the most serious reason against an approval, or "" if there is none."""
-    node, signer = clean(request.node), request.signer
+    node, signer = sanitize(request.node), request.signer
     if request.state is not CsrState.PENDING:
         return f"it is already {request.state}."
-    if signer not in _USAGES:
-        return f"its signer is {clean(signer) or 'none'}, not a kubelet signer."
-    if request.unreadable:
-        return f"it cannot be parsed ({request.unreadable})."
+    if signer not in _USAGE_BY_SIGNER:
+        return f"its signer is {sanitize(signer) or 'none'}, not a kubelet signer."
+    if request.parse_error:
+        return f"it cannot be parsed ({request.parse_error})."
     if not node:
-        return f"its subject “{clean(request.subject)}” is not a node."
-    own = request.requestor == f"{_NODE}{request.node}"
-    if not own and not (signer == CLIENT and request.requestor == BOOTSTRAPPER):
+        return f"its subject “{sanitize(request.subject)}” is not a node."
+    from_node_itself = request.requestor == f"{_NODE_USER_PREFIX}{request.node}"
+    if not from_node_itself and not (signer == CLIENT_SIGNER and request.requestor == BOOTSTRAPPER):
         return (
-            f"{clean(request.requestor) or 'an unknown user'} requested it, not {node} or its bootstrapper."
+            f"{sanitize(request.requestor) or 'an unknown user'} requested it, "
+            f"not {node} or its bootstrapper."
         )
-    if own and _NODES not in request.groups:
-        return f"{clean(request.requestor)} is not in the group {_NODES}, so it is not a node."
-    if request.node not in awaited:
-        there = listed([clean(n) for n in sorted(awaited)]) if awaited else "none"
-        return f"the node {node} is not expected; expected: {there}."
-    if request.organizations != (_NODES,):
-        groups = listed([clean(o) for o in request.organizations]) or "none"
-        return f"it requests groups other than {_NODES}: {groups}."
-    if _USAGES[signer] not in request.usages or set(request.usages) - _HARMLESS - {_USAGES[signer]}:
-        usages = listed([clean(u) for u in request.usages]) or "none"
-        return f"its usages are {usages}, not only {_USAGES[signer]}."
-    return _wrong_names(request, awaited[request.node])
+    if from_node_itself and _NODES_GROUP not in request.groups:
+        return f"{sanitize(request.requestor)} is not in the group {_NODES_GROUP}, so it is not a node."
+    if request.node not in expected_nodes:
+        expected = (
+            join_with_and([sanitize(name) for name in sorted(expected_nodes)]) if expected_nodes else "none"
+        )
+        return f"the node {node} is not expected; expected: {expected}."
+    if request.organizations != (_NODES_GROUP,):
+        groups = join_with_and([sanitize(organization) for organization in request.organizations]) or "none"
+        return f"it requests groups other than {_NODES_GROUP}: {groups}."
+    if _USAGE_BY_SIGNER[signer] not in request.usages or set(request.usages) - _HARMLESS_USAGES - {
+        _USAGE_BY_SIGNER[signer]
+    }:
+        usages = join_with_and([sanitize(usage) for usage in request.usages]) or "none"
+        return f"its usages are {usages}, not only {_USAGE_BY_SIGNER[signer]}."
+    return _find_name_objection(request, expected_nodes[request.node])
 
 
-def _wrong_names(request: CertificateRequest, known: Collection[str]) -> str:
-    node = clean(request.node)
-    if request.signer == CLIENT:
+def _find_name_objection(request: CertificateRequest, known_names: Collection[str]) -> str:
+    node = sanitize(request.node)
+    if request.signer == CLIENT_SIGNER:
         if request.names:
-            return f"a client certificate must not name hosts, but it names {_shown(request.names)}."
+            return f"a client certificate must not name hosts, but it names {_format_names(request.names)}."
         return ""
     if not request.names:
         return f"it names neither {node} nor one of its addresses."
-    foreign = [name for name in request.names if name not in {request.node, *known}]
+    foreign = [name for name in request.names if name not in {request.node, *known_names}]
     if foreign:
-        return f"it names {_shown(foreign)}, not known to belong to {node}."
+        return f"it names {_format_names(foreign)}, not known to belong to {node}."
     return ""
 
 
-def _shown(names: Collection[str]) -> str:
-    return listed([clean(name) for name in names])
+def _format_names(names: Collection[str]) -> str:
+    return join_with_and([sanitize(name) for name in names])
 
 
 @dataclass(frozen=True, slots=True)
-class _Asked:
+class _RequestedIdentity:
     subject: str = ""
     organizations: tuple[str, ...] = ()
     names: tuple[str, ...] = ()
 
 
-def _read(request: str) -> _Asked:
+def _parse_pkcs10(request: str) -> _RequestedIdentity:
     """Parse the PKCS #10 request, which is PEM in base64. Raises ValueError."""
     from cryptography import x509  # slow to import and rarely needed
     from cryptography.exceptions import UnsupportedAlgorithm
@@ -265,29 +290,34 @@ def _read(request: str) -> _Asked:
     # Kubernetes allows common names above X.509's 64 characters. catch_warnings is not safe among threads.
     warnings.filterwarnings("ignore", "Attribute's length must be", UserWarning)
     try:
-        asked = x509.load_pem_x509_csr(base64.b64decode(request, validate=True))
+        csr = x509.load_pem_x509_csr(base64.b64decode(request, validate=True))
         # The signature proves that the requestor has the private key.
-        if not asked.is_signature_valid:
+        if not csr.is_signature_valid:
             raise ValueError("its signature does not match its key")
         try:
-            alternative = asked.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+            alt_names = csr.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
             names = [
-                str(n.value) if not isinstance(n, x509.OtherName) else "another kind of name"
-                for n in alternative
+                str(entry.value) if not isinstance(entry, x509.OtherName) else "another kind of name"
+                for entry in alt_names
             ]
         except x509.ExtensionNotFound:
             names = []
-        subjects = [str(a.value) for a in asked.subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
-        groups = [str(a.value) for a in asked.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
+        subjects = [
+            str(attribute.value) for attribute in csr.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
+        ]
+        groups = [
+            str(attribute.value)
+            for attribute in csr.subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)
+        ]
     except (binascii.Error, UnsupportedAlgorithm, x509.DuplicateExtension, TypeError) as exc:
         raise ValueError(str(exc)) from exc
     if len(subjects) != 1:
         raise ValueError(f"it has {len(subjects)} common names")
-    return _Asked(subjects[0], tuple(groups), tuple(names))
+    return _RequestedIdentity(subjects[0], tuple(groups), tuple(names))
 
 
-def _state(status: Mapping[str, Any]) -> CsrState:
-    kinds = {c.get("type") for c in dicts_at(status, "conditions")}
+def _parse_state(status: Mapping[str, Any]) -> CsrState:
+    kinds = {condition.get("type") for condition in dicts_at(status, "conditions")}
     if "Denied" in kinds:
         return CsrState.DENIED
     if "Failed" in kinds:
@@ -297,5 +327,5 @@ def _state(status: Mapping[str, Any]) -> CsrState:
     return CsrState.PENDING
 
 
-def _texts(value: Any) -> tuple[str, ...]:
+def _filter_strings(value: Any) -> tuple[str, ...]:
     return tuple(item for item in value if isinstance(item, str)) if isinstance(value, list) else ()

@@ -12,23 +12,23 @@ from typing import Any
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.openshift import etcd_pod
-from etcdtui.openshift.rights import Right, list_exec_rights
+from etcdtui.openshift.permissions import Permission, list_exec_permissions
 
 NAMESPACES = ("default", "openshift-etcd")
 """Namespaces to create it in, apart from the current one. The second belongs
 to the operator and is privileged."""
 
-LABEL, MANAGER = "app.kubernetes.io/managed-by", "etcdtui"
-OWNER = "etcdtui.io/made-by"  # the user, machine and process that created the pod
+MANAGED_BY_LABEL, MANAGER = "app.kubernetes.io/managed-by", "etcdtui"
+OWNER_ANNOTATION = "etcdtui.io/made-by"  # the user, machine and process that created the pod
 CONTAINER = "host"
-LONGEST = 6 * 3600
+MAX_LIFETIME_SECONDS = 6 * 3600
 # seconds without a keep-alive after which the pod exits, unless a job is running on the host
-SILENCE = 300
-ALIVE = "/tmp/etcdtui-alive"
-ON_HOST = ("chroot", "/host")  # prefix of commands that run on the host itself
+KEEPALIVE_TIMEOUT = 300
+KEEPALIVE_FILE = "/tmp/etcdtui-alive"
+CHROOT_PREFIX = ("chroot", "/host")  # prefix of commands that run on the host itself
 
 # busy DIRECTORY: whether a job in this directory is running.
-_BUSY = """
+_BUSY_FUNCTION = """
 busy() {
   for j in "$1"/*/; do
     if [ -f "$j/pid" ] && [ ! -f "$j/rc" ] && read -r p rest <"$j/pid" && [ -d "/proc/$p" ]; then return 0; fi
@@ -39,29 +39,29 @@ busy() {
 
 # Arguments: SECONDS JOBS. Exits after that many seconds without a keep-alive, unless a job is running: the
 # job is a process of the pod and would be killed with it.
-_LIVE = f"""{_BUSY}
-: >{ALIVE}
+_MAIN_SCRIPT = f"""{_BUSY_FUNCTION}
+: >{KEEPALIVE_FILE}
 trap 'exit 0' TERM INT
-while [ $(($(date +%s) - $(stat -c %Y {ALIVE}))) -lt "$1" ] || busy "$2"; do sleep 5 & wait $!; done
+while [ $(($(date +%s) - $(stat -c %Y {KEEPALIVE_FILE}))) -lt "$1" ] || busy "$2"; do sleep 5 & wait $!; done
 """
 
 
-def namespaces(current: str) -> tuple[str, ...]:
+def list_candidate_namespaces(current: str) -> tuple[str, ...]:
     """Return the namespaces to try, in order. The current one may belong to an application, so it is last."""
     return tuple(dict.fromkeys((*NAMESPACES, *filter(None, (current,)))))
 
 
-def pods(namespace: str) -> str:
+def build_pods_path(namespace: str) -> str:
     """Return the API path of the pods in a namespace."""
     return f"/api/v1/namespaces/{namespace}/pods"
 
 
-def typed(node: str) -> tuple[str, ...]:
+def build_oc_debug_command(node: str) -> tuple[str, ...]:
     """Return the equivalent command that a user would type."""
     return ("oc", "debug", f"node/{node}")
 
 
-def image_of(pod: Mapping[str, Any]) -> str:
+def find_etcd_image(pod: Mapping[str, Any]) -> str:
     """Return the image of the etcdctl container in the etcd pod. Raises UnexpectedOutput."""
     containers = (pod.get("spec") or {}).get("containers") or []
     for container in containers:
@@ -70,7 +70,7 @@ def image_of(pod: Mapping[str, Any]) -> str:
     raise UnexpectedOutput("Cannot create a debug pod: the etcd pod specifies no image to use.")
 
 
-def manifest(node: str, image: str, jobs: str, owner: str, mark: str) -> dict[str, Any]:
+def build_manifest(node: str, image: str, jobs_directory: str, owner: str, suffix: str) -> dict[str, Any]:
     """Return the manifest of a debug pod on ``node``.
 
     ``jobs_directory`` is etcdtui's job directory on the host, and ``suffix`` makes the name unique.
@@ -80,10 +80,10 @@ def manifest(node: str, image: str, jobs: str, owner: str, mark: str) -> dict[st
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {
-            "name": f"{name}-debug-{mark}",
-            "labels": {LABEL: MANAGER},
+            "name": f"{name}-debug-{suffix}",
+            "labels": {MANAGED_BY_LABEL: MANAGER},
             "annotations": {
-                OWNER: owner,
+                OWNER_ANNOTATION: owner,
                 "debug.openshift.io/source-resource": f"/v1, Resource=nodes/{node}",
             },
         },
@@ -93,7 +93,7 @@ def manifest(node: str, image: str, jobs: str, owner: str, mark: str) -> dict[st
             "hostPID": True,
             "hostIPC": True,
             "restartPolicy": "Never",
-            "activeDeadlineSeconds": LONGEST,
+            "activeDeadlineSeconds": MAX_LIFETIME_SECONDS,
             "terminationGracePeriodSeconds": 5,
             "automountServiceAccountToken": False,
             "enableServiceLinks": False,
@@ -103,7 +103,14 @@ def manifest(node: str, image: str, jobs: str, owner: str, mark: str) -> dict[st
                     "name": CONTAINER,
                     "image": image,
                     "imagePullPolicy": "IfNotPresent",
-                    "command": ["/bin/sh", "-c", _LIVE, "etcdtui-debug", str(SILENCE), f"/host{jobs}"],
+                    "command": [
+                        "/bin/sh",
+                        "-c",
+                        _MAIN_SCRIPT,
+                        "etcdtui-debug",
+                        str(KEEPALIVE_TIMEOUT),
+                        f"/host{jobs_directory}",
+                    ],
                     "securityContext": {"privileged": True, "runAsUser": 0},
                     "volumeMounts": [{"name": "host", "mountPath": "/host"}],
                 }
@@ -123,35 +130,39 @@ def find_unmet_selectors(pod: Mapping[str, Any], node: Mapping[str, Any]) -> lis
     return [f"{key}={value}" for key, value in selector.items() if labels.get(key) != value]
 
 
-def jobs_of(pod: Mapping[str, Any]) -> str:
+def parse_jobs_directory(pod: Mapping[str, Any]) -> str:
     """Return the job directory on the host, taken from the command of a debug pod."""
     return str(pod["spec"]["containers"][0]["command"][-1]).removeprefix("/host")
 
 
-def is_busy(jobs: str) -> tuple[str, ...]:
+def build_busy_check(jobs_directory: str) -> tuple[str, ...]:
     """Return a command for a debug pod whose exit code tells whether a job is running on the host."""
-    return ("sh", "-c", f'{_BUSY}busy "$1"', "etcdtui-busy", f"/host{jobs}")
+    return ("sh", "-c", f'{_BUSY_FUNCTION}busy "$1"', "etcdtui-busy", f"/host{jobs_directory}")
 
 
-def list_rights(namespace: str) -> tuple[Right, ...]:
+def list_permissions(namespace: str) -> tuple[Permission, ...]:
     """Return the permissions that a debug pod in a namespace needs."""
     return (
-        Right("create", "pods", namespace=namespace),
-        Right("delete", "pods", namespace=namespace),
-        *list_exec_rights(namespace),
-        Right("use", "securitycontextconstraints", "security.openshift.io", namespace, name="privileged"),
+        Permission("create", "pods", namespace=namespace),
+        Permission("delete", "pods", namespace=namespace),
+        *list_exec_permissions(namespace),
+        Permission(
+            "use", "securitycontextconstraints", "security.openshift.io", namespace, name="privileged"
+        ),
     )
 
 
-def reviews(namespace: str) -> dict[str, dict[str, Any]]:
+def build_access_reviews(namespace: str) -> dict[str, dict[str, Any]]:
     """Return an access review for each required permission, keyed by a name like "create pods/exec"."""
     return {
-        f"{right.verb} {right.resource}/{right.subresource or right.name}".rstrip("/"): right.review
-        for right in list_rights(namespace)
+        f"{permission.verb} {permission.resource}/{permission.subresource or permission.name}".rstrip(
+            "/"
+        ): permission.access_review
+        for permission in list_permissions(namespace)
     }
 
 
-def trouble(pod: Mapping[str, Any]) -> str:
+def describe_pod_failure(pod: Mapping[str, Any]) -> str:
     """Return the most specific reason why a pod is not running, or "" if there is no problem."""
     status = pod.get("status") or {}
     if status.get("phase") in ("Failed", "Succeeded"):

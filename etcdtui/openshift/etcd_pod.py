@@ -17,46 +17,48 @@ CONTAINER = "etcdctl"
 # The restore pod has no etcdctl container, but this one has the same contents.
 RESTORE_CONTAINER = "etcd"
 _CERTIFICATES = "/etc/kubernetes/static-pod-certs"
-_ABSENT = "/nonexistent"  # stands for paths that exist only on the host
+_ABSENT_PATH = "/nonexistent"  # stands for paths that exist only on the host
 
 
-def pod_on(node: str) -> str:
+def format_pod_name(node: str) -> str:
     """Return the name of the etcd pod on ``node``."""
     return f"etcd-{node}"
 
 
-def exec_words(pod: str) -> tuple[str, ...]:
+def build_exec_prefix(pod: str) -> tuple[str, ...]:
     """Return the command prefix that runs a command in this pod."""
     return ("oc", "exec", "-i", "-n", NAMESPACE, pod, "-c", CONTAINER, "--")
 
 
-def is_exec(words: Sequence[str]) -> bool:
+def has_exec_prefix(args: Sequence[str]) -> bool:
     """Return whether a command starts with the prefix from ``build_exec_prefix``."""
-    before_pod, after_pod = tuple(words[:5]), tuple(words[6:9])
+    before_pod, after_pod = tuple(args[:5]), tuple(args[6:9])
     return before_pod == ("oc", "exec", "-i", "-n", NAMESPACE) and after_pod == ("-c", CONTAINER, "--")
 
 
-def entered(words: Sequence[str]) -> str:
+def format_rsh_command(args: Sequence[str]) -> str:
     """Return the command that opens a shell in the container that an exec prefix refers to."""
-    return f"oc rsh -n {NAMESPACE} -c {CONTAINER} {words[5]}"
+    return f"oc rsh -n {NAMESPACE} -c {CONTAINER} {args[5]}"
 
 
-def of_pod(facts: HostFacts) -> HostFacts:
+def drop_host_only_facts(facts: HostFacts) -> HostFacts:
     """Remove the facts that are misleading in a pod, which sees few of the host's disks and files."""
-    return replace(facts, backup_directory="", searched=(), backup_disk=None, whole=False)
+    return replace(
+        facts, backup_directory="", searched_directories=(), backup_disk=None, has_host_access=False
+    )
 
 
-def inside(pod: str) -> Layout:
+def build_pod_layout(pod: str) -> Layout:
     """Return the paths inside the pod, for the scripts that read a host's state."""
     return Layout(
         etcd_scripts=f"{_CERTIFICATES}/configmaps/etcd-scripts",
         pod_certificates=_CERTIFICATES,
         host_certificates=_CERTIFICATES,
-        client_tools=_ABSENT,
-        backup_script=_ABSENT,
-        restore_script=_ABSENT,
-        backups=_ABSENT,
+        client_tools=_ABSENT_PATH,
+        backup_script=_ABSENT_PATH,
+        restore_script=_ABSENT_PATH,
+        backups=_ABSENT_PATH,
         other_backups="",
-        jobs=_ABSENT,
-        sudo=exec_words(pod),
+        jobs=_ABSENT_PATH,
+        sudo=build_exec_prefix(pod),
     )

@@ -17,34 +17,34 @@ def value_at(value: Any, *path: str) -> Any:
 
 
 def dict_at(value: Any, *path: str) -> Mapping[str, Any]:
-    found = value_at(value, *path)
-    return found if isinstance(found, dict) else {}
+    result = value_at(value, *path)
+    return result if isinstance(result, dict) else {}
 
 
 def dicts_at(value: Any, *path: str) -> list[Mapping[str, Any]]:
-    found = value_at(value, *path)
-    return [item for item in found if isinstance(item, dict)] if isinstance(found, list | tuple) else []
+    result = value_at(value, *path)
+    return [item for item in result if isinstance(item, dict)] if isinstance(result, list | tuple) else []
 
 
 def text_at(value: Any, *path: str) -> str:
-    found = value_at(value, *path)
-    return found if isinstance(found, str) else ""
+    result = value_at(value, *path)
+    return result if isinstance(result, str) else ""
 
 
 def count_at(value: Any, *path: str) -> int:
-    found = value_at(value, *path)
-    return max(0, found) if type(found) is int else 0
+    result = value_at(value, *path)
+    return max(0, result) if type(result) is int else 0
 
 
-def moment(value: Any) -> float | None:
+def parse_timestamp(value: Any) -> float | None:
     """Parse an RFC 3339 time into epoch seconds. Return None if it is invalid."""
     if not isinstance(value, str) or len(value) > 40:
         return None
     try:
-        when = datetime.fromisoformat(value)
+        parsed = datetime.fromisoformat(value)
     except ValueError:
         return None
     try:
-        return (when if when.tzinfo else when.replace(tzinfo=UTC)).timestamp()
+        return (parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp()
     except (OverflowError, ValueError):
         return None

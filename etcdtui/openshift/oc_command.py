@@ -12,11 +12,11 @@ from etcdtui.openshift.json_values import dicts_at, text_at
 
 Verb = Literal["get", "create", "patch", "replace", "delete"]
 
-_PATH = re.compile(
+_API_PATH_PATTERN = re.compile(
     r"/(?:api/v1|apis/(?P<group>[^/]+)/[^/]+)(?:/namespaces/(?P<namespace>[^/]+))?"
     r"/(?P<plural>[^/]+)(?:/(?P<name>[^/]+)(?:/(?P<part>[^/]+))?)?\Z"
 )
-_KINDS = {
+_KIND_BY_PLURAL = {
     "certificatesigningrequests": "csr",
     "etcds": "etcd",
     "kubeapiservers": "kubeapiserver",
@@ -35,52 +35,69 @@ class Target:
     kind: str
     namespace: str = ""
     name: str = ""
-    part: str = ""
+    subresource: str = ""
 
     def __str__(self) -> str:
         return f"{self.kind}/{self.name}" if self.name else self.kind
 
 
-def target(path: str) -> Target:
+def parse_target(path: str) -> Target:
     """Parse an API path; for an unknown form the path itself is the kind."""
-    match = _PATH.match(path)
+    match = _API_PATH_PATTERN.match(path)
     if match is None:
         return Target(path)
     plural, group = match["plural"], match["group"]
-    kind = _KINDS.get(plural) or (f"{plural}.{group}" if group else plural)
+    kind = _KIND_BY_PLURAL.get(plural) or (f"{plural}.{group}" if group else plural)
     return Target(kind, match["namespace"] or "", match["name"] or "", match["part"] or "")
 
 
-def named(path: str, body: Mapping[str, Any] | None = None) -> str:
+def format_object_name(path: str, body: Mapping[str, Any] | None = None) -> str:
     """Return ``kind/name`` of the object being written, for messages. A new object's name comes from
     ``body``.
     """
-    known = target(path)
-    return f"{known.kind}/{known.name or text_at(body, 'metadata', 'name')}".rstrip("/")
+    api_target = parse_target(path)
+    return f"{api_target.kind}/{api_target.name or text_at(body, 'metadata', 'name')}".rstrip("/")
 
 
-def command(
-    verb: Verb, path: str, body: Mapping[str, Any] | None = None, *, dry: bool = False
+def build_oc_command(
+    verb: Verb, path: str, body: Mapping[str, Any] | None = None, *, dry_run: bool = False
 ) -> tuple[str, ...]:
     """Return the equivalent command line, without the contents of secrets."""
-    known = target(path)
-    where = ("-n", known.namespace) if known.namespace else ()
-    tried = ("--dry-run=server",) if dry else ()
-    if known.part == "approval":
-        return ("oc", "adm", "certificate", _decision(body), known.name)
+    api_target = parse_target(path)
+    namespace_args = ("-n", api_target.namespace) if api_target.namespace else ()
+    dry_run_args = ("--dry-run=server",) if dry_run else ()
+    if api_target.subresource == "approval":
+        return ("oc", "adm", "certificate", _parse_csr_decision(body), api_target.name)
     match verb:
         case "patch":
-            shown = "…" if known.kind == "secret" else json.dumps(body)
-            return ("oc", "patch", str(known), *where, "--type=merge", "-p", shown, *tried)
+            patch = "…" if api_target.kind == "secret" else json.dumps(body)
+            return (
+                "oc",
+                "patch",
+                str(api_target),
+                *namespace_args,
+                "--type=merge",
+                "-p",
+                patch,
+                *dry_run_args,
+            )
         case "delete":
-            return ("oc", "delete", known.kind, *where, known.name, "--wait=false", *tried)
+            return (
+                "oc",
+                "delete",
+                api_target.kind,
+                *namespace_args,
+                api_target.name,
+                "--wait=false",
+                *dry_run_args,
+            )
         case "create" | "replace":
-            name = known.name or text_at(body, "metadata", "name") or "new"
-            return ("oc", verb, *where, "-f", f"{name}.yaml", *tried)
+            name = api_target.name or text_at(body, "metadata", "name") or "new"
+            return ("oc", verb, *namespace_args, "-f", f"{name}.yaml", *dry_run_args)
         case "get":
-            return ("oc", "get", str(known), *where, "-o", "json")
+            return ("oc", "get", str(api_target), *namespace_args, "-o", "json")
 
 
-def _decision(body: Mapping[str, Any] | None) -> str:
-    denied = any(one.get("type") == "Denied" for one in dicts_at(body, "status", "conditions"))
+def _parse_csr_decision(body: Mapping[str, Any] | None) -> str:
+    denied = any(condition.get("type") == "Denied" for condition in dicts_at(body, "status", "conditions"))
     return "deny" if denied else "approve"

@@ -9,44 +9,44 @@ from typing import Any
 
 from etcdtui.openshift.api_objects import NAMESPACE, parse_conditions
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, text_at
-from etcdtui.text import clean, counted, listed
+from etcdtui.text import format_count, join_with_and, sanitize
 
-OPERATORS = {
+OPERATOR_PATHS = {
     name: f"/apis/operator.openshift.io/v1/{name}s/cluster"
     for name in ("etcd", "kubeapiserver", "kubecontrollermanager", "kubescheduler")
 }
 """Resources by their name in ``oc patch``, in the order of the rollouts after a restore."""
 
-SECRETS = f"/api/v1/namespaces/{NAMESPACE}/secrets"
+SECRETS_PATH = f"/api/v1/namespaces/{NAMESPACE}/secrets"
 
-_AT = re.compile(r"(\d{1,4}) nodes? (?:are|is) at revision (\d{1,9})")
-_AHEAD = re.compile(r"0 nodes have achieved new revision (\d{1,9})")
+_AT_REVISION_PATTERN = re.compile(r"(\d{1,4}) nodes? (?:are|is) at revision (\d{1,9})")
+_NEW_REVISION_PATTERN = re.compile(r"0 nodes have achieved new revision (\d{1,9})")
 
-NO_DEFRAGMENTATION = "/api/v1/namespaces/openshift-etcd-operator/configmaps/etcd-disable-defrag"
+DISABLE_DEFRAG_PATH = "/api/v1/namespaces/openshift-etcd-operator/configmaps/etcd-disable-defrag"
 """The etcd operator does not defragment while this ConfigMap exists."""
 
 
 # -- secrets of a node
 
 
-def secret_names(node: str) -> tuple[str, str, str]:
+def list_node_secret_names(node: str) -> tuple[str, str, str]:
     """Return the names of the secrets that the operator creates for etcd on one node."""
     return f"etcd-peer-{node}", f"etcd-serving-{node}", f"etcd-serving-metrics-{node}"
 
 
-def secret_path(name: str) -> str:
-    return f"{SECRETS}/{name}"
+def build_secret_path(name: str) -> str:
+    return f"{SECRETS_PATH}/{name}"
 
 
 # -- forced rollouts
 
 
-def redeployment(reason: str) -> dict[str, Any]:
+def build_redeployment_patch(reason: str) -> dict[str, Any]:
     """Return the merge patch that forces a new rollout. Repeating the same reason has no effect."""
     return {"spec": {"forceRedeploymentReason": reason}}
 
 
-def redeployment_reason(resource: Mapping[str, Any]) -> str:
+def get_redeployment_reason(resource: Mapping[str, Any]) -> str:
     """Return the reason of the last forced rollout, or "" if there was none."""
     return text_at(resource, "spec", "forceRedeploymentReason")
 
@@ -61,11 +61,11 @@ class NodeRevision:
     name: str
     current: int
     target: int = 0
-    failed: str = ""
+    error: str = ""
 
 
 @dataclass(frozen=True, slots=True)
-class Rollout:
+class OperatorRollout:
     """The progress of an operator's rollout.
 
     ``nodes_by_revision`` counts the nodes as the message of NodeInstallerProgressing does, which may be
@@ -74,70 +74,88 @@ class Rollout:
 
     latest: int
     nodes: tuple[NodeRevision, ...]
-    counted: Mapping[int, int]
+    nodes_by_revision: Mapping[int, int]
     settled: bool | None
     message: str = ""
 
     @property
-    def done(self) -> bool:
+    def is_complete(self) -> bool:
         """Whether all sources agree that every node runs the latest revision."""
-        behind = any(n.current != self.latest or n.target not in (0, self.latest) for n in self.nodes)
-        told = not self.counted or set(self.counted) == {self.latest}
-        return bool(self.settled) and bool(self.nodes) and told and not behind
+        behind = any(
+            node.current != self.latest or node.target not in (0, self.latest) for node in self.nodes
+        )
+        message_agrees = not self.nodes_by_revision or set(self.nodes_by_revision) == {self.latest}
+        return bool(self.settled) and bool(self.nodes) and message_agrees and not behind
 
     @property
-    def sentence(self) -> str:
+    def description(self) -> str:
         if not self.nodes:
-            text = f": {clean(self.message, 160)}" if self.message else ""
+            text = f": {sanitize(self.message, 160)}" if self.message else ""
             return f"The operator reports no nodes yet{text}."
-        there = [n for n in self.nodes if n.current == self.latest]
-        if self.done:
-            return f"All {counted(len(self.nodes), 'node')} are at revision {self.latest}."
-        going = [
-            f"{clean(n.name)} is updating from {n.current or 'none'} to {n.target}"
-            if n.target and n.target != n.current
-            else f"{clean(n.name)} is at {n.current or 'none'}"
-            for n in self.nodes
-            if n.current != self.latest
+        up_to_date = [node for node in self.nodes if node.current == self.latest]
+        if self.is_complete:
+            return f"All {format_count(len(self.nodes), 'node')} are at revision {self.latest}."
+        pending = [
+            f"{sanitize(node.name)} is updating from {node.current or 'none'} to {node.target}"
+            if node.target and node.target != node.current
+            else f"{sanitize(node.name)} is at {node.current or 'none'}"
+            for node in self.nodes
+            if node.current != self.latest
         ]
-        text = f"{len(there)} of {counted(len(self.nodes), 'node')} at revision {self.latest}"
-        if not going:
+        text = f"{len(up_to_date)} of {format_count(len(self.nodes), 'node')} at revision {self.latest}"
+        if not pending:
             return f"{text}. The operator has not finished yet."
-        failed = [f" On {clean(n.name)} it failed: {clean(n.failed, 200)}." for n in self.nodes if n.failed]
-        return f"{text}; {listed(going)}.{''.join(failed)}"
+        failures = [
+            f" On {sanitize(node.name)} it failed: {sanitize(node.error, 200)}."
+            for node in self.nodes
+            if node.error
+        ]
+        return f"{text}; {join_with_and(pending)}.{''.join(failures)}"
 
 
-def parse_rollout(resource: Mapping[str, Any]) -> Rollout:
+def parse_rollout(resource: Mapping[str, Any]) -> OperatorRollout:
     """Parse the resource of one of the four operators. Missing and invalid values are skipped."""
     status = dict_at(resource, "status")
     condition = next(
-        (c for c in parse_conditions(dict(resource)) if c.type == "NodeInstallerProgressing"), None
+        (
+            candidate
+            for candidate in parse_conditions(dict(resource))
+            if candidate.type == "NodeInstallerProgressing"
+        ),
+        None,
     )
     items = dicts_at(status, "nodeStatuses")
     message = condition.message if condition else ""
     settled: bool | None = None
     if condition:
         settled = condition.status == "False" and condition.reason == "AllNodesAtLatestRevision"
-    return Rollout(
+    return OperatorRollout(
         latest=count_at(status, "latestAvailableRevision"),
-        nodes=tuple(_node(item) for item in items if isinstance(item.get("nodeName"), str)),
-        counted=revisions(message),
+        nodes=tuple(_parse_node_revision(item) for item in items if isinstance(item.get("nodeName"), str)),
+        nodes_by_revision=parse_revision_counts(message),
         settled=settled,
         message=message,
     )
 
 
-def revisions(message: str) -> dict[int, int]:
+def parse_revision_counts(message: str) -> dict[int, int]:
     """Parse ``2 nodes are at revision 6; 1 nodes are at revision 7`` as {6: 2, 7: 1}."""
-    found = {int(revision): int(nodes) for nodes, revision in _AT.findall(message)}
-    return found | {int(revision): 0 for revision in _AHEAD.findall(message) if int(revision) not in found}
+    counts = {int(revision): int(nodes) for nodes, revision in _AT_REVISION_PATTERN.findall(message)}
+    return counts | {
+        int(revision): 0 for revision in _NEW_REVISION_PATTERN.findall(message) if int(revision) not in counts
+    }
 
 
-def _node(item: Mapping[str, Any]) -> NodeRevision:
+def _parse_node_revision(item: Mapping[str, Any]) -> NodeRevision:
     current, target = count_at(item, "currentRevision"), count_at(item, "targetRevision")
-    failed = count_at(item, "lastFailedRevision")
+    failed_revision = count_at(item, "lastFailedRevision")
     errors = item.get("lastFailedRevisionErrors")
-    said = " ".join(str(e) for e in errors) if isinstance(errors, list) else ""
+    error_text = " ".join(str(error) for error in errors) if isinstance(errors, list) else ""
     # A failure of an earlier revision is outdated.
-    live = failed > current and (not target or failed >= target)
-    return NodeRevision(item["nodeName"], current, target, (said or f"revision {failed}") if live else "")
+    is_current_failure = failed_revision > current and (not target or failed_revision >= target)
+    return NodeRevision(
+        item["nodeName"],
+        current,
+        target,
+        (error_text or f"revision {failed_revision}") if is_current_failure else "",
+    )

@@ -11,23 +11,23 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.openshift.json_values import moment, text_at
+from etcdtui.openshift.json_values import parse_timestamp, text_at
 from etcdtui.openshift.paths import Layout
 
-NETWORK = "/apis/config.openshift.io/v1/networks/cluster"
+NETWORK_PATH = "/apis/config.openshift.io/v1/networks/cluster"
 NETWORK_KEY = "/kubernetes.io/config.openshift.io/networks/cluster"  # the same in etcd, as JSON
-OVN = "OVNKubernetes"
+OVN_NETWORK_TYPE = "OVNKubernetes"
 NAMESPACE = "openshift-ovn-kubernetes"
-PODS = f"/api/v1/namespaces/{NAMESPACE}/pods"
-CONTROL, NODE = "ovnkube-control-plane", "ovnkube-node"
-DATABASES = "/var/lib/ovn-ic/etc"
+PODS_PATH = f"/api/v1/namespaces/{NAMESPACE}/pods"
+CONTROL_PLANE_APP, NODE_APP = "ovnkube-control-plane", "ovnkube-node"
+DATABASE_DIRECTORY = "/var/lib/ovn-ic/etc"
 SERVICES = "ovs-vswitchd ovsdb-server"
-OTHERS = "$(oc get nodes -l !node-role.kubernetes.io/master -o name | cut -d/ -f2)"
+WORKER_NODES_EXPRESSION = "$(oc get nodes -l !node-role.kubernetes.io/master -o name | cut -d/ -f2)"
 """Shell expression for the names of all nodes outside the control plane."""
 
 
 @dataclass(frozen=True, slots=True)
-class Pod:
+class OvnPod:
     """A pod of OVN-Kubernetes. ``created`` is in epoch seconds, or 0 if unknown."""
 
     name: str
@@ -38,23 +38,23 @@ class Pod:
 
     @property
     def path(self) -> str:
-        return f"{PODS}/{self.name}"
+        return f"{PODS_PATH}/{self.name}"
 
 
-def network_of(resource: Any) -> str:
+def get_network_type(resource: Any) -> str:
     """Return the network type in network.config/cluster, or "" if it is missing."""
     return text_at(resource, "status", "networkType") or text_at(resource, "spec", "networkType")
 
 
-def parse_network(said: str) -> str:
+def parse_network_type(stored_json: str) -> str:
     """Return the network type from the JSON that etcd stores for network.config/cluster."""
     try:
-        return network_of(json.loads(said))
+        return get_network_type(json.loads(stored_json))
     except ValueError:
         return ""
 
 
-def parse_pods(items: Iterable[Mapping[str, Any]], app: str) -> tuple[Pod, ...]:
+def parse_pods(items: Iterable[Mapping[str, Any]], app: str) -> tuple[OvnPod, ...]:
     """Parse the pods that have this ``app`` label."""
     pods = []
     for item in items:
@@ -62,33 +62,33 @@ def parse_pods(items: Iterable[Mapping[str, Any]], app: str) -> tuple[Pod, ...]:
         if (meta.get("labels") or {}).get("app") != app:
             continue
         ready = any(
-            one.get("type") == "Ready" and one.get("status") == "True"
-            for one in status.get("conditions") or ()
+            condition.get("type") == "Ready" and condition.get("status") == "True"
+            for condition in status.get("conditions") or ()
         )
-        created = moment(meta.get("creationTimestamp")) or 0.0
+        created = parse_timestamp(meta.get("creationTimestamp")) or 0.0
         ready = ready and not meta.get("deletionTimestamp")
         pods.append(
-            Pod(str(meta.get("name")), str(meta.get("uid")), str(spec.get("nodeName")), created, ready)
+            OvnPod(str(meta.get("name")), str(meta.get("uid")), str(spec.get("nodeName")), created, ready)
         )
     return tuple(pods)
 
 
-def reset(layout: Layout) -> tuple[str, ...]:
+def build_reset_command(layout: Layout) -> tuple[str, ...]:
     """Return the command that deletes a node's databases and restarts Open vSwitch. It is safe to repeat."""
-    command = f"rm -f {layout.at(DATABASES)}/*.db && systemctl restart {SERVICES}"
+    command = f"rm -f {layout.resolve(DATABASE_DIRECTORY)}/*.db && systemctl restart {SERVICES}"
     return (*layout.sudo, "sh", "-c", command)
 
 
-def delete_pod(node: str) -> str:
+def format_delete_pod_command(node: str) -> str:
     """Return the command that deletes the pod of one node, so that a new one starts."""
-    select = f"--field-selector=spec.nodeName=={node}"
-    return f"oc -n {NAMESPACE} delete pod -l app={NODE} {select}"
+    selector = f"--field-selector=spec.nodeName=={node}"
+    return f"oc -n {NAMESPACE} delete pod -l app={NODE_APP} {selector}"
 
 
-def by_hand(nodes: str) -> str:
+def format_manual_cleanup_command(nodes: str) -> str:
     """Return a shell loop that resets the databases and deletes the pod on each node in turn.
 
     ``nodes`` is a shell expression for their names.
     """
-    there = f"sudo rm -f {DATABASES}/*.db && sudo systemctl restart {SERVICES}"
-    return f'for n in {nodes}; do ssh core@$n "{there}"; {delete_pod("$n")}; done'
+    remote_command = f"sudo rm -f {DATABASE_DIRECTORY}/*.db && sudo systemctl restart {SERVICES}"
+    return f'for n in {nodes}; do ssh core@$n "{remote_command}"; {format_delete_pod_command("$n")}; done'

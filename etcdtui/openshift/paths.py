@@ -30,34 +30,34 @@ class Layout:
     jobs: str = "/var/tmp/etcdtui"
     sudo: tuple[str, ...] = ("sudo", "-n")
 
-    def at(self, path: str) -> str:
+    def resolve(self, path: str) -> str:
         """Return ``path`` below this host's root."""
         return f"{self.root}{path}" if self.root else path
 
-    def old_data(self, name: str, *, within: bool = False) -> str:
+    def build_old_data_path(self, name: str, *, inside_data_directory: bool = False) -> str:
         """Return a path for etcd's old data, next to the data directory, which must be empty for a restore.
 
         Pass ``inside_data_directory`` if that directory is a mount point, because moving the data out would
         copy gigabytes.
         """
-        return f"{self.at(self.data)}{'/member-' if within else '-'}{name}"
+        return f"{self.resolve(self.data)}{'/member-' if inside_data_directory else '-'}{name}"
 
     @property
-    def searched(self) -> tuple[str, ...]:
+    def backup_search_paths(self) -> tuple[str, ...]:
         """The directories that are searched for backups, one level deep, without duplicates."""
         other = self.other_backups
-        known = other in ("", self.backups) or posixpath.dirname(other) == self.backups
-        if known:
-            return (self.at(self.backups),)
-        return self.at(self.backups), self.at(other)
+        already_covered = other in ("", self.backups) or posixpath.dirname(other) == self.backups
+        if already_covered:
+            return (self.resolve(self.backups),)
+        return self.resolve(self.backups), self.resolve(other)
 
     @property
     def etcd_env(self) -> str:
-        return self.at(f"{self.etcd_scripts}/etcd.env")
+        return self.resolve(f"{self.etcd_scripts}/etcd.env")
 
     @property
     def common_tools(self) -> str:
-        return self.at(f"{self.etcd_scripts}/etcd-common-tools")
+        return self.resolve(f"{self.etcd_scripts}/etcd-common-tools")
 
 
 PATH_FIELDS = tuple(f.name for f in fields(Layout) if f.name != "sudo")

@@ -5,59 +5,70 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from etcdtui.etcd.log_signatures import recognise, spoken
-from etcdtui.model.cluster.probe import ContainerSeen
-from etcdtui.openshift.host.etcd_startup import own_url, startup
-from etcdtui.openshift.host.probe_output import SHOWN, speaking
-from etcdtui.openshift.json_values import moment
-from etcdtui.text import clean
+from etcdtui.etcd.log_signatures import extract_message, find_signatures
+from etcdtui.model.cluster.probe import ContainerInfo
+from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
+from etcdtui.openshift.host.probe_output import MAX_DISPLAYED_LOG_LINES, drop_stale_signatures
+from etcdtui.openshift.json_values import parse_timestamp
+from etcdtui.text import sanitize
 
-NAME = "etcd"
-LINES = 2000
+CONTAINER_NAME = "etcd"
+MAX_REQUESTED_LOG_LINES = 2000
 
 
-def queries() -> tuple[tuple[tuple[str, str], ...], tuple[tuple[str, str], ...]]:
+def build_log_queries() -> tuple[tuple[tuple[str, str], ...], tuple[tuple[str, str], ...]]:
     """Return the queries for the log of the current container and of the previous one."""
-    now = (("container", NAME), ("tailLines", str(LINES)))
-    return now, (*now, ("previous", "true"))
+    current = (("container", CONTAINER_NAME), ("tailLines", str(MAX_REQUESTED_LOG_LINES)))
+    return current, (*current, ("previous", "true"))
 
 
-def containers_of(pod: Mapping[str, Any], logs: Sequence[str], now: float) -> tuple[ContainerSeen, ...]:
+def parse_pod_containers(
+    pod: Mapping[str, Any], logs: Sequence[str], now: float
+) -> tuple[ContainerInfo, ...]:
     """Return etcd's containers, newest first.
 
     ``logs`` are the responses to ``build_log_queries``, and ``now`` is in epoch seconds.
     """
     statuses = (pod.get("status") or {}).get("containerStatuses") or []
-    container = next((status for status in statuses if status.get("name") == NAME), None)
+    container = next((status for status in statuses if status.get("name") == CONTAINER_NAME), None)
     if container is None:
         return ()
-    state, before = container.get("state") or {}, (container.get("lastState") or {}).get("terminated")
-    attempt, current, former = int(container.get("restartCount") or 0), logs[0], logs[1]
+    state, last_terminated = (
+        container.get("state") or {},
+        (container.get("lastState") or {}).get("terminated"),
+    )
+    attempt, current_log, previous_log = int(container.get("restartCount") or 0), logs[0], logs[1]
     containers = []
     # No current container: the previous one is the newest, and has the log
     if "waiting" in state:
-        former = current or former
+        previous_log = current_log or previous_log
     else:
-        ended = state.get("terminated")
+        terminated = state.get("terminated")
         running = {"containerID": container.get("containerID", ""), **(state.get("running") or {})}
-        containers.append(_container(ended or running, current, attempt, now, ended is None))
-    if before:
-        containers.append(_container(before, former, max(0, attempt - 1), now, running=False))
-    return speaking(tuple(containers), now)
+        containers.append(
+            _parse_container(terminated or running, current_log, attempt, now, terminated is None)
+        )
+    if last_terminated:
+        containers.append(
+            _parse_container(last_terminated, previous_log, max(0, attempt - 1), now, running=False)
+        )
+    return drop_stale_signatures(tuple(containers), now)
 
 
-def _container(state: Mapping[str, Any], log: str, attempt: int, now: float, running: bool) -> ContainerSeen:
+def _parse_container(
+    state: Mapping[str, Any], log: str, attempt: int, now: float, running: bool
+) -> ContainerInfo:
     lines = [line for line in log.splitlines() if line.strip()]
     code = state.get("exitCode")
-    return ContainerSeen(
-        id=clean(str(state.get("containerID", "")).rpartition("/")[2], 64),
+    return ContainerInfo(
+        id=sanitize(str(state.get("containerID", "")).rpartition("/")[2], 64),
         state="running" if running else "exited",
         attempt=attempt,
         exit_code=None if running or not isinstance(code, int) else code,
-        started=moment(state.get("startedAt")),
-        reason=clean(str(state.get("reason") or ""), 60),
-        last_lines=tuple(clean(spoken(line), 300) for line in lines[-SHOWN:]),
-        signatures=recognise(lines, running=running, now=now),
-        startup=startup(lines),
-        peer_url=clean(own_url(lines), 200),
+        started=parse_timestamp(state.get("startedAt")),
+        reason=sanitize(str(state.get("reason") or ""), 60),
+        last_lines=tuple(sanitize(extract_message(line), 300) for line in lines[-MAX_DISPLAYED_LOG_LINES:]),
+        signatures=find_signatures(lines, running=running, now=now),
+        startup=parse_startup_phase(lines),
+        peer_url=sanitize(parse_own_peer_url(lines), 200),
     )

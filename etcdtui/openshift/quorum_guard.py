@@ -8,30 +8,30 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from etcdtui.model.cluster.platform import GUARD_OVERRIDE
+from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE
 from etcdtui.openshift.json_values import value_at
 
-GUARD = GUARD_OVERRIDE
+OVERRIDE_KEY = QUORUM_GUARD_OVERRIDE
 
 
-def off() -> dict[str, Any]:
+def build_disable_patch() -> dict[str, Any]:
     """Return the merge patch that disables the quorum guard. Other overrides are kept."""
-    return {"spec": {"unsupportedConfigOverrides": {GUARD: True}}}
+    return {"spec": {"unsupportedConfigOverrides": {OVERRIDE_KEY: True}}}
 
 
-def on(present: Any) -> dict[str, Any]:
+def build_enable_patch(current_overrides: Any) -> dict[str, Any]:
     """Return the merge patch that enables the quorum guard again. Other overrides are kept."""
-    others = isinstance(present, dict) and set(present) - {GUARD}
-    return {"spec": {"unsupportedConfigOverrides": {GUARD: None} if others else None}}
+    has_other_overrides = isinstance(current_overrides, dict) and set(current_overrides) - {OVERRIDE_KEY}
+    return {"spec": {"unsupportedConfigOverrides": {OVERRIDE_KEY: None} if has_other_overrides else None}}
 
 
-def overrides(etcd: Mapping[str, Any]) -> Any:
+def get_overrides(etcd: Mapping[str, Any]) -> Any:
     """Return all overrides in the operator's resource."""
     return value_at(etcd, "spec", "unsupportedConfigOverrides")
 
 
-def is_off(etcd: Mapping[str, Any]) -> bool:
+def is_disabled(etcd: Mapping[str, Any]) -> bool:
     """Return whether the quorum guard is disabled in the operator's resource."""
-    found = overrides(etcd)
+    current_overrides = get_overrides(etcd)
     # The operator accepts the string as well.
-    return isinstance(found, dict) and found.get(GUARD) in (True, "true")
+    return isinstance(current_overrides, dict) and current_overrides.get(OVERRIDE_KEY) in (True, "true")

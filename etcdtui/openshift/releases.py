@@ -9,16 +9,16 @@ import re
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.openshift.csrs import V1, V1BETA1
+from etcdtui.openshift.csrs import V1_PATH, V1BETA1_PATH
 
-MARK = "Created by cluster-etcd-operator"
+OPERATOR_SCRIPT_MARKER = "Created by cluster-etcd-operator"
 
-RESTORE = "cluster-restore.sh"
-DISABLE, QUORUM_RESTORE = "disable-etcd.sh", "quorum-restore.sh"
+RESTORE_SCRIPT_NAME = "cluster-restore.sh"
+DISABLE_SCRIPT_NAME, QUORUM_RESTORE_SCRIPT_NAME = "disable-etcd.sh", "quorum-restore.sh"
 
-OLDEST = (4, 5)  # earlier releases are not supported
-GUARD_SINCE = (4, 10)
-V1_SINCE = (4, 6)
+OLDEST_SUPPORTED = (4, 5)  # earlier releases are not supported
+QUORUM_GUARD_SINCE = (4, 10)
+CSR_V1_SINCE = (4, 6)
 OVN_PER_NODE_SINCE = (4, 14)
 DELAYED_CERTIFICATES_SINCE = (4, 17)
 
@@ -32,7 +32,7 @@ class RestoreScriptVariant(StrEnum):
     ETCD_ONLY = "4.18 and newer"
 
 
-class Bump(StrEnum):
+class RevisionBump(StrEnum):
     """Whether a restore raises the revision, which makes watchers list everything again."""
 
     NEVER = "never"
@@ -40,99 +40,103 @@ class Bump(StrEnum):
     ALWAYS = "always"
 
 
-class Ovn(StrEnum):
+class OvnCleanup(StrEnum):
     """Documented treatment of OVN-Kubernetes after a restore; the value names the releases."""
 
-    BY_DOCUMENT = "4.11 to 4.13"  # separate steps in the documentation, not implemented here
+    MANUAL = "4.11 to 4.13"  # separate steps in the documentation, not implemented here
     PER_NODE = "4.14 to 4.17"
 
 
 @dataclass(frozen=True, slots=True)
-class RestoreScript:
+class RestoreScriptTraits:
     """What a cluster-restore.sh does.
 
     ``containers`` are those it waits for, in order. ``stops_all_pods`` is True if it stops all four static
     pods, not only etcd's.
     """
 
-    way: RestoreScriptVariant
-    stops_all: bool
-    bump: Bump
+    variant: RestoreScriptVariant
+    stops_all_pods: bool
+    bump: RevisionBump
     containers: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Release:
+class ReleaseFeatures:
     """Known features of a platform; None or empty if its release is unknown."""
 
-    guard: bool | None = None  # the operator's quorum guard must be disabled to replace a member
-    secrets: bool | None = None  # three secrets of the node must be deleted to replace its member
-    csrs: str = ""  # API path of certificate signing requests
+    has_quorum_guard: bool | None = None  # the operator's quorum guard must be disabled to replace a member
+    needs_secret_deletion: bool | None = (
+        None  # three secrets of the node must be deleted to replace its member
+    )
+    csr_path: str = ""  # API path of certificate signing requests
     rollout_delays_certificates: bool = False  # the operator issues none until its rollout has ended
 
 
-def recognise(version: str) -> Release:
+def get_release_features(version: str) -> ReleaseFeatures:
     """Return the features of a release. ``version`` comes from ClusterVersion, and is empty if unknown."""
-    release = _release(version)
-    if release is None or release < OLDEST:
-        return Release()
-    csrs = V1 if release >= V1_SINCE else V1BETA1
-    return Release(release >= GUARD_SINCE, True, csrs, release >= DELAYED_CERTIFICATES_SINCE)
+    release = _parse_release(version)
+    if release is None or release < OLDEST_SUPPORTED:
+        return ReleaseFeatures()
+    csr_path = V1_PATH if release >= CSR_V1_SINCE else V1BETA1_PATH
+    return ReleaseFeatures(
+        release >= QUORUM_GUARD_SINCE, True, csr_path, release >= DELAYED_CERTIFICATES_SINCE
+    )
 
 
-def ovn(version: str, way: RestoreScriptVariant) -> Ovn | None:
+def choose_ovn_cleanup(version: str, variant: RestoreScriptVariant) -> OvnCleanup | None:
     """Return the OVN cleanup that a restore needs, or None if it needs none.
 
     The variant of cluster-restore.sh decides whether one is needed, and the release, if known, decides which.
     """
-    release = _release(version)
-    if way is not RestoreScriptVariant.ETCD_FIRST:
+    release = _parse_release(version)
+    if variant is not RestoreScriptVariant.ETCD_FIRST:
         return None
-    return Ovn.PER_NODE if release and release >= OVN_PER_NODE_SINCE else Ovn.BY_DOCUMENT
+    return OvnCleanup.PER_NODE if release and release >= OVN_PER_NODE_SINCE else OvnCleanup.MANUAL
 
 
-def parse_restore(text: str) -> RestoreScript | None:
+def parse_restore_script(text: str) -> RestoreScriptTraits | None:
     """Derive what a cluster-restore.sh does from its commands. Return None if they match no known release."""
-    code = _code(text)
-    containers = _containers(code)
-    stops_all, checks = "kube-apiserver" in containers, _checks(code)
+    code = _strip_comments(text)
+    containers = _parse_awaited_containers(code)
+    stops_all, checks_snapshot = "kube-apiserver" in containers, _has_snapshot_check(code)
     if "etcd" not in containers:
         return None
-    switched = "ETCD_ETCDCTL_RESTORE" in code or "etcd-readyz" in containers
-    match stops_all, checks, switched:
+    has_newer_features = "ETCD_ETCDCTL_RESTORE" in code or "etcd-readyz" in containers
+    match stops_all, checks_snapshot, has_newer_features:
         case True, False, False:
-            way = RestoreScriptVariant.ALL_UNCHECKED
+            variant = RestoreScriptVariant.ALL_UNCHECKED
         case True, True, False:
-            way = RestoreScriptVariant.ALL_CHECKED
+            variant = RestoreScriptVariant.ALL_CHECKED
         case True, True, True:
-            way = RestoreScriptVariant.ETCD_FIRST
+            variant = RestoreScriptVariant.ETCD_FIRST
         case False, True, True:
-            way = RestoreScriptVariant.ETCD_ONLY
+            variant = RestoreScriptVariant.ETCD_ONLY
         case _:
             return None
-    bump = Bump.ON_REQUEST if "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP" in code else Bump.NEVER
-    if way is RestoreScriptVariant.ETCD_ONLY and bump is Bump.NEVER:
-        bump = Bump.ALWAYS
-    return RestoreScript(way, stops_all, bump, containers)
+    bump = RevisionBump.ON_REQUEST if "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP" in code else RevisionBump.NEVER
+    if variant is RestoreScriptVariant.ETCD_ONLY and bump is RevisionBump.NEVER:
+        bump = RevisionBump.ALWAYS
+    return RestoreScriptTraits(variant, stops_all, bump, containers)
 
 
-def _release(version: str) -> tuple[int, int] | None:
+def _parse_release(version: str) -> tuple[int, int] | None:
     match = re.match(r"v?(\d{1,3})\.(\d{1,3})(?:[.\-+]|\Z)", version)
     return (int(match[1]), int(match[2])) if match else None
 
 
-def _code(text: str) -> str:
+def _strip_comments(text: str) -> str:
     """Remove the comments, which do not necessarily match the commands."""
     return "\n".join(line for line in text.splitlines() if not line.lstrip().startswith("#"))
 
 
-def _checks(code: str) -> bool:
+def _has_snapshot_check(code: str) -> bool:
     return "check_snapshot_status" in code or "snapshot status" in code
 
 
-def _containers(code: str) -> tuple[str, ...]:
+def _parse_awaited_containers(code: str) -> tuple[str, ...]:
     """Return the names in a list …_CONTAINERS=(…), or in the arguments of wait_for_containers_to_stop."""
     lists = re.findall(r"\w*CONTAINERS=\(([^)]*)\)", code)
     lists += re.findall(r"^\s*wait_for_containers_to_stop((?: [a-z][a-z0-9-]*)+)\s*$", code, re.MULTILINE)
-    names = (word.strip("\"'") for one in lists for word in one.split())
+    names = (word.strip("\"'") for name_list in lists for word in name_list.split())
     return tuple(dict.fromkeys(name for name in names if re.fullmatch(r"[a-z][a-z0-9-]*", name)))

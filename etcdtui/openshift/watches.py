@@ -14,12 +14,12 @@ from typing import Any, Final
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.openshift.api_objects import NAMESPACE
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
-PATH: Final = f"/api/v1/namespaces/{NAMESPACE}/configmaps"
+TEST_WATCH_PATH: Final = f"/api/v1/namespaces/{NAMESPACE}/configmaps"
 """A small collection that exists in every cluster and changes only during rollouts of etcd."""
 
-GONE: Final = 410
+HTTP_GONE: Final = 410
 
 
 class WatchResult(StrEnum):
@@ -32,12 +32,12 @@ class WatchResult(StrEnum):
     UNTRIED = "was not tried out"
 
     @property
-    def untold(self) -> bool:
+    def missed_relist(self) -> bool:
         """Whether the server did not tell the client to list again."""
         return self in (WatchResult.SILENT, WatchResult.CHANGES, WatchResult.ERROR)
 
 
-def answer(events: Sequence[Mapping[str, Any]]) -> tuple[WatchResult, str]:
+def classify_watch_events(events: Sequence[Mapping[str, Any]]) -> tuple[WatchResult, str]:
     """Return the result of a watch, and the message if it was an error.
 
     Raises UnexpectedOutput if the response is not a watch.
@@ -45,10 +45,10 @@ def answer(events: Sequence[Mapping[str, Any]]) -> tuple[WatchResult, str]:
     for event in events:
         kind, item = event.get("type"), event.get("object")
         if not isinstance(kind, str) or not isinstance(item, Mapping):
-            raise UnexpectedOutput(f"The API sent an unexpected response to a watch of {PATH}.")
+            raise UnexpectedOutput(f"The API sent an unexpected response to a watch of {TEST_WATCH_PATH}.")
         if kind == "ERROR":
             code = item.get("code")
-            if code == GONE:
+            if code == HTTP_GONE:
                 return WatchResult.GONE, ""
-            return WatchResult.ERROR, clean(f"{code}: {item.get('message') or 'no message'}", 200)
+            return WatchResult.ERROR, sanitize(f"{code}: {item.get('message') or 'no message'}", 200)
     return (WatchResult.CHANGES if events else WatchResult.SILENT), ""

@@ -6,28 +6,32 @@ import threading
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from etcdtui.config.user import backups_directory
+from etcdtui.config.user import get_backups_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
-from etcdtui.monitoring.readiness import settled
+from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import StepChanged
-from etcdtui.procedures.engine.history import history_of
-from etcdtui.procedures.engine.job_follower import job_of
-from etcdtui.procedures.engine.locks import lift_left
-from etcdtui.procedures.engine.procedure import WARNING, HostCommand, HostJob, Procedure
-from etcdtui.procedures.engine.unfinished_jobs import known_living, parse_job, unended
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.job_follower import make_job
+from etcdtui.procedures.engine.locks import release_leftover_locks
+from etcdtui.procedures.engine.procedure import WARNING_FACT, HostCommand, HostJob, Procedure
+from etcdtui.procedures.engine.unfinished_jobs import (
+    describe_known_running_job,
+    list_unfinished_jobs,
+    parse_job,
+)
 from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.ownership import ClusterJournal
-from etcdtui.procedures.journal.reader import SCHEMA, RunRecord
-from etcdtui.procedures.kinds import refuse_read_only
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
+from etcdtui.procedures.kinds import make_read_only_error
 from etcdtui.procedures.states import StepState
-from etcdtui.refusals import Refusal
-from etcdtui.remote import jobs
-from etcdtui.text import age, clean
+from etcdtui.remote import background_jobs
+from etcdtui.text import format_duration, sanitize
 
-REACH = 4.0  # seconds to wait for a host when describing an interrupted run
+HOST_QUERY_TIMEOUT = 4.0  # seconds to wait for a host when describing an interrupted run
 # How long to wait for members and hosts, which show whether a run under a former name is this cluster's.
 SETTLE_TIMEOUT_SECONDS = 10.0
 
@@ -42,12 +46,12 @@ class Interruption:
     """
 
     id: str
-    sentence: str
-    truth: str
+    message: str
+    current_state: str
     details: Sequence[str] = ()
-    puts_back: bool = False
-    recorded: bool = False
-    locked: bool = False
+    can_undo: bool = False
+    state_from_record: bool = False
+    holds_lock: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,34 +72,34 @@ class Interruptions:
         self._cluster = cluster
         self._journal = journal
 
-    def all(self, *, look: bool = True) -> Sequence[Interruption]:
+    def list_all(self, *, query_hosts: bool = True) -> Sequence[Interruption]:
         """List the resumable runs on this cluster, newest first.
 
         With ``query_hosts``, their current state is checked on the hosts, which may take a while.
         """
-        if look:
+        if query_hosts:
             self._attribute_runs(self._list_unclear())
-        runs = self._journal.runs(self._cluster.name)
-        found = [run for run in runs if run.resumable or run.half_done]
-        return [self._described(run, look=look) for run in found]
+        runs = self._journal.list_runs(self._cluster.name)
+        interrupted = [run for run in runs if run.is_resumable or run.is_half_done]
+        return [self._describe_run(run, query_hosts=query_hosts) for run in interrupted]
 
-    def of(self, run_id: str) -> Interruption:
+    def require_resumable(self, run_id: str) -> Interruption:
         """Return an interrupted run, or a failed one that can be retried, with the current state on its host.
 
         Raises JournalError if there is no such run, and NotAllowed if it cannot be resumed.
         """
-        self._attribute_runs([self._journal.read(run_id)])
-        run = self._journal.read(run_id)
-        title = f"“{clean(run.title)}”"
-        if self._journal.may_own(run):
+        self._attribute_runs([self._journal.read_run(run_id)])
+        run = self._journal.read_run(run_id)
+        title = f"“{sanitize(run.title)}”"
+        if self._journal.may_belong_to_cluster(run):
             raise NotAllowed(
-                f"{title} was recorded under the name {clean(run.recorded_cluster)}, which other clusters "
+                f"{title} was recorded under the name {sanitize(run.recorded_cluster)}, which other clusters "
                 f"may also have used. Nothing shows that it ran on {self._cluster.name}.",
-                f"If you know that it did: {self._journal.name_adoption(run)}",
+                f"If you know that it did: {self._journal.format_adopt_command(run)}",
                 code=Refusal.OTHER_CLUSTER,
             )
         if run.cluster != self._cluster.name:
-            name = clean(run.cluster)
+            name = sanitize(run.cluster)
             if self._journal.has_former_name(run):
                 hint = "Open the cluster that it ran on, with --context or --cluster."
             else:
@@ -103,46 +107,49 @@ class Interruptions:
             raise NotAllowed(
                 f"{title} is a run on {name}, not on {self._cluster.name}.", hint, code=Refusal.OTHER_CLUSTER
             )
-        if run.alive:
+        if run.is_alive:
             raise NotAllowed(
-                f"{title} is being run by {clean(str(run.who))} right now, in process {run.who.pid}.",
+                f"{title} is being run by {sanitize(str(run.who))} right now, in process {run.who.pid}.",
                 "Continue it there, or stop that process first.",
                 code=Refusal.BUSY,
             )
-        if run.abandoned:
+        if run.abandon_reason:
             raise NotAllowed(
-                f"{title} was abandoned: {clean(run.abandoned)}", "Start it again.", code=Refusal.RUN_ENDED
-            )
-        if not run.resumable and not run.retriable:
-            how = run.ending.value if run.ending else "over"
-            raise NotAllowed(
-                f"{title} has ended ({how}): {clean(run.sentence, 1000)}",
+                f"{title} was abandoned: {sanitize(run.abandon_reason)}",
                 "Start it again.",
                 code=Refusal.RUN_ENDED,
             )
-        return self._described(run)
+        if not run.is_resumable and not run.is_retriable:
+            ending = run.ending.value if run.ending else "over"
+            raise NotAllowed(
+                f"{title} has ended ({ending}): {sanitize(run.last_message, 1000)}",
+                "Start it again.",
+                code=Refusal.RUN_ENDED,
+            )
+        return self._describe_run(run)
 
     def list_unattributed(self) -> Sequence[UnclearRun]:
         """List the resumable runs under a former name that may belong to this cluster or to another one."""
         return [
             UnclearRun(
                 run.id,
-                f"“{clean(run.title)}” was interrupted under the former name {clean(run.cluster)}, on this "
-                f"cluster or another one. If it was this one: {self._journal.name_adoption(run)}",
+                f"“{sanitize(run.title)}” was interrupted under the former name {sanitize(run.cluster)}, "
+                "on this "
+                f"cluster or another one. If it was this one: {self._journal.format_adopt_command(run)}",
             )
             for run in self._list_unclear()
         ]
 
     def _list_unclear(self) -> list[RunRecord]:
-        return [run for run in self._journal.list_unclear() if run.resumable or run.half_done]
+        return [run for run in self._journal.list_unattributed_runs() if run.is_resumable or run.is_half_done]
 
     def adopt(self, run_id: str) -> bool:
         """Assign a run under a former name to this cluster, and return whether that was done.
 
         It is not assigned if its record names other members.
         """
-        run = self._journal.read(run_id)
-        if not self._journal.may_own(run):
+        run = self._journal.read_run(run_id)
+        if not self._journal.may_belong_to_cluster(run):
             return False
         self._assign(run)
         return True
@@ -152,10 +159,13 @@ class Interruptions:
 
         A restore and its undo must stay together, or undoing the restore would be offered again.
         """
-        from etcdtui.procedures.restore.earlier_runs import list_related
+        from etcdtui.procedures.restore.earlier_runs import list_related_runs
 
-        for each in (*list_related(run, filter(self._journal.may_own, self._journal.runs())), run):
-            self._journal.assign(each.id, self._cluster.name)
+        for related_run in (
+            *list_related_runs(run, filter(self._journal.may_belong_to_cluster, self._journal.list_runs())),
+            run,
+        ):
+            self._journal.assign_clusters(related_run.id, self._cluster.name)
 
     def _attribute_runs(self, runs: Sequence[RunRecord]) -> None:
         """Work out which of these runs belong to this cluster.
@@ -163,40 +173,49 @@ class Interruptions:
         The journal identifies most runs by their members, so wait for those. For the rest, look for their
         jobs on the hosts.
         """
-        if not any(map(self._journal.may_own, runs)):
+        if not any(map(self._journal.may_belong_to_cluster, runs)):
             return
-        self._cluster.wait(settled, SETTLE_TIMEOUT_SECONDS)
+        self._cluster.wait(is_view_complete, SETTLE_TIMEOUT_SECONDS)
         for run in runs:
-            if self._journal.may_own(self._journal.read(run.id)) and self._has_job_here(run):
+            if self._journal.may_belong_to_cluster(
+                self._journal.read_run(run.id)
+            ) and self._has_job_on_cluster(run):
                 self._assign(run)
 
-    def _has_job_here(self, run: RunRecord) -> bool:
+    def _has_job_on_cluster(self, run: RunRecord) -> bool:
         """Return whether a host of this cluster has the record of the run's last job. Job IDs are unique."""
-        last = next(filter(None, map(parse_job, reversed(run.entries))), None)
-        if last is None:
+        last_job = next(filter(None, map(parse_job, reversed(run.entries))), None)
+        if last_job is None:
             return False
         try:
-            state = jobs.look(self._cluster.runner(last.host), last.job, timeout=REACH).state
+            state = background_jobs.poll_job(
+                self._cluster.runner(last_job.host), last_job.job, timeout=HOST_QUERY_TIMEOUT
+            ).state
         except EtcdTuiError:
             return False
         return state in {"running", "ended", "vanished"}
 
     def resume(self, interruption: Interruption) -> Procedure:
         """Return the procedure with which the run continues. Raises NotAllowed."""
-        procedure = registry.resume(_confine_local_rule(self._journal.read(interruption.id)))
+        procedure = registry.rebuild_for_resume(_confine_local_rule(self._journal.read_run(interruption.id)))
         if self._cluster.read_only and procedure.writes:
-            raise refuse_read_only(self._cluster.name)
+            raise make_read_only_error(self._cluster.name)
         return procedure
 
-    def settled(self, interruption: Interruption) -> Sequence[StepChanged]:
+    def list_settled_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
         """List the steps that were done or skipped before the interruption. Raises JournalError."""
-        run = self._journal.read(interruption.id)
-        history = history_of(run.entries)
-        pasts = ((step.key, history.of(step.key)) for step in run.steps)
+        run = self._journal.read_run(interruption.id)
+        history = build_history(run.entries)
+        histories = ((step.key, history.get_step(step.key)) for step in run.steps)
         return [
-            StepChanged(key, past.state, past.sentence, warning=str(past.facts.get(WARNING, "")))
-            for key, past in pasts
-            if past.settled and past.state
+            StepChanged(
+                key,
+                step_history.state,
+                step_history.message,
+                warning=str(step_history.facts.get(WARNING_FACT, "")),
+            )
+            for key, step_history in histories
+            if step_history.is_settled and step_history.state
         ]
 
     def abandon(self, interruption: Interruption, reason: str) -> None:
@@ -210,80 +229,94 @@ class Interruptions:
                 "Give a reason for abandoning the procedure. It is recorded in the journal.",
                 code=Refusal.BAD_REQUEST,
             )
-        run = self._journal.read(interruption.id)
+        run = self._journal.read_run(interruption.id)
         # Releasing the lock would let another procedure start while a command is still running.
-        if _locked(run):
+        if _has_locked_hosts(run):
             if self._cluster.read_only:
-                raise refuse_read_only(self._cluster.name)
-            running = known_living(self._cluster.runner, unended(run.entries))
-            if running:
+                raise make_read_only_error(self._cluster.name)
+            running_message = describe_known_running_job(
+                self._cluster.runner, list_unfinished_jobs(run.entries)
+            )
+            if running_message:
                 raise NotAllowed(
-                    running, "Resume the run to see how it ends, or to stop it.", code=Refusal.BUSY
+                    running_message, "Resume the run to see how it ends, or to stop it.", code=Refusal.BUSY
                 )
         self._journal.abandon(interruption.id, reason.strip(), self._cluster.now())
-        run = self._journal.read(interruption.id)
-        threading.Thread(target=lift_left, args=(run, self._cluster), name="unlock", daemon=True).start()
+        run = self._journal.read_run(interruption.id)
+        threading.Thread(
+            target=release_leftover_locks, args=(run, self._cluster), name="unlock", daemon=True
+        ).start()
 
-    def _described(self, run: RunRecord, *, look: bool = True) -> Interruption:
+    def _describe_run(self, run: RunRecord, *, query_hosts: bool = True) -> Interruption:
         step = run.last_step
-        at = f" at “{clean(step.title)}”" if step else ""
-        ago = age(self._cluster.now() - run.last)
-        how = "was interrupted" if run.resumable else "failed"
-        sentence = f"“{clean(run.title)}” on {clean(run.cluster)} {how} {ago} ago{at}."
-        if not look:
-            return Interruption(run.id, sentence, "")
+        at_step = f" at “{sanitize(step.title)}”" if step else ""
+        ago = format_duration(self._cluster.now() - run.updated_at)
+        verb = "was interrupted" if run.is_resumable else "failed"
+        message = f"“{sanitize(run.title)}” on {sanitize(run.cluster)} {verb} {ago} ago{at_step}."
+        if not query_hosts:
+            return Interruption(run.id, message, "")
         # Imported late: the dashboard looks for interrupted runs at every start, but rarely finds one.
-        from etcdtui.procedures.kinds import RESTORES
-        from etcdtui.procedures.reports.run_text import in_full
-        from etcdtui.procedures.restore.change_report import to_put_back
+        from etcdtui.procedures.kinds import RESTORE_KINDS
+        from etcdtui.procedures.reports.run_text import format_run_details
+        from etcdtui.procedures.restore.change_report import has_changes_to_undo
 
-        back = run.kind in RESTORES and to_put_back(run)
-        details = in_full(run, read_only=self._cluster.read_only)
-        truth = self._truth(run)
-        recorded = not truth
-        if recorded and run.sentence:
-            truth = f"Last known state: {clean(run.sentence, 1000)}"
-        return Interruption(run.id, sentence, truth, tuple(details), back, recorded, _locked(run))
+        can_undo = run.kind in RESTORE_KINDS and has_changes_to_undo(run)
+        details = format_run_details(run, read_only=self._cluster.read_only)
+        current_state = self._describe_current_state(run)
+        from_record = not current_state
+        if from_record and run.last_message:
+            current_state = f"Last known state: {sanitize(run.last_message, 1000)}"
+        return Interruption(
+            run.id, message, current_state, tuple(details), can_undo, from_record, _has_locked_hosts(run)
+        )
 
-    def _truth(self, run: RunRecord) -> str:
+    def _describe_current_state(self, run: RunRecord) -> str:
         """Describe the run's current state. Return "" if nothing is known beyond its record."""
         step = run.last_step
         if step is None:
             return "Nothing had been run on a host yet."
         try:
-            planned = registry.resume(run).step(step.key)
+            planned = registry.rebuild_for_resume(run).get_step(step.key)
         except EtcdTuiError as error:
             return error.message
-        past = history_of(run.entries).of(step.key)
-        if past.state is StepState.WAITING and not past.announced:
-            return f"It was waiting for an answer before “{clean(step.title)}”, which has not run."
-        if past.state is StepState.RUNNING and not past.announced and not isinstance(planned.action, HostJob):
-            return f"“{clean(step.title)}” had not started."
+        step_history = build_history(run.entries).get_step(step.key)
+        if step_history.state is StepState.WAITING and not step_history.announced:
+            return f"It was waiting for an answer before “{sanitize(step.title)}”, which has not run."
+        if (
+            step_history.state is StepState.RUNNING
+            and not step_history.announced
+            and not isinstance(planned.action, HostJob)
+        ):
+            return f"“{sanitize(step.title)}” had not started."
         # In this case the last recorded message would be a question that has already been answered.
-        asked = past.state is StepState.WAITING and isinstance(planned.action, HostCommand)
-        open_ = past.announced and past.status is None and not past.settled
-        if not isinstance(planned.action, HostJob) and open_ and (asked or not past.sentence):
-            return f"“{clean(step.title)}” had started. Its result is checked before the run continues."
-        unproven = past.state in {StepState.RUNNING, StepState.VERIFYING}
-        if isinstance(planned.action, HostCommand) and unproven and past.status is not None:
-            how = "successfully" if past.status == 0 else f"with exit code {past.status}"
-            sentence = f"The command of “{clean(step.title)}” finished {how}."
-            return f"{sentence} Its result is checked before the run continues."
-        if not isinstance(planned.action, HostJob) or not past.announced:
+        was_prompted = step_history.state is StepState.WAITING and isinstance(planned.action, HostCommand)
+        is_unfinished = step_history.announced and step_history.status is None and not step_history.is_settled
+        if (
+            not isinstance(planned.action, HostJob)
+            and is_unfinished
+            and (was_prompted or not step_history.message)
+        ):
+            return f"“{sanitize(step.title)}” had started. Its result is checked before the run continues."
+        is_unverified = step_history.state in {StepState.RUNNING, StepState.VERIFYING}
+        if isinstance(planned.action, HostCommand) and is_unverified and step_history.status is not None:
+            outcome = "successfully" if step_history.status == 0 else f"with exit code {step_history.status}"
+            message = f"The command of “{sanitize(step.title)}” finished {outcome}."
+            return f"{message} Its result is checked before the run continues."
+        if not isinstance(planned.action, HostJob) or not step_history.announced:
             return ""
         host = planned.host
-        self._cluster.wait(lambda view: _reached(view, host), REACH)
+        self._cluster.wait(lambda view: _is_host_polled(view, host), HOST_QUERY_TIMEOUT)
         try:
-            job = job_of(run.id, planned, past.attempt)
-            state = jobs.look(self._cluster.runner(host), job, timeout=REACH)
+            job = make_job(run.id, planned, step_history.attempt)
+            state = background_jobs.poll_job(self._cluster.runner(host), job, timeout=HOST_QUERY_TIMEOUT)
         except EtcdTuiError as error:
             return f"The state of its command on {host} cannot be checked: {error.message}"
         match state.state:
             case "running":
                 return f"Its command is still running on {host}."
             case "ended":
-                how = "successfully" if state.status == 0 else f"with exit code {state.status}"
-                return f"Its command on {host} has since finished {how}."
+                outcome = "successfully" if state.status == 0 else f"with exit code {state.status}"
+                return f"Its command on {host} has since finished {outcome}."
             case "vanished":
                 return f"Its command on {host} vanished: it was killed, or the host restarted."
         return f"Its command never started on {host}."
@@ -291,20 +324,25 @@ class Interruptions:
 
 def _confine_local_rule(run: RunRecord) -> RunRecord:
     """Limit a local retention rule that was recorded under a former cluster name to that name's directory."""
-    if run.cluster == run.recorded_cluster or run.schema > SCHEMA:
+    if run.cluster == run.recorded_cluster or run.schema > SCHEMA_VERSION:
         return run
     try:
-        stored = run.parameters if run.schema == SCHEMA else migrate_parameters(run.kind, run.parameters)
-        rules = {"directory": str(backups_directory(run.recorded_cluster)), **stored["rules"]}
+        stored = (
+            run.parameters if run.schema == SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
+        )
+        rules = {"directory": str(get_backups_directory(run.recorded_cluster)), **stored["rules"]}
     # There are no rules, or the record is damaged, which resuming will report.
     except (AttributeError, LookupError, TypeError, ValueError):
         return run
-    return replace(run, parameters={**stored, "rules": rules}, schema=SCHEMA)
+    return replace(run, parameters={**stored, "rules": rules}, schema=SCHEMA_VERSION)
 
 
-def _locked(run: RunRecord) -> bool:
-    return bool(history_of(run.entries).locked)
+def _has_locked_hosts(run: RunRecord) -> bool:
+    return bool(build_history(run.entries).locked_hosts)
 
 
-def _reached(view: ClusterView, host: str) -> bool:
-    return any(h.name == host and (h.link.at or h.link.problem) for h in view.hosts)
+def _is_host_polled(view: ClusterView, host: str) -> bool:
+    return any(
+        host_view.name == host and (host_view.link.read_at or host_view.link.problem)
+        for host_view in view.hosts
+    )

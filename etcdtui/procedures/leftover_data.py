@@ -8,31 +8,31 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed, NothingToDo
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.debug_pods import opening
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
-from etcdtui.procedures.host_query import look, unknown
-from etcdtui.procedures.move_aside import check_rename, stays_within
+from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
+from etcdtui.procedures.move_aside import check_move_is_rename, describe_mounted_data
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.shell import script
-from etcdtui.text import clean, counted, listed
+from etcdtui.shell import load_script
+from etcdtui.text import format_count, join_with_and, sanitize
 
 KIND = "leftovers"
-ASK = 20.0  # seconds for one request to a host
-AGAIN = 5.0  # seconds to wait for the hosts to be polled again
+QUERY_TIMEOUT = 20.0  # seconds for one request to a host
+REFRESH_TIMEOUT = 5.0  # seconds to wait for the hosts to be polled again
 
-_MOVE = script("restore/move")
-_STATE = script("restore/leftovers")
+_MOVE_SCRIPT = load_script("restore/move")
+_STATE_SCRIPT = load_script("restore/leftovers")
 
 
 @dataclass(frozen=True, slots=True)
-class Leftovers:
+class HostLeftovers:
     """The entries in etcd's data directory on one host that do not belong to etcd."""
 
     host: str
@@ -40,28 +40,31 @@ class Leftovers:
     names: tuple[str, ...]
 
     @property
-    def folder(self) -> str:
-        return self.layout.at(self.layout.data)
+    def data_directory(self) -> str:
+        return self.layout.resolve(self.layout.data)
 
     @property
     def moves(self) -> tuple[tuple[str, str], ...]:
         """Pairs of source and destination."""
-        return tuple((f"{self.folder}/{name}", self.layout.old_data(_called(name))) for name in self.names)
+        return tuple(
+            (f"{self.data_directory}/{name}", self.layout.build_old_data_path(_choose_target_name(name)))
+            for name in self.names
+        )
 
 
-def _called(name: str) -> str:
+def _choose_target_name(name: str) -> str:
     """Return the name that an entry gets when it is moved.
 
     Data that etcdtui moved earlier gets the standard name, by which the undo of a restore finds it. Other
     names get a prefix, because etcd-backup is the directory that cluster-restore.sh uses.
     """
-    ours = name.startswith(("member-replaced-", "member-restore-"))
-    return name.removeprefix("member-") if ours else f"leftover-{name.lstrip('.')}"
+    moved_by_etcdtui = name.startswith(("member-replaced-", "member-restore-"))
+    return name.removeprefix("member-") if moved_by_etcdtui else f"leftover-{name.lstrip('.')}"
 
 
 @dataclass(frozen=True, slots=True)
 class LeftoversDecision:
-    hosts: tuple[Leftovers, ...]
+    hosts: tuple[HostLeftovers, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,88 +74,116 @@ class LeftoversRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        made = plan(context.view, context.cluster.layout_of, procedure_id=context.new_id(KIND))
-        return opening(made, context.view)
+        procedure = plan_leftover_move(
+            context.view, context.cluster.get_layout, procedure_id=context.make_run_id(KIND)
+        )
+        return add_debug_pod_steps(procedure, context.view)
 
 
-def plan(view: ClusterView, layout_of: Callable[[str], Layout], *, procedure_id: str) -> Procedure:
+def plan_leftover_move(
+    view: ClusterView, get_layout: Callable[[str], Layout], *, procedure_id: str
+) -> Procedure:
     """Plan the move on every host that has old data.
 
     Raises NotAllowed if there is no such data, or none that can be renamed.
     """
     facts_by_host = {host.name: host.facts.value for host in view.hosts if host.facts.value is not None}
-    having = {name: facts for name, facts in facts_by_host.items() if facts.leftovers}
-    if not having:
-        looked = f"on {listed(sorted(facts_by_host))}" if facts_by_host else "yet: no host has answered"
-        raise NothingToDo(f"No old data was found in etcd's directory {looked}.")
-    decided = tuple(
-        Leftovers(name, layout_of(name), facts.leftovers)
-        for name, facts in having.items()
-        if not facts.data_mounted
+    with_leftovers = {name: facts for name, facts in facts_by_host.items() if facts.leftover_files}
+    if not with_leftovers:
+        scope = f"on {join_with_and(sorted(facts_by_host))}" if facts_by_host else "yet: no host has answered"
+        raise NothingToDo(f"No old data was found in etcd's directory {scope}.")
+    movable = tuple(
+        HostLeftovers(name, get_layout(name), facts.leftover_files)
+        for name, facts in with_leftovers.items()
+        if not facts.data_is_mount_point
     )
-    mounted = [stays_within(name, layout_of(name)) for name, facts in having.items() if facts.data_mounted]
-    if not decided:
+    mount_warnings = [
+        describe_mounted_data(name, get_layout(name))
+        for name, facts in with_leftovers.items()
+        if facts.data_is_mount_point
+    ]
+    if not movable:
         raise NotAllowed(
-            " ".join(mounted), "Delete the data that you no longer need on the host.", code=Refusal.OWN_MOUNT
+            " ".join(mount_warnings),
+            "Delete the data that you no longer need on the host.",
+            code=Refusal.OWN_MOUNT,
         )
-    return build(procedure_id, view.name, LeftoversDecision(decided), tuple(mounted))
+    return build(procedure_id, view.name, LeftoversDecision(movable), tuple(mount_warnings))
 
 
 def build(
-    procedure_id: str, cluster: str, decided: LeftoversDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: LeftoversDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    title = f"Move old data out of etcd's directory on {listed([one.host for one in decided.hosts])}"
-    steps = tuple(map(_step, decided.hosts))
-    return Procedure(KIND, procedure_id, cluster, title, decided, steps, reasons)
+    title = (
+        "Move old data out of etcd's directory on "
+        f"{join_with_and([leftovers.host for leftovers in decision.hosts])}"
+    )
+    steps = tuple(map(_make_move_step, decision.hosts))
+    return Procedure(KIND, procedure_id, cluster, title, decision, steps, reasons)
 
 
-def _step(decided: Leftovers) -> Step:
-    host, folder = decided.host, clean(decided.folder)
-    targets = listed([clean(target) for _, target in decided.moves])
-    words = [path for move in decided.moves for path in move]
+def _make_move_step(leftovers: HostLeftovers) -> Step:
+    host, directory = leftovers.host, sanitize(leftovers.data_directory)
+    targets = join_with_and([sanitize(target) for _, target in leftovers.moves])
+    paths = [path for move in leftovers.moves for path in move]
     return Step(
         key=f"move {host}",
         title=f"Move old data on {host}",
-        why=f"cluster-restore.sh stops etcd, then fails if {folder} contains anything else. The old data is "
+        explanation=f"cluster-restore.sh stops etcd, then fails if {directory} contains anything else. "
+        "The old data is "
         f"renamed to {targets}, not deleted. etcd keeps running.",
-        action=HostCommand((*decided.layout.sudo, "sh", "-c", _MOVE, "etcdtui-leftovers", *words)),
+        action=HostCommand((*leftovers.layout.sudo, "sh", "-c", _MOVE_SCRIPT, "etcdtui-leftovers", *paths)),
         host=host,
         gate=Gate(
             GateKind.CONFIRM,
-            prompt=f"Move {counted(len(decided.moves), 'entry', 'entries')} out of {folder} on {host}?",
+            prompt=f"Move {format_count(len(leftovers.moves), 'entry', 'entries')} out of "
+            f"{directory} on {host}?",
         ),
-        prechecks=(_one_mount(decided),),
-        already_done=_moved(decided),
-        verify=Goal(_moved(decided)),
-        cancel="Anything already moved keeps its new name.",
-        changes=tuple(_change(decided, source, target) for source, target in decided.moves),
+        prechecks=(_check_same_mount(leftovers),),
+        already_done=_check_leftovers_moved(leftovers),
+        goal=Goal(_check_leftovers_moved(leftovers)),
+        cancel_note="Anything already moved keeps its new name.",
+        changes=tuple(_make_move_change(leftovers, source, target) for source, target in leftovers.moves),
     )
 
 
-def _change(decided: Leftovers, source: str, target: str) -> Change:
-    undo = shlex.join((*decided.layout.sudo, "mv", "-n", "-T", "--", target, source))
-    return Change(clean(source), undo, decided.host, clean(target))
+def _make_move_change(leftovers: HostLeftovers, source: str, target: str) -> StepChange:
+    undo = shlex.join((*leftovers.layout.sudo, "mv", "-n", "-T", "--", target, source))
+    return StepChange(sanitize(source), undo, leftovers.host, sanitize(target))
 
 
-def _state(decided: Leftovers, world: StepContext) -> tuple[str, ...] | None:
-    sources = (source for source, _ in decided.moves)
-    argv = (*decided.layout.sudo, "sh", "-c", _STATE, "etcdtui-leftovers-state", decided.folder, *sources)
-    return look(world, decided.host, argv, timeout=ASK)
+def _query_state(leftovers: HostLeftovers, context: StepContext) -> tuple[str, ...] | None:
+    sources = (source for source, _ in leftovers.moves)
+    argv = (
+        *leftovers.layout.sudo,
+        "sh",
+        "-c",
+        _STATE_SCRIPT,
+        "etcdtui-leftovers-state",
+        leftovers.data_directory,
+        *sources,
+    )
+    return query_host_state(context, leftovers.host, argv, timeout=QUERY_TIMEOUT)
 
 
 @precheck(Refusal.OWN_MOUNT)
-def _one_mount(world: StepContext, decided: Leftovers) -> CheckResult:
-    state = _state(decided, world)
-    apart = None if state is None else "apart" in state
-    return check_rename(decided.host, decided.folder, f"{decided.folder}-…", apart=apart)
+def _check_same_mount(context: StepContext, leftovers: HostLeftovers) -> CheckResult:
+    state = _query_state(leftovers, context)
+    crosses_mounts = None if state is None else "apart" in state
+    return check_move_is_rename(
+        leftovers.host,
+        leftovers.data_directory,
+        f"{leftovers.data_directory}-…",
+        crosses_mounts=crosses_mounts,
+    )
 
 
 @deferred
-def _moved(world: StepContext, decided: Leftovers) -> CheckResult:
-    state = _state(decided, world)
+def _check_leftovers_moved(context: StepContext, leftovers: HostLeftovers) -> CheckResult:
+    state = _query_state(leftovers, context)
     if state is None:
-        return CheckResult(False, unknown(decided.host))
+        return CheckResult(False, describe_unreadable_host(leftovers.host))
     if "left" in state:
-        return CheckResult(False, f"Old data is still in {decided.folder} on {decided.host}.")
-    world.look_again(AGAIN)  # so that the finding disappears
-    return CheckResult(True, f"{decided.folder} on {decided.host} contains only etcd's own data.")
+        return CheckResult(False, f"Old data is still in {leftovers.data_directory} on {leftovers.host}.")
+    context.refresh_view(REFRESH_TIMEOUT)  # so that the finding disappears
+    return CheckResult(True, f"{leftovers.data_directory} on {leftovers.host} contains only etcd's own data.")

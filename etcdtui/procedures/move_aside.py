@@ -7,43 +7,45 @@ from collections.abc import Sequence
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.host_query import unknown
+from etcdtui.procedures.host_query import describe_unreadable_host
 
-NAME = "etcdtui-move"  # the script's name, which distinguishes it from others
+MOVE_SCRIPT_NAME = "etcdtui-move"  # the script's name, which distinguishes it from others
 
 # Arguments: SOURCE DESTINATION. A repeated run may find the file already moved.
-_MOVE = '[ ! -e "$1" ] || mv -n -- "$1" "$2"'
+_MOVE_SCRIPT = '[ ! -e "$1" ] || mv -n -- "$1" "$2"'
 
 
-def data_leaves(view: ClusterView, host: str) -> bool:
+def can_move_data_out(view: ClusterView, host: str) -> bool:
     """Return whether old data can be renamed out of etcd's data directory on ``host``.
 
     It cannot if that directory is known to be a mount point.
     """
-    known = next((one.facts.value for one in view.hosts if one.name == host), None)
-    return known is None or not known.data_mounted
+    facts = next((host_view.facts.value for host_view in view.hosts if host_view.name == host), None)
+    return facts is None or not facts.data_is_mount_point
 
 
-def stays_within(host: str, layout: Layout) -> str:
+def describe_mounted_data(host: str, layout: Layout) -> str:
     """Explain what follows when old data cannot be moved out of etcd's data directory."""
-    folder = layout.at(layout.data)
+    directory = layout.resolve(layout.data)
     return (
-        f"{folder} on {host} is a separate mount, so the old data stays inside it. Remove the old data "
+        f"{directory} on {host} is a separate mount, so the old data stays inside it. Remove the old data "
         f"before cluster-restore.sh is run on {host}: the script stops etcd, then fails if the directory is "
         "not empty."
     )
 
 
-def check_rename(host: str, source: str, target: str, *, apart: bool | None) -> CheckResult:
+def check_move_is_rename(host: str, source: str, target: str, *, crosses_mounts: bool | None) -> CheckResult:
     """Check that a planned move is a plain rename. ``crosses_mounts`` is None if the host did not answer."""
-    if apart is None:
-        return CheckResult(False, unknown(host))
-    if apart:
-        said = f"{source} on {host} and {target} are on different mounts, so it would be copied. Plan again."
-        return CheckResult(False, said)
+    if crosses_mounts is None:
+        return CheckResult(False, describe_unreadable_host(host))
+    if crosses_mounts:
+        message = (
+            f"{source} on {host} and {target} are on different mounts, so it would be copied. Plan again."
+        )
+        return CheckResult(False, message)
     return CheckResult(True, f"The data in {source} on {host} can be renamed to {target}.")
 
 
-def move(sudo: Sequence[str], source: str, target: str) -> tuple[str, ...]:
+def build_move_command(sudo: Sequence[str], source: str, target: str) -> tuple[str, ...]:
     """Build the command that moves ``source`` to ``target``."""
-    return (*sudo, "sh", "-c", _MOVE, NAME, source, target)
+    return (*sudo, "sh", "-c", _MOVE_SCRIPT, MOVE_SCRIPT_NAME, source, target)

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.engine.run_ids import named
-from etcdtui.procedures.kinds import get_kind, refuse_read_only
+from etcdtui.procedures.engine.run_ids import make_run_id
+from etcdtui.procedures.kinds import get_kind, make_read_only_error
 
 if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
@@ -26,13 +26,13 @@ class PlanContext:
     journal: Journal
     now: float
 
-    def new_id(self, kind: str) -> str:
+    def make_run_id(self, kind: str) -> str:
         """Return a unique ID for a procedure of this kind."""
-        return named(kind, self.now)
+        return make_run_id(kind, self.now)
 
-    def runs(self) -> Sequence[RunRecord]:
+    def list_runs(self) -> Sequence[RunRecord]:
         """List the earlier runs on this cluster, newest first. Raises JournalError."""
-        return self.journal.runs(self.cluster.name)
+        return self.journal.list_runs(self.cluster.name)
 
 
 class PlanRequest(Protocol):
@@ -50,5 +50,5 @@ class PlanRequest(Protocol):
 def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
     """Make the plan for a request, unless it would write to a read-only cluster. Raises NotAllowed."""
     if context.view.read_only and get_kind(request.kind).writes:
-        raise refuse_read_only(context.view.name)
+        raise make_read_only_error(context.view.name)
     return request.plan(context)

@@ -10,42 +10,51 @@ from typing import Any, get_type_hints
 import msgspec
 
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.etcd.commands import correct_script
-from etcdtui.model.hints import name_command
-from etcdtui.procedures.engine.debug_pods import add_debug_pods
+from etcdtui.etcd.commands import upgrade_legacy_script
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.migration import migrate_parameters
-from etcdtui.procedures.journal.reader import SCHEMA, PlannedStep, RunRecord
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunRecord
 from etcdtui.procedures.kinds import KINDS
-from etcdtui.refusals import Refusal
 
-_DAMAGED = (AttributeError, LookupError, TypeError, ValueError, ConfigError, msgspec.ValidationError)
-_ELSEWHERE = "Resume it with the etcdtui version that started it, or abandon it."
+_DAMAGED_RECORD_ERRORS = (
+    AttributeError,
+    LookupError,
+    TypeError,
+    ValueError,
+    ConfigError,
+    msgspec.ValidationError,
+)
+_OTHER_VERSION_HINT = "Resume it with the etcdtui version that started it, or abandon it."
 
 
 @dataclass(frozen=True, slots=True)
-class _Common:
+class _CommonParameters:
     """The parameters that every kind stores in addition to its decision."""
 
     debug_pods: dict[str, str] = field(default_factory=dict)
 
 
-def rebuild(run: RunRecord) -> Procedure:
+def rebuild_procedure(run: RunRecord) -> Procedure:
     """Build the procedure that this version makes from the run's decision. Raises NotAllowed."""
-    if run.kind not in KINDS or run.schema > SCHEMA:
+    if run.kind not in KINDS or run.schema > SCHEMA_VERSION:
         message = f"“{run.title}” was started by a newer etcdtui, version {run.version}."
-        raise NotAllowed(message, _ELSEWHERE, code=Refusal.UNREADABLE_RECORD)
+        raise NotAllowed(message, _OTHER_VERSION_HINT, code=Refusal.UNREADABLE_RECORD)
     module = import_module(f"{__package__}.{KINDS[run.kind].module}")
     build: Callable[[str, str, Any], Procedure] = module.build
     try:
-        stored = run.parameters if run.schema == SCHEMA else migrate_parameters(run.kind, run.parameters)
-        decided = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decision"])
-        procedure = build(run.id, run.cluster, decided)
-        return add_debug_pods(procedure, msgspec.convert(stored, _Common).debug_pods)
-    except _DAMAGED as exc:
+        stored = (
+            run.parameters if run.schema == SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
+        )
+        decision = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decision"])
+        procedure = build(run.id, run.cluster, decision)
+        return prepend_debug_pod_steps(procedure, msgspec.convert(stored, _CommonParameters).debug_pods)
+    except _DAMAGED_RECORD_ERRORS as exc:
         raise NotAllowed(
             f"The record of “{run.title}” is damaged: {exc}.",
-            f"Abandon it, and check the hosts for what it ran: {name_command('journal', run.id)}",
+            f"Abandon it, and check the hosts for what it ran: {format_cli_command('journal', run.id)}",
             code=Refusal.UNREADABLE_RECORD,
         ) from exc
 
@@ -56,7 +65,7 @@ def _correct_scripts(stored: object) -> object:
     Some decisions hold whole commands, including the scripts of the version that planned them.
     """
     if isinstance(stored, str):
-        return correct_script(stored)
+        return upgrade_legacy_script(stored)
     if isinstance(stored, Mapping):
         return {key: _correct_scripts(value) for key, value in stored.items()}
     if isinstance(stored, list | tuple):
@@ -67,24 +76,24 @@ def _correct_scripts(stored: object) -> object:
 def read_decision(run: RunRecord) -> Any:
     """Return the run's decision as the type that its kind builds from, or None if it cannot be read."""
     try:
-        return rebuild(run).decided
+        return rebuild_procedure(run).decision
     except NotAllowed:
         return None
 
 
-def resume(run: RunRecord) -> Procedure:
+def rebuild_for_resume(run: RunRecord) -> Procedure:
     """Rebuild an interrupted run with its planned steps and any it now needs. Raises NotAllowed."""
-    procedure = rebuild(run)
+    procedure = rebuild_procedure(run)
     keys = {step.key for step in run.steps}
     steps = tuple(step for step in procedure.steps if step.key in keys or not step.added_later)
     planned = [step for step in steps if step.key in keys or not step.added_on_resume]
-    if _outline(planned) != _outline(run.steps):
+    if _outline_steps(planned) != _outline_steps(run.steps):
         message = f"“{run.title}” was planned by etcdtui {run.version}, which used different steps."
-        raise NotAllowed(message, _ELSEWHERE, code=Refusal.UNREADABLE_RECORD)
+        raise NotAllowed(message, _OTHER_VERSION_HINT, code=Refusal.UNREADABLE_RECORD)
     return replace(procedure, steps=steps)
 
 
-def _outline(steps: Sequence[Step | PlannedStep]) -> list[tuple[str, ...]]:
+def _outline_steps(steps: Sequence[Step | PlannedStep]) -> list[tuple[str, ...]]:
     """Return the key, host and command of each step, without the text of scripts.
 
     That text may be corrected between versions. A script is identified by the name that follows it (its
@@ -94,4 +103,4 @@ def _outline(steps: Sequence[Step | PlannedStep]) -> list[tuple[str, ...]]:
 
 
 def _strip_script(argv: tuple[str, ...]) -> list[str]:
-    return [word for at, word in enumerate(argv) if argv[max(0, at - 2) : at] != ("sh", "-c")]
+    return [arg for index, arg in enumerate(argv) if argv[max(0, index - 2) : index] != ("sh", "-c")]

@@ -12,35 +12,35 @@ from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
-from etcdtui.monitoring.readiness import settled
+from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.restore.service import RestoreOperations
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.key_hashes import Comparison
+    from etcdtui.model.cluster.key_hashes import HashComparison
     from etcdtui.procedures.engine.events import Event, StepChanged
-    from etcdtui.procedures.engine.handle import Handle
+    from etcdtui.procedures.engine.handle import RunHandle
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.interruptions import Interruption, Interruptions, UnclearRun
     from etcdtui.procedures.planning import PlanRequest
-    from etcdtui.procedures.replace.guard_debt import GuardReminder
+    from etcdtui.procedures.replace.guard_reminder import GuardReminder
     from etcdtui.procedures.reports.incident import Incident
 
-TAKEN_AWAY = 5.0  # seconds to delete debug pods on exit; the next start deletes the rest
-FIRST_LOOK = 10.0  # seconds after startup during which a plan waits for all sources
+CLOSE_TIMEOUT = 5.0  # seconds to delete debug pods on exit; the next start deletes the rest
+FIRST_POLL_TIMEOUT = 10.0  # seconds after startup during which a plan waits for all sources
 
 
 class Operations(RestoreOperations):
     """The operations on one cluster. ``state_directory`` holds the journal and exported incident reports."""
 
-    def __init__(self, cluster: Cluster, state: Path) -> None:
+    def __init__(self, cluster: Cluster, state_directory: Path) -> None:
         self._cluster = cluster
-        self._state = state
+        self._state = state_directory
         self._journal = ClusterJournal(
-            state / "journal", cluster.config, lambda: cluster.view().members.value
+            state_directory / "journal", cluster.config, lambda: cluster.view().members.value
         )
-        self._handles: list[Handle] = []
+        self._handles: list[RunHandle] = []
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
         """Make a plan for ``view`` (default: the current one). Raises NotAllowed."""
@@ -48,66 +48,66 @@ class Operations(RestoreOperations):
 
         cluster = self._cluster
         view = view or cluster.view()
-        left = view.started + FIRST_LOOK - view.now
-        if left > 0 and not settled(view):
-            view = cluster.wait(settled, left)
+        remaining = view.started + FIRST_POLL_TIMEOUT - view.now
+        if remaining > 0 and not is_view_complete(view):
+            view = cluster.wait(is_view_complete, remaining)
         return make_plan(request, PlanContext(cluster, view, self._journal, cluster.now()))
 
-    def debts(self) -> Sequence[GuardReminder]:
+    def list_guard_reminders(self) -> Sequence[GuardReminder]:
         """List the reminders that earlier runs left the quorum guard turned off, newest first."""
-        from etcdtui.procedures.replace import guard_debt
+        from etcdtui.procedures.replace import guard_reminder
 
-        if guard_debt.owed(self._journal.list_unclear()):
+        if guard_reminder.find_guard_reminders(self._journal.list_unattributed_runs()):
             # The members show which cluster that run belongs to
-            self._cluster.wait(settled, FIRST_LOOK)
-        return guard_debt.owed(self._journal.runs(self._cluster.name))
+            self._cluster.wait(is_view_complete, FIRST_POLL_TIMEOUT)
+        return guard_reminder.find_guard_reminders(self._journal.list_runs(self._cluster.name))
 
-    def compare_hashes(self) -> Comparison:
+    def compare_hashes(self) -> HashComparison:
         """Compare the key hashes of all voters. Blocks; raises Unreachable."""
         from etcdtui.procedures.member.compare_hashes import compare_hashes
 
         return compare_hashes(self._cluster)
 
-    def runs(self) -> Sequence[RunRecord]:
+    def list_runs(self) -> Sequence[RunRecord]:
         """List all runs on this cluster, newest first. Raises JournalError."""
-        return self._journal.runs(self._cluster.name)
+        return self._journal.list_runs(self._cluster.name)
 
-    def keep_incident(self, told: Incident) -> Path:
+    def save_incident(self, incident: Incident) -> Path:
         """Save an incident report as Markdown in the state directory, and return its path.
 
         Raises EtcdTuiError.
         """
         from etcdtui.procedures.journal import report_files
-        from etcdtui.procedures.reports import incident
+        from etcdtui.procedures.reports.incident import format_markdown
 
         cluster = self._cluster.name
-        text = incident.markdown(told, self._journal.runs(cluster))
-        return report_files.keep(self._state / "incidents", cluster, text, told.view.now)
+        text = format_markdown(incident, self._journal.list_runs(cluster))
+        return report_files.save_report(self._state / "incidents", cluster, text, incident.view.now)
 
-    def run(self, procedure: Procedure, emit: Callable[[Event], None]) -> Handle:
+    def run(self, procedure: Procedure, emit: Callable[[Event], None]) -> RunHandle:
         """Start a procedure; ``emit`` is called from another thread."""
         from etcdtui.procedures.engine.engine import Engine
-        from etcdtui.procedures.engine.handle import Handle
+        from etcdtui.procedures.engine.handle import RunHandle
 
-        handle = Handle(Engine(procedure, self._cluster, self._journal, emit), self._cluster)
+        handle = RunHandle(Engine(procedure, self._cluster, self._journal, emit), self._cluster)
         self._handles.append(handle)
         return handle
 
-    def interrupted(self, *, look: bool = True) -> Sequence[Interruption]:
+    def list_interrupted_runs(self, *, query_hosts: bool = True) -> Sequence[Interruption]:
         """List the resumable runs on this cluster, newest first.
 
         With ``query_hosts``, their current state is checked on the hosts, which may take a while.
         """
-        return self._interruptions.all(look=look)
+        return self._interruptions.list_all(query_hosts=query_hosts)
 
-    def interruption(self, run_id: str) -> Interruption:
+    def get_interruption(self, run_id: str) -> Interruption:
         """Return an interrupted run.
 
         Raises JournalError if there is no such run, and NotAllowed if it cannot be resumed.
         """
-        return self._interruptions.of(run_id)
+        return self._interruptions.require_resumable(run_id)
 
-    def unattributed(self) -> Sequence[UnclearRun]:
+    def list_unattributed_runs(self) -> Sequence[UnclearRun]:
         """List the resumable runs under a former name that may belong to this cluster or to another one."""
         return self._interruptions.list_unattributed()
 
@@ -118,21 +118,21 @@ class Operations(RestoreOperations):
         """
         return self._interruptions.adopt(run_id)
 
-    def may_go_on(self, run_id: str) -> bool:
+    def can_resume(self, run_id: str) -> bool:
         """Return whether the run can be resumed or retried."""
         try:
-            run = self._journal.read(run_id)
+            run = self._journal.read_run(run_id)
         except JournalError:
             return False
-        return run.resumable or run.retriable
+        return run.is_resumable or run.is_retriable
 
     def resume(self, interruption: Interruption) -> Procedure:
         """Return the procedure with which the run continues. Raises NotAllowed."""
         return self._interruptions.resume(interruption)
 
-    def settled(self, interruption: Interruption) -> Sequence[StepChanged]:
+    def list_completed_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
         """List the steps that were done or skipped before the interruption. Raises JournalError."""
-        return self._interruptions.settled(interruption)
+        return self._interruptions.list_settled_steps(interruption)
 
     def abandon(self, interruption: Interruption, reason: str) -> None:
         """Abandon the run. Raises NotAllowed if there is no reason, and JournalError."""
@@ -148,6 +148,6 @@ class Operations(RestoreOperations):
         """Stop following all procedures. Commands on hosts keep running, and the next start reports them."""
         for handle in self._handles:
             handle.leave()
-        end = time.monotonic() + TAKEN_AWAY
+        deadline = time.monotonic() + CLOSE_TIMEOUT
         for handle in self._handles:
-            handle.wait(max(0.0, end - time.monotonic()))
+            handle.wait(max(0.0, deadline - time.monotonic()))

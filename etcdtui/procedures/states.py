@@ -12,7 +12,7 @@ class GateKind(StrEnum):
 
 
 class StepState(StrEnum):
-    TO_COME = "to come"
+    PENDING = "to come"
     WAITING = "waiting for you"
     RUNNING = "running"
     VERIFYING = "verifying"
@@ -22,16 +22,16 @@ class StepState(StrEnum):
     CANCELLED = "cancelled"
 
 
-class Choice(StrEnum):
+class UserChoice(StrEnum):
     """Possible answers at a gate or after a failure."""
 
-    GO = "go"  # pass the gate; UserAnswer.text holds the typed phrase, if one is required
+    PROCEED = "go"  # pass the gate; UserAnswer.text holds the typed phrase, if one is required
     RETRY = "retry"
     WAIT = "keep waiting"
     NO = "no"  # at an optional gate: skip the step
     SKIP = "skip"  # UserAnswer.text holds the typed reason
     # Break another run's stale lock. UserAnswer.text holds the typed reason.
-    BREAK = "break the lock"
+    BREAK_LOCK = "break the lock"
     STOP = "stop here"
 
 

@@ -7,32 +7,32 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.errors import CommandFailed, NotFound
-from etcdtui.etcd.snapshot.bbolt import Damaged, Pages, Unreadable
-from etcdtui.etcd.snapshot.position import Overtaken, position
-from etcdtui.model.advice.surviving_data import Position
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PageReader, UnreadableDatabase
+from etcdtui.etcd.snapshot.position import ConcurrentWrite, read_position
+from etcdtui.model.advice.surviving_data import DataPosition
 from etcdtui.remote.runner import Runner
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 
-TRIES = 5  # a running member writes every 100 ms, which can invalidate a read
-TIMEOUT = 15.0  # seconds for one read
-SECTOR = 512
+MAX_READ_ATTEMPTS = 5  # a running member writes every 100 ms, which can invalidate a read
+READ_TIMEOUT = 15.0  # seconds for one read
+SECTOR_BYTES = 512
 
-_LOOK = script("restore/data")
-_READ = script("restore/page")
+_STAT_DATABASE_SCRIPT = load_script("restore/data")
+_READ_PAGE_SCRIPT = load_script("restore/page")
 
-_DB = re.compile(r"^db (\d{1,15}) (\d{1,12})$", re.MULTILINE)
+_DATABASE_LINE_PATTERN = re.compile(r"^db (\d{1,15}) (\d{1,12})$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
-class OnDisk:
+class DatabaseOnDisk:
     """The position of a member's data. ``modified_at`` is the file's mtime by the host's clock."""
 
-    position: Position
+    position: DataPosition
     size: int
-    written: float
+    modified_at: float
 
 
-class RemotePages(Pages):
+class RemotePages(PageReader):
     """The database at ``path`` on a host. Reading raises Unreadable and the Runner's errors."""
 
     def __init__(self, runner: Runner, sudo: Sequence[str], path: str, size: int) -> None:
@@ -40,43 +40,55 @@ class RemotePages(Pages):
 
     def read(self, offset: int, length: int) -> bytes:
         if offset < 0 or length < 0 or offset + length > self.size:
-            raise Damaged(f"The file ends at byte {self.size}, but byte {offset + length} is needed.")
-        first, last = offset // SECTOR, -(-(offset + length) // SECTOR)
-        words = ("sh", "-c", _READ, "etcdtui-read-page", self._path, str(first), str(last - first))
-        done = self._runner.run((*self._sudo, *words), timeout=TIMEOUT)
-        data = done.stdout[offset - first * SECTOR :][:length]
-        if not done.ok or len(data) < length:
-            raise Unreadable(f"{self._path} on {self._runner.host} cannot be read at byte {offset}.")
+            raise DamagedDatabase(f"The file ends at byte {self.size}, but byte {offset + length} is needed.")
+        first_sector, end_sector = offset // SECTOR_BYTES, -(-(offset + length) // SECTOR_BYTES)
+        args = (
+            "sh",
+            "-c",
+            _READ_PAGE_SCRIPT,
+            "etcdtui-read-page",
+            self._path,
+            str(first_sector),
+            str(end_sector - first_sector),
+        )
+        result = self._runner.run((*self._sudo, *args), timeout=READ_TIMEOUT)
+        data = result.stdout[offset - first_sector * SECTOR_BYTES :][:length]
+        if not result.ok or len(data) < length:
+            raise UnreadableDatabase(f"{self._path} on {self._runner.host} cannot be read at byte {offset}.")
         return data
 
 
-def read_position(runner: Runner, sudo: Sequence[str], folder: str) -> OnDisk:
+def read_database_position(runner: Runner, sudo: Sequence[str], data_dir: str) -> DatabaseOnDisk:
     """Return the position of the database in etcd's data directory.
 
     Raises NotFound if there is no database, and also Damaged, Unreadable and the Runner's errors.
     """
-    for left in reversed(range(TRIES)):
-        size, written = _look(runner, sudo, folder)
-        pages = RemotePages(runner, sudo, f"{folder}/member/snap/db", size)
+    for attempts_left in reversed(range(MAX_READ_ATTEMPTS)):
+        size, modified_at = _stat_database(runner, sudo, data_dir)
+        pages = RemotePages(runner, sudo, f"{data_dir}/member/snap/db", size)
         try:
-            return OnDisk(position(pages), size, written)
-        except Overtaken as exc:
-            if not left:
-                raise Unreadable(
+            return DatabaseOnDisk(read_position(pages), size, modified_at)
+        except ConcurrentWrite as exc:
+            if not attempts_left:
+                raise UnreadableDatabase(
                     f"The database on {runner.host} is changing faster than it can be read from here.",
                     "Its member is running, so query the member instead.",
                 ) from exc
-        except Damaged as exc:
-            raise Damaged(f"The database on {runner.host} is damaged: {exc.message}") from exc
+        except DamagedDatabase as exc:
+            raise DamagedDatabase(f"The database on {runner.host} is damaged: {exc.message}") from exc
     raise AssertionError("unreachable")
 
 
-def _look(runner: Runner, sudo: Sequence[str], folder: str) -> tuple[int, float]:
-    done = runner.run((*sudo, "sh", "-c", _LOOK, "etcdtui-database", folder), timeout=TIMEOUT)
-    output = done.out()
-    if not done.ok or not output.startswith("etcdtui database\n") or not output.endswith("end\n"):
-        raise CommandFailed(f"{folder} on {runner.host} cannot be read: {done.reason}.", status=done.status)
-    database = _DB.search(output)
+def _stat_database(runner: Runner, sudo: Sequence[str], data_dir: str) -> tuple[int, float]:
+    result = runner.run(
+        (*sudo, "sh", "-c", _STAT_DATABASE_SCRIPT, "etcdtui-database", data_dir), timeout=READ_TIMEOUT
+    )
+    output = result.stdout_text()
+    if not result.ok or not output.startswith("etcdtui database\n") or not output.endswith("end\n"):
+        raise CommandFailed(
+            f"{data_dir} on {runner.host} cannot be read: {result.reason}.", status=result.status
+        )
+    database = _DATABASE_LINE_PATTERN.search(output)
     if database is None:
-        raise NotFound(f"There is no etcd database in {folder} on {runner.host}.")
+        raise NotFound(f"There is no etcd database in {data_dir} on {runner.host}.")
     return int(database[1]), float(database[2])

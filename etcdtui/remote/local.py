@@ -9,10 +9,16 @@ import time
 from collections.abc import Sequence
 
 from etcdtui.errors import TimedOut, Unreachable
-from etcdtui.remote import command_wrapping as wrap
-from etcdtui.remote.local_process import Process
-from etcdtui.remote.output_capture import MOMENT, OUTPUT_LIMIT, Capture, short, slow
-from etcdtui.remote.runner import Completed
+from etcdtui.remote import command_wrapping
+from etcdtui.remote.local_process import LocalProcess
+from etcdtui.remote.output_capture import (
+    EXIT_GRACE_SECONDS,
+    MAX_OUTPUT_BYTES,
+    OutputCapture,
+    format_short_command,
+    make_timeout_error,
+)
+from etcdtui.remote.runner import CommandResult
 
 
 class LocalRunner:
@@ -22,11 +28,11 @@ class LocalRunner:
         self.host = host
         self._lock = threading.Lock()
         self._closed = False
-        self._running: set[Process] = set()
+        self._running: set[LocalProcess] = set()
 
     def run(
-        self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = OUTPUT_LIMIT
-    ) -> Completed:
+        self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = MAX_OUTPUT_BYTES
+    ) -> CommandResult:
         """Run a command to completion. After ``timeout``, it is killed along with its children.
 
         As in a shell, the status is 127 for a command that is not found, and 128 plus the signal number for
@@ -34,37 +40,45 @@ class LocalRunner:
         """
         deadline = time.monotonic() + timeout
         command: Sequence[str] = argv
-        if wrap.split_sudo(argv)[0]:
+        if command_wrapping.split_sudo_prefix(argv)[0]:
             # Only a process inside sudo can kill what sudo started. sudo also prints messages of its own.
-            command = wrap.framed(wrap.bounded(argv, timeout, _has_timeout()))
-        capture = Capture(self.host, tuple(argv), limit)
-        rest = memoryview(stdin)
-        with self._start(command) as process:
-            late = slow(self.host, argv, timeout)
-            rest = process.feed(rest)
-            if not len(rest):
-                process.end_input()
-            while not process.ended:
-                ready = process.wait(deadline, writing=bool(len(rest)))
+            command = command_wrapping.wrap_with_markers(
+                command_wrapping.wrap_with_timeout(argv, timeout, _has_gnu_timeout())
+            )
+        capture = OutputCapture(self.host, tuple(argv), limit)
+        unsent = memoryview(stdin)
+        with self._start_process(command) as process:
+            timeout_error = make_timeout_error(self.host, argv, timeout)
+            unsent = process.write_input(unsent)
+            if not len(unsent):
+                process.close_input()
+            while not process.is_output_closed:
+                ready = process.wait_for_io(deadline, writing=bool(len(unsent)))
                 if process.stopped:
-                    raise self._gone()
+                    raise self._make_closed_error()
                 if not ready:
-                    raise late
-                if len(rest):
-                    rest = process.feed(rest)
-                    if not len(rest):
-                        process.end_input()
-                capture.add(*process.take())
-            status = process.status(max(deadline, time.monotonic() + MOMENT))
+                    raise timeout_error
+                if len(unsent):
+                    unsent = process.write_input(unsent)
+                    if not len(unsent):
+                        process.close_input()
+                capture.add(*process.read_output())
+            status = process.wait_for_exit(max(deadline, time.monotonic() + EXIT_GRACE_SECONDS))
             if process.stopped:
-                raise self._gone()
-            if status is None or (status in wrap.LIMITED and time.monotonic() >= deadline):
-                raise late
-            return capture.completed(status)
+                raise self._make_closed_error()
+            if status is None or (
+                status in command_wrapping.TIMEOUT_EXIT_CODES and time.monotonic() >= deadline
+            ):
+                raise timeout_error
+            return capture.make_result(status)
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> LocalStream:
-        by_sudo = bool(wrap.split_sudo(argv)[0])
-        return LocalStream(self._start(wrap.framed(argv) if by_sudo else argv), self.host, marked=by_sudo)
+        uses_sudo = bool(command_wrapping.split_sudo_prefix(argv)[0])
+        return LocalStream(
+            self._start_process(command_wrapping.wrap_with_markers(argv) if uses_sudo else argv),
+            self.host,
+            marked=uses_sudo,
+        )
 
     def reconnect(self) -> None:
         """Do nothing, because there is no connection."""
@@ -76,35 +90,40 @@ class LocalRunner:
         for process in running:
             process.close()
 
-    def _start(self, argv: Sequence[str]) -> Process:
+    def _start_process(self, argv: Sequence[str]) -> LocalProcess:
         with self._lock:
             if self._closed:
-                raise self._gone()
+                raise self._make_closed_error()
             try:
-                process = Process(argv, self._forget)
+                process = LocalProcess(argv, self._unregister_process)
             except (FileNotFoundError, PermissionError, NotADirectoryError) as exc:
                 # Return an exit code instead of raising, to match what the shell does over SSH.
                 code = "127" if isinstance(exc, FileNotFoundError) else "126"
-                words = ("sh", "-c", 'echo "$1" >&2; exit "$2"', "sh", f"{argv[0]}: {exc.strerror}", code)
-                process = Process(words, self._forget)
+                command = ("sh", "-c", 'echo "$1" >&2; exit "$2"', "sh", f"{argv[0]}: {exc.strerror}", code)
+                process = LocalProcess(command, self._unregister_process)
             except OSError as exc:
-                raise Unreachable(f"{self.host} cannot start {short(argv)}: {exc.strerror or exc}.") from exc
+                raise Unreachable(
+                    f"{self.host} cannot start {format_short_command(argv)}: {exc.strerror or exc}."
+                ) from exc
             self._running.add(process)
             return process
 
-    def _forget(self, process: Process) -> None:
+    def _unregister_process(self, process: LocalProcess) -> None:
         with self._lock:
             self._running.discard(process)
 
-    def _gone(self) -> Unreachable:
+    def _make_closed_error(self) -> Unreachable:
         return Unreachable(f"A command on {self.host} was stopped: etcdtui has disconnected from that host.")
 
 
 @functools.cache
-def _has_timeout() -> bool:
+def _has_gnu_timeout() -> bool:
     """Return whether ``TIMEOUT_PROBE_COMMAND`` succeeds on this machine."""
     try:
-        return subprocess.run(wrap.PROBE, capture_output=True, timeout=5).returncode == 0
+        return (
+            subprocess.run(command_wrapping.TIMEOUT_PROBE_COMMAND, capture_output=True, timeout=5).returncode
+            == 0
+        )
     except (OSError, subprocess.TimeoutExpired):
         return False
 
@@ -112,40 +131,40 @@ def _has_timeout() -> bool:
 class LocalStream:
     """A streaming command (``runner.Stream``). One reader and one writer may use it at the same time."""
 
-    def __init__(self, process: Process, host: str, *, marked: bool) -> None:
+    def __init__(self, process: LocalProcess, host: str, *, marked: bool) -> None:
         self._process, self._host = process, host
-        self._frames = wrap.Frames(marked=marked)
+        self._output_filter = command_wrapping.CommandOutputFilter(marked=marked)
 
     def send(self, data: bytes, timeout: float) -> None:
         deadline = time.monotonic() + timeout
-        rest = memoryview(data)
+        unsent = memoryview(data)
         while True:
-            rest = self._process.feed(rest)
-            if self._process.deaf or self._process.stopped:
+            unsent = self._process.write_input(unsent)
+            if self._process.input_closed or self._process.stopped:
                 raise Unreachable(f"The command on {self._host} has exited.")
-            if not len(rest):
+            if not len(unsent):
                 return
-            if not self._process.wait_for_room(deadline):
+            if not self._process.wait_until_writable(deadline):
                 raise TimedOut(f"{self._host} accepted no more input within {timeout:g} s.")
 
     def receive(self, timeout: float) -> bytes:
         deadline = time.monotonic() + timeout
         while True:
-            ready = self._process.wait(deadline)
+            ready = self._process.wait_for_io(deadline)
             if self._process.stopped:
                 raise Unreachable(f"A command on {self._host} was stopped by etcdtui.")
             if not ready:
                 raise TimedOut(f"{self._host} sent no output for {timeout:g} s.")
-            if out := self._frames.feed(*self._process.take()):
+            if out := self._output_filter.feed(*self._process.read_output()):
                 return out
-            if self._process.ended:
-                return self._frames.end()
+            if self._process.is_output_closed:
+                return self._output_filter.flush()
 
     def stderr(self) -> bytes:
-        return self._frames.stderr()
+        return self._output_filter.stderr()
 
     def status(self) -> int | None:
-        return self._process.status(time.monotonic())
+        return self._process.wait_for_exit(time.monotonic())
 
     def close(self) -> None:
         self._process.close()

@@ -11,20 +11,20 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 
-from etcdtui.children.processes import signal_group
+from etcdtui.child_processes.processes import signal_group
 
-BLOCK = 65536
-PATIENCE = 0.3
+PIPE_CHUNK_BYTES = 65536
+KILL_GRACE_SECONDS = 0.3
 """Seconds between SIGTERM and SIGKILL."""
 
 
-class Process:
+class LocalProcess:
     """A process that starts as soon as it is created.
 
     One reader and one writer may use it at the same time, and any thread may call ``close``.
     """
 
-    def __init__(self, argv: Sequence[str], forget: Callable[[Process], None]) -> None:
+    def __init__(self, argv: Sequence[str], on_close: Callable[[LocalProcess], None]) -> None:
         self._popen = subprocess.Popen(
             list(argv),
             stdin=subprocess.PIPE,
@@ -33,71 +33,75 @@ class Process:
             start_new_session=True,
             bufsize=0,
         )
-        self._forget = forget
+        self._on_close = on_close
         assert self._popen.stdin and self._popen.stdout and self._popen.stderr
-        self._in = self._popen.stdin.fileno()
-        self._out, self._err = self._popen.stdout.fileno(), self._popen.stderr.fileno()
-        for number in (self._in, self._out, self._err):
-            os.set_blocking(number, False)
+        self._stdin_fd = self._popen.stdin.fileno()
+        self._stdout_fd, self._stderr_fd = self._popen.stdout.fileno(), self._popen.stderr.fileno()
+        for fd in (self._stdin_fd, self._stdout_fd, self._stderr_fd):
+            os.set_blocking(fd, False)
         # A byte in this pipe wakes the reader and the writer for good. The descriptors are closed only
         # while neither of them is using one.
-        self._woken, self._bell = os.pipe()
-        self._reading, self._writing, self._ending = threading.Lock(), threading.Lock(), threading.Lock()
-        self._open = {self._out, self._err}
-        self._in_open = True
+        self._wakeup_read_fd, self._wakeup_write_fd = os.pipe()
+        self._read_lock, self._write_lock, self._stop_lock = (
+            threading.Lock(),
+            threading.Lock(),
+            threading.Lock(),
+        )
+        self._open_output_fds = {self._stdout_fd, self._stderr_fd}
+        self._stdin_open = True
         self._closed = False
         self.stopped = False
         """Whether ``stop`` or ``close`` was called."""
-        self.deaf = False
+        self.input_closed = False
         """Whether the process no longer reads its input."""
 
-    def __enter__(self) -> Process:
+    def __enter__(self) -> LocalProcess:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
     @property
-    def ended(self) -> bool:
+    def is_output_closed(self) -> bool:
         """Whether both outputs have reached end of file."""
-        return not self._open
+        return not self._open_output_fds
 
-    def wait(self, deadline: float, writing: bool = False) -> bool:
+    def wait_for_io(self, deadline: float, writing: bool = False) -> bool:
         """Wait for output, end of file or, if ``writing``, a writable input. Return False at the deadline."""
-        with self._reading:
-            if self.ended or self.stopped:
+        with self._read_lock:
+            if self.is_output_closed or self.stopped:
                 return True
-            write = (self._in,) if writing and self._in_open and not self.deaf else ()
-            return self._select(self._open, write, deadline)
+            write_fds = (self._stdin_fd,) if writing and self._stdin_open and not self.input_closed else ()
+            return self._select(self._open_output_fds, write_fds, deadline)
 
-    def wait_for_room(self, deadline: float) -> bool:
+    def wait_until_writable(self, deadline: float) -> bool:
         """Wait until the process accepts input again. Return False at the deadline."""
-        with self._writing:
-            return self.stopped or self.deaf or self._select((), (self._in,), deadline)
+        with self._write_lock:
+            return self.stopped or self.input_closed or self._select((), (self._stdin_fd,), deadline)
 
-    def take(self) -> tuple[bytes, bytes]:
+    def read_output(self) -> tuple[bytes, bytes]:
         """Return new bytes of standard output and standard error, without blocking."""
-        with self._reading:
-            return self._read(self._out), self._read(self._err)
+        with self._read_lock:
+            return self._read_nonblocking(self._stdout_fd), self._read_nonblocking(self._stderr_fd)
 
-    def feed(self, data: memoryview) -> memoryview:
+    def write_input(self, data: memoryview) -> memoryview:
         """Write as much as fits and return the rest, which is empty if the process closed its input."""
-        with self._writing:
+        with self._write_lock:
             try:
-                while len(data) and not self.deaf and not self.stopped:
-                    data = data[os.write(self._in, data[:BLOCK]) :]
+                while len(data) and not self.input_closed and not self.stopped:
+                    data = data[os.write(self._stdin_fd, data[:PIPE_CHUNK_BYTES]) :]
             except BlockingIOError:
                 return data
             except OSError:  # a command may exit without reading its input
-                self.deaf = True
-            return data[len(data) :] if self.deaf else data
+                self.input_closed = True
+            return data[len(data) :] if self.input_closed else data
 
-    def end_input(self) -> None:
+    def close_input(self) -> None:
         """Close the standard input of the process."""
-        with self._writing:
-            self._end_input()
+        with self._write_lock:
+            self._close_input_unlocked()
 
-    def status(self, deadline: float) -> int | None:
+    def wait_for_exit(self, deadline: float) -> int | None:
         """Return the exit code as a shell would (128 + signal), or None if still running at the deadline."""
         try:
             code = self._popen.wait(max(0.0, deadline - time.monotonic()))
@@ -107,62 +111,62 @@ class Process:
 
     def stop(self) -> None:
         """Kill the process with its children and wake waiting threads. Safe from any thread."""
-        with self._ending:
+        with self._stop_lock:
             if not self.stopped:
                 self.stopped = True
-                os.write(self._bell, b"!")
-                self._kill()
+                os.write(self._wakeup_write_fd, b"!")
+                self._kill_group()
 
     def close(self) -> None:
         """Kill the process and free its resources. It is safe to call twice, and from any thread."""
         self.stop()
-        with self._ending, self._reading, self._writing:
+        with self._stop_lock, self._read_lock, self._write_lock:
             if self._closed:
                 return
             self._closed = True
-            self._open.clear()
-            self._end_input()
+            self._open_output_fds.clear()
+            self._close_input_unlocked()
             assert self._popen.stdout and self._popen.stderr
             self._popen.stdout.close()
             self._popen.stderr.close()
-            os.close(self._woken)
-            os.close(self._bell)
-        self._forget(self)
+            os.close(self._wakeup_read_fd)
+            os.close(self._wakeup_write_fd)
+        self._on_close(self)
 
-    def _end_input(self) -> None:
-        if self._in_open:
-            self._in_open = False
-            self.deaf = True
+    def _close_input_unlocked(self) -> None:
+        if self._stdin_open:
+            self._stdin_open = False
+            self.input_closed = True
             assert self._popen.stdin
             with contextlib.suppress(OSError):
                 self._popen.stdin.close()
 
-    def _select(self, reads: Iterable[int], writes: Iterable[int], deadline: float) -> bool:
+    def _select(self, read_fds: Iterable[int], write_fds: Iterable[int], deadline: float) -> bool:
         with selectors.DefaultSelector() as selector:
-            for number in reads:
-                selector.register(number, selectors.EVENT_READ)
-            for number in writes:
-                selector.register(number, selectors.EVENT_WRITE)
-            selector.register(self._woken, selectors.EVENT_READ)
+            for fd in read_fds:
+                selector.register(fd, selectors.EVENT_READ)
+            for fd in write_fds:
+                selector.register(fd, selectors.EVENT_WRITE)
+            selector.register(self._wakeup_read_fd, selectors.EVENT_READ)
             return bool(selector.select(max(0.0, deadline - time.monotonic())))
 
-    def _read(self, number: int) -> bytes:
-        if number not in self._open:
+    def _read_nonblocking(self, fd: int) -> bytes:
+        if fd not in self._open_output_fds:
             return b""
         try:
-            data = os.read(number, BLOCK)
+            data = os.read(fd, PIPE_CHUNK_BYTES)
         except BlockingIOError:
             return b""
         if not data:
-            self._open.discard(number)
+            self._open_output_fds.discard(fd)
         return data
 
-    def _kill(self) -> None:
+    def _kill_group(self) -> None:
         # After the leader is reaped, its PID may be reused; until then the group is ours.
         if self._popen.returncode is not None:
             return
         # SIGKILL is for the rest of the group: its ID is not reused while it has a member.
-        for number in (signal.SIGTERM, signal.SIGKILL):
-            signal_group(self._popen.pid, number)
+        for signal_number in (signal.SIGTERM, signal.SIGKILL):
+            signal_group(self._popen.pid, signal_number)
             with contextlib.suppress(subprocess.TimeoutExpired):
-                self._popen.wait(PATIENCE)
+                self._popen.wait(KILL_GRACE_SECONDS)

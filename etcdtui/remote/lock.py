@@ -10,16 +10,16 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.errors import CommandFailed, ConfigError, UnexpectedOutput
-from etcdtui.model.cluster.lock import STALE, Lock
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock
 from etcdtui.openshift.host import lock_state
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.command_wrapping import split_sudo
-from etcdtui.remote.jobs import failure
-from etcdtui.remote.runner import Completed, Runner
-from etcdtui.shell import script
-from etcdtui.text import clean
+from etcdtui.remote.background_jobs import describe_script_failure
+from etcdtui.remote.command_wrapping import split_sudo_prefix
+from etcdtui.remote.runner import CommandResult, Runner
+from etcdtui.shell import load_script
+from etcdtui.text import sanitize
 
-_MARK = "etcdtui-lock 1 "
+_RESPONSE_MARKER = "etcdtui-lock 1 "
 
 
 class LockResult(StrEnum):
@@ -32,16 +32,16 @@ class LockResult(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Claim:
+class LockClaim:
     """A claim on a lock: the run, its operator (user@machine), and its title."""
 
     run: str
-    who: str
+    operator: str
     title: str
     cluster: str
 
     def __post_init__(self) -> None:
-        if not lock_state.RUN.match(self.run):
+        if not lock_state.RUN_ID_PATTERN.match(self.run):
             raise ConfigError(f"{self.run!r} is not a valid run name.")
 
 
@@ -49,87 +49,101 @@ class Claim:
 class LockReply:
     """The result of a lock request, and the lock that exists afterwards."""
 
-    word: LockResult
+    result: LockResult
     lock: Lock | None = None
 
 
-def take(runner: Runner, layout: Layout, claim: Claim, timeout: float) -> LockReply:
+def acquire_lock(runner: Runner, layout: Layout, claim: LockClaim, timeout: float) -> LockReply:
     """Try to take the lock. The result is TAKEN, MINE or HELD.
 
     Like every function here, this raises CommandFailed if the script fails, and the errors of ``Runner.run``.
     """
-    rest = lock_state.rest(claim.who, claim.title, claim.cluster)
-    return _ask(runner, layout, script("locks/take"), (claim.run, rest), timeout)
+    lock_fields = lock_state.format_lock_json_tail(claim.operator, claim.title, claim.cluster)
+    return _run_lock_script(runner, layout, load_script("locks/take"), (claim.run, lock_fields), timeout)
 
 
-def refresh(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
+def refresh_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
     """Refresh the lock of ``run``. The result is MINE, HELD or GONE."""
-    return _ask(runner, layout, script("locks/refresh"), (run,), timeout)
+    return _run_lock_script(runner, layout, load_script("locks/refresh"), (run,), timeout)
 
 
-def lift(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
+def release_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
     """Release the lock of ``run``. The result is GONE, or HELD if another run has it, whose lock stays."""
-    return _ask(runner, layout, script("locks/lift"), (run,), timeout)
+    return _run_lock_script(runner, layout, load_script("locks/lift"), (run,), timeout)
 
 
-def take_over(runner: Runner, layout: Layout, claim: Claim, theirs: str, timeout: float) -> LockReply:
+def take_over_lock(
+    runner: Runner, layout: Layout, claim: LockClaim, other_run: str, timeout: float
+) -> LockReply:
     """Replace the lock of the finished ``other_run`` without ever leaving it free.
 
     The result is TAKEN, MINE or HELD.
     """
-    return _replace(runner, layout, claim, theirs, "", timeout, "")
+    return _replace_lock(runner, layout, claim, other_run, "", timeout, "")
 
 
-def break_stale(
+def break_stale_lock(
     runner: Runner,
     layout: Layout,
-    claim: Claim,
-    theirs: str,
+    claim: LockClaim,
+    other_run: str,
     reason: str,
     timeout: float,
-    stale: float = STALE,
+    stale_seconds: float = LOCK_STALE_SECONDS,
 ) -> LockReply:
     """Replace the lock of ``other_run`` if it still exists and is still stale.
 
     The new lock records ``reason``. The result is TAKEN, MINE or HELD.
     """
-    return _replace(runner, layout, claim, theirs, reason, timeout, str(int(stale)))
+    return _replace_lock(runner, layout, claim, other_run, reason, timeout, str(int(stale_seconds)))
 
 
-def _replace(
-    runner: Runner, layout: Layout, claim: Claim, theirs: str, reason: str, timeout: float, stale: str
+def _replace_lock(
+    runner: Runner,
+    layout: Layout,
+    claim: LockClaim,
+    other_run: str,
+    reason: str,
+    timeout: float,
+    stale_seconds: str,
 ) -> LockReply:
-    if theirs and not lock_state.RUN.match(theirs):
-        raise ConfigError(f"{theirs!r} is not a valid run name.")
-    rest = lock_state.rest(claim.who, claim.title, claim.cluster, reason)
-    return _ask(runner, layout, script("locks/break"), (claim.run, rest, theirs, stale), timeout)
+    if other_run and not lock_state.RUN_ID_PATTERN.match(other_run):
+        raise ConfigError(f"{other_run!r} is not a valid run name.")
+    lock_fields = lock_state.format_lock_json_tail(claim.operator, claim.title, claim.cluster, reason)
+    return _run_lock_script(
+        runner,
+        layout,
+        load_script("locks/break"),
+        (claim.run, lock_fields, other_run, stale_seconds),
+        timeout,
+    )
 
 
-def _ask(
+def _run_lock_script(
     runner: Runner, layout: Layout, script: str, arguments: tuple[str, ...], timeout: float
 ) -> LockReply:
     # With a trailing slash the host would follow a symbolic link instead of checking it.
-    directory = layout.at(layout.jobs).rstrip("/")
+    directory = layout.resolve(layout.jobs).rstrip("/")
     # Use sudo only in the form that jobs recognise, because both must access the directory as the same user.
-    sudo, _ = split_sudo(layout.sudo)
-    done = runner.run((*sudo, "sh", "-c", script, "etcdtui-lock", directory, *arguments), timeout=timeout)
-    if not done.ok:
-        raise _failed(runner, directory, done)
-    _, marked, line = done.out().partition(_MARK)
-    word, _, stamped = line.partition(" ")
+    sudo, _ = split_sudo_prefix(layout.sudo)
+    result = runner.run((*sudo, "sh", "-c", script, "etcdtui-lock", directory, *arguments), timeout=timeout)
+    if not result.ok:
+        raise _make_lock_error(runner, directory, result)
+    _, marker, line = result.stdout_text().partition(_RESPONSE_MARKER)
+    outcome, _, lock_text = line.partition(" ")
     try:
-        return LockReply(LockResult(word), lock_state.parse_lock(stamped))
+        return LockReply(LockResult(outcome), lock_state.parse_lock(lock_text))
     except ValueError as exc:
-        shown = clean(done.out().strip(), 80) if not marked else clean(word, 80)
-        raise UnexpectedOutput(f"{runner.host} returned an unreadable lock status: {shown!r}.") from exc
+        excerpt = sanitize(result.stdout_text().strip(), 80) if not marker else sanitize(outcome, 80)
+        raise UnexpectedOutput(f"{runner.host} returned an unreadable lock status: {excerpt!r}.") from exc
 
 
-def _failed(runner: Runner, directory: str, done: Completed) -> CommandFailed:
-    why, hint = failure(done, directory)
+def _make_lock_error(runner: Runner, directory: str, result: CommandResult) -> CommandFailed:
+    reason, hint = describe_script_failure(result, directory)
     return CommandFailed(
-        f"{runner.host} cannot be locked: {why}.",
+        f"{runner.host} cannot be locked: {reason}.",
         hint,
-        argv=done.argv[:1],
-        status=done.status,
-        said=done.err().strip(),
+        argv=result.argv[:1],
+        status=result.status,
+        stderr=result.stderr_text().strip(),
     )

@@ -6,18 +6,18 @@ import shlex
 from collections.abc import Sequence
 
 from etcdtui.errors import TimedOut, UnexpectedOutput
-from etcdtui.remote.command_wrapping import split_sudo, unframed
-from etcdtui.remote.runner import Completed
-from etcdtui.text import clean
+from etcdtui.remote.command_wrapping import split_sudo_prefix, strip_markers
+from etcdtui.remote.runner import CommandResult
+from etcdtui.text import sanitize
 
-OUTPUT_LIMIT = 8 * 1024 * 1024
+MAX_OUTPUT_BYTES = 8 * 1024 * 1024
 """How much standard output and standard error, combined, ``run`` keeps. Use ``stream`` for more."""
 
-MOMENT = 0.5
+EXIT_GRACE_SECONDS = 0.5
 """Extra time after the deadline to read a result that has arrived, in case Ctrl-Z suspended this process."""
 
 
-class Capture:
+class OutputCapture:
     """Collects both outputs of one command. Raises UnexpectedOutput beyond ``limit`` bytes."""
 
     def __init__(self, host: str, argv: tuple[str, ...], limit: int) -> None:
@@ -29,24 +29,27 @@ class Capture:
         self._err += err
         if len(self._out) + len(self._err) > self._limit:
             raise UnexpectedOutput(
-                f"{self._host}: {short(self._argv)} printed more than {self._limit} bytes and was stopped."
+                f"{self._host}: {format_short_command(self._argv)} printed more than {self._limit} bytes "
+                "and was stopped."
             )
 
-    def completed(self, status: int) -> Completed:
-        return Completed(self._argv, status, unframed(bytes(self._out)), unframed(bytes(self._err)))
+    def make_result(self, status: int) -> CommandResult:
+        return CommandResult(
+            self._argv, status, strip_markers(bytes(self._out)), strip_markers(bytes(self._err))
+        )
 
 
-def short(argv: Sequence[str]) -> str:
+def format_short_command(argv: Sequence[str]) -> str:
     """Format a command on one line of at most 80 characters. etcdtui's own scripts appear by name."""
-    words = split_sudo(argv)[1] or tuple(argv)
-    if len(words) > 3 and words[1] == "-c" and "\n" in words[2]:
-        return clean(words[3], 80)
-    return clean(shlex.join(word.strip().partition("\n")[0] for word in words), 80)
+    args = split_sudo_prefix(argv)[1] or tuple(argv)
+    if len(args) > 3 and args[1] == "-c" and "\n" in args[2]:
+        return sanitize(args[3], 80)
+    return sanitize(shlex.join(arg.strip().partition("\n")[0] for arg in args), 80)
 
 
-def slow(host: str, argv: Sequence[str], timeout: float) -> TimedOut:
+def make_timeout_error(host: str, argv: Sequence[str], timeout: float) -> TimedOut:
     """Return the error for a command that took longer than ``timeout`` seconds."""
     return TimedOut(
-        f"On {host}, {short(argv)} did not finish within {timeout:g} s.",
+        f"On {host}, {format_short_command(argv)} did not finish within {timeout:g} s.",
         "It may be waiting for a hung disk, mount or service. Check that host.",
     )

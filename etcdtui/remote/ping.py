@@ -6,13 +6,13 @@ import threading
 import time
 
 from etcdtui.errors import TimedOut, Unreachable
-from etcdtui.etcd.stderr_causes import last_words
+from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.remote.runner import Runner, Stream
 
-RESTART = 4.0  # seconds to open a new stream after one has closed
+RESTART_TIMEOUT = 4.0  # seconds to open a new stream after one has closed
 
 
-class _EchoEnded(Unreachable):
+class _EchoExited(Unreachable):
     """``cat`` exited without an error message."""
 
 
@@ -22,12 +22,12 @@ class Ping:
     ``prefix`` is put before the command, and selects where it runs.
     """
 
-    def __init__(self, runner: Runner, head: tuple[str, ...] = ()) -> None:
+    def __init__(self, runner: Runner, prefix: tuple[str, ...] = ()) -> None:
         self._runner = runner
-        self._words = (*head, "cat")
+        self._command = (*prefix, "cat")
         self._lock = threading.Lock()
         self._stream: Stream | None = None
-        self._count = 0
+        self._sequence = 0
 
     def ping(self, timeout: float) -> float:
         """Return the seconds that one round trip takes.
@@ -37,16 +37,16 @@ class Ping:
         with self._lock:
             try:
                 return self._measure(timeout)
-            except _EchoEnded:  # the host reported the exit, so it is up; try once more
-                return self._measure(max(timeout, RESTART))
+            except _EchoExited:  # the host reported the exit, so it is up; try once more
+                return self._measure(max(timeout, RESTART_TIMEOUT))
 
     def _measure(self, timeout: float) -> float:
         deadline = time.monotonic() + timeout
         if self._stream is None:
-            self._stream = self._runner.stream(self._words, timeout=timeout)
+            self._stream = self._runner.stream(self._command, timeout=timeout)
             # The first round trip also includes the time for cat to start.
-            self._trip(deadline, timeout)
-        return self._trip(deadline, timeout)
+            self._time_round_trip(deadline, timeout)
+        return self._time_round_trip(deadline, timeout)
 
     def close(self) -> None:
         """Close the stream, but not the runner. A ping in progress fails with an error."""
@@ -54,39 +54,39 @@ class Ping:
         if stream is not None:
             stream.close()
 
-    def _trip(self, deadline: float, timeout: float) -> float:
+    def _time_round_trip(self, deadline: float, timeout: float) -> float:
         stream = self._stream
         if stream is None:
             raise Unreachable(f"{self._runner.host} is no longer monitored: etcdtui has disconnected.")
-        self._count += 1
-        line = b"%d\n" % self._count
-        got = b""
+        self._sequence += 1
+        line = b"%d\n" % self._sequence
+        echo = b""
         started = time.monotonic()
         try:
-            self._send(stream, line, max(0.0, deadline - started))
-            while len(got) < len(line):
+            self._send_line(stream, line, max(0.0, deadline - started))
+            while len(echo) < len(line):
                 block = stream.receive(max(0.0, deadline - time.monotonic()))
                 if not block:
-                    raise self._ended(stream)
-                got += block
+                    raise self._make_exit_error(stream)
+                echo += block
         except TimedOut as exc:
-            self._drop(stream)
+            self._discard_stream(stream)
             raise TimedOut(
                 f"{self._runner.host} does not answer: no echo within {timeout:g} s.",
                 "The machine or the connection to it is frozen.",
             ) from exc
         except BaseException:
-            self._drop(stream)
+            self._discard_stream(stream)
             raise
-        if got != line:
-            self._drop(stream)
+        if echo != line:
+            self._discard_stream(stream)
             raise Unreachable(
                 f"{self._runner.host} echoed something other than what was sent.",
                 "The login shell of this account may be printing something. Check its .bashrc and .profile.",
             )
         return time.monotonic() - started
 
-    def _send(self, stream: Stream, line: bytes, timeout: float) -> None:
+    def _send_line(self, stream: Stream, line: bytes, timeout: float) -> None:
         try:
             stream.send(line, timeout)
         except TimedOut:
@@ -94,18 +94,18 @@ class Ping:
         except Unreachable:
             pass  # the command may have exited; the next read reports why
 
-    def _ended(self, stream: Stream) -> Unreachable:
-        said = last_words(stream.stderr().decode("utf-8", "replace"), 99)
-        if not said:
+    def _make_exit_error(self, stream: Stream) -> Unreachable:
+        error_line = find_last_error_line(stream.stderr().decode("utf-8", "replace"), 99)
+        if not error_line:
             # After ``close``, do not trigger a retry, which would open a new stream.
-            kind = _EchoEnded if self._stream is stream else Unreachable
-            return kind(f"The command that checks whether {self._runner.host} is up has exited.")
+            error_class = _EchoExited if self._stream is stream else Unreachable
+            return error_class(f"The command that checks whether {self._runner.host} is up has exited.")
         return Unreachable(
-            f"{self._runner.host} accepts this login but does not run commands: {said.rstrip('.')}.",
+            f"{self._runner.host} accepts this login but does not run commands: {error_line.rstrip('.')}.",
             "Log in as a user with a shell and sudo (core on OpenShift).",
         )
 
-    def _drop(self, stream: Stream) -> None:
+    def _discard_stream(self, stream: Stream) -> None:
         if self._stream is stream:
             self._stream = None
         stream.close()

@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from etcdtui.etcd.stderr_causes import last_words
+from etcdtui.etcd.stderr_causes import find_last_error_line
 
 
 @dataclass(frozen=True, slots=True)
-class Completed:
+class CommandResult:
     """The result of a finished command. ``status`` is its exit code, which is never 0 after a signal."""
 
     argv: tuple[str, ...]
@@ -25,16 +25,16 @@ class Completed:
     def ok(self) -> bool:
         return self.status == 0
 
-    def out(self) -> str:
+    def stdout_text(self) -> str:
         return self.stdout.decode("utf-8", "replace")
 
-    def err(self) -> str:
+    def stderr_text(self) -> str:
         return self.stderr.decode("utf-8", "replace")
 
     @property
     def reason(self) -> str:
         """Why the command failed, as a clause: its last error line, or otherwise its exit code."""
-        return last_words(self.err()).rstrip(".") or f"exit code {self.status}"
+        return find_last_error_line(self.stderr_text()).rstrip(".") or f"exit code {self.status}"
 
 
 class Stream(Protocol):
@@ -63,7 +63,7 @@ class Runner(Protocol):
     def host(self) -> str:
         """The host's name as shown to the user."""
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         """Run a command to completion within ``timeout`` seconds in total.
 
         A non-zero exit code is a result, not an error. Raises Unreachable and its subclasses, AuthFailed,

@@ -9,39 +9,39 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import Cancelled, CommandFailed, NotAllowed, UnexpectedOutput, Unreachable
-from etcdtui.etcd.stderr_causes import last_words
-from etcdtui.local_files import Cancel, Meter, Progress, faults
-from etcdtui.refusals import Refusal
-from etcdtui.remote.download import host_digest
+from etcdtui.etcd.stderr_causes import find_last_error_line
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import CancelEvent, ProgressMeter, TransferCallback, translate_os_errors
+from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.remote.runner import Runner, Stream
-from etcdtui.shell import script
-from etcdtui.text import clean
+from etcdtui.shell import load_script
+from etcdtui.text import sanitize
 
-BLOCK: Final = 256 * 1024
-PAUSES: Final = (0.5, 1.0, 2.0, 4.0, 8.0)
+UPLOAD_CHUNK_BYTES: Final = 256 * 1024
+RETRY_DELAYS: Final = (0.5, 1.0, 2.0, 4.0, 8.0)
 """Seconds before each retry. The sequence restarts whenever the host has received more bytes."""
-_ASK = 30.0  # seconds for a short command
-_STALL = 30.0  # seconds without progress after which the upload fails
-_ENDING = 2.0  # seconds to wait for the exit code of a command that stopped reading
+_COMMAND_TIMEOUT = 30.0  # seconds for a short command
+_STALL_TIMEOUT = 30.0  # seconds without progress after which the upload fails
+_EXIT_STATUS_TIMEOUT = 2.0  # seconds to wait for the exit code of a command that stopped reading
 
-_LOOK = script("backup/arrived")
+_UPLOAD_STATE_SCRIPT = load_script("backup/arrived")
 # Arguments: FILE BYTES. Appends that many bytes of standard input to the partial file.
-_TAKE = 'exec head -c "$2" >>"$1.part"'
-_DROP = 'rm -f -- "$1.part"'
+_APPEND_SCRIPT = 'exec head -c "$2" >>"$1.part"'
+_DISCARD_SCRIPT = 'rm -f -- "$1.part"'
 # Flushes only this file, because flushing every disk would slow etcd down. An old sync takes no file
 # argument.
-_NAME = '{ sync -- "$1.part" 2>/dev/null || sync; }; mv -n -- "$1.part" "$1" && [ ! -e "$1.part" ]'
+_COMMIT_SCRIPT = '{ sync -- "$1.part" 2>/dev/null || sync; }; mv -n -- "$1.part" "$1" && [ ! -e "$1.part" ]'
 
 
-def deliver(
+def upload_to_host(
     runner: Runner,
     source: Path,
     target: str,
     *,
     sha256: str,
     sudo: Sequence[str] = (),
-    progress: Progress | None = None,
-    cancelled: Cancel | None = None,
+    progress: TransferCallback | None = None,
+    cancelled: CancelEvent | None = None,
 ) -> None:
     """Upload ``source`` to the absolute path ``target`` (mode 0600), creating its directory (0700).
 
@@ -50,29 +50,29 @@ def deliver(
     ``<target>.part`` is kept unless its content is wrong or the host cannot write it, since a full disk would
     stop etcd there.
     """
-    way = _Way(runner, source, target, sha256, tuple(sudo), cancelled)
-    meter = Meter(source.name, way.size, progress)
+    upload = _HostUpload(runner, source, target, sha256, tuple(sudo), cancelled)
+    meter = ProgressMeter(source.name, upload.size, progress)
     while True:
         try:
-            way.go(meter)
+            upload.attempt(meter)
             return
         except Unreachable as exc:
-            way.failures += 1
+            upload.failures += 1
             # Bytes that were just sent may have arrived. Allow one more attempt, which finds out.
-            extra_attempts = 1 if way.gone > way.arrived else 0
-            if way.failures > len(PAUSES) + extra_attempts:
-                if way.gone:
+            extra_attempts = 1 if upload.sent_bytes > upload.confirmed_bytes else 0
+            if upload.failures > len(RETRY_DELAYS) + extra_attempts:
+                if upload.sent_bytes:
                     exc.hint = f"{exc.hint} The partial upload is kept there for the next attempt.".strip()
                 raise
-            pause = PAUSES[min(way.failures, len(PAUSES)) - 1]
-            meter.at(way.gone, f"{clean(exc.message, 160)} Trying again in {pause:g} s.")
+            delay = RETRY_DELAYS[min(upload.failures, len(RETRY_DELAYS)) - 1]
+            meter.update(upload.sent_bytes, f"{sanitize(exc.message, 160)} Trying again in {delay:g} s.")
         if cancelled is None:
-            time.sleep(pause)
-        elif cancelled.wait(pause):
-            raise way.stopped()
+            time.sleep(delay)
+        elif cancelled.wait(delay):
+            raise upload.make_cancelled_error()
 
 
-class _Way:
+class _HostUpload:
     def __init__(
         self,
         runner: Runner,
@@ -80,104 +80,105 @@ class _Way:
         target: str,
         sha256: str,
         sudo: tuple[str, ...],
-        cancelled: Cancel | None,
+        cancelled: CancelEvent | None,
     ) -> None:
         self._runner, self._source, self._target = runner, source, target
         self._sha256, self._sudo, self._cancelled = sha256, sudo, cancelled
-        with faults(f"{source} cannot be read"):
+        with translate_os_errors(f"{source} cannot be read"):
             self.size = source.stat().st_size
-        self.gone = 0  # including those of earlier attempts
-        self.arrived = 0  # found on the host at the last check
+        self.sent_bytes = 0  # including those of earlier attempts
+        self.confirmed_bytes = 0  # found on the host at the last check
         self.failures = 0  # failed attempts since the last progress
 
-    def stopped(self) -> Cancelled:
+    def make_cancelled_error(self) -> Cancelled:
         return Cancelled(
             f"The upload of {self._source.name} to {self._runner.host} was stopped.",
-            f"{self.gone} bytes are kept in {self._target}.part, and the next attempt resumes from there.",
+            f"{self.sent_bytes} bytes are kept in {self._target}.part, "
+            "and the next attempt resumes from there.",
         )
 
-    def go(self, meter: Meter) -> None:
+    def attempt(self, meter: ProgressMeter) -> None:
         """Make one attempt, resuming after the bytes that are already on the host."""
         host = self._runner.host
-        there = self._run(_LOOK).strip()
-        if there == "whole":
-            if host_digest(self._runner, self._sudo, self._target) != self._sha256:
+        state = self._run_script(_UPLOAD_STATE_SCRIPT).strip()
+        if state == "whole":
+            if compute_digest_on_host(self._runner, self._sudo, self._target) != self._sha256:
                 raise NotAllowed(
                     f"A different file already exists at {self._target} on {host}; it was not overwritten.",
                     "Check that file, and move it away if it is not needed.",
                     code=Refusal.FILE_EXISTS,
                 )
             return
-        arrived = int(there) if there.isdigit() else 0
-        resumed = arrived > 0
-        if arrived > self.size:
-            self._run(_DROP)
-            self._run(_LOOK)
-            arrived = 0
-        if arrived > self.arrived:
+        bytes_on_host = int(state) if state.isdigit() else 0
+        resumed = bytes_on_host > 0
+        if bytes_on_host > self.size:
+            self._run_script(_DISCARD_SCRIPT)
+            self._run_script(_UPLOAD_STATE_SCRIPT)
+            bytes_on_host = 0
+        if bytes_on_host > self.confirmed_bytes:
             self.failures = 0
-        self.gone = self.arrived = arrived
-        complaint = self._send(meter)
-        meter.at(self.gone, "verifying its SHA-256 on the host")
-        if host_digest(self._runner, self._sudo, f"{self._target}.part") != self._sha256:
-            self._run(_DROP)
+        self.sent_bytes = self.confirmed_bytes = bytes_on_host
+        error_line = self._send_missing_bytes(meter)
+        meter.update(self.sent_bytes, "verifying its SHA-256 on the host")
+        if compute_digest_on_host(self._runner, self._sudo, f"{self._target}.part") != self._sha256:
+            self._run_script(_DISCARD_SCRIPT)
             if resumed:  # the resumed part was not the beginning of this file
-                self.go(meter)
+                self.attempt(meter)
                 return
-            if complaint:
-                raise self._unwritable(complaint)
+            if error_line:
+                raise self._make_write_error(error_line)
             raise UnexpectedOutput(
                 f"{self._source.name} was corrupted on its way to {host}: its SHA-256 does not match. The "
                 "uploaded copy was deleted.",
                 "Try again. If this happens again, check the memory and the disk of both machines.",
             )
-        self._run(_NAME)
+        self._run_script(_COMMIT_SCRIPT)
 
-    def _send(self, meter: Meter) -> str:
+    def _send_missing_bytes(self, meter: ProgressMeter) -> str:
         """Send the missing bytes, and return the last error line of the receiving command."""
-        left = self.size - self.gone
-        if not left:
+        remaining = self.size - self.sent_bytes
+        if not remaining:
             return ""
-        words = (*self._sudo, "sh", "-c", _TAKE, "etcdtui-take-file", self._target, str(left))
-        stream = self._runner.stream(words, timeout=_ASK, bulk=True)
+        command = (*self._sudo, "sh", "-c", _APPEND_SCRIPT, "etcdtui-take-file", self._target, str(remaining))
+        stream = self._runner.stream(command, timeout=_COMMAND_TIMEOUT, bulk=True)
         try:
             try:
-                self._feed(stream, meter)
-                stream.receive(_STALL)
+                self._stream_file(stream, meter)
+                stream.receive(_STALL_TIMEOUT)
             except Unreachable:
                 with suppress(Unreachable):
-                    stream.receive(_ENDING)
+                    stream.receive(_EXIT_STATUS_TIMEOUT)
                 if not stream.status():
                     # The connection broke. Otherwise the command itself exited, for example on a full disk.
                     raise
-            complaint = last_words(stream.stderr().decode("utf-8", "replace"))
+            error_line = find_last_error_line(stream.stderr().decode("utf-8", "replace"))
             if stream.status() not in (0, None):
-                self._run(_DROP)
-                raise self._unwritable(complaint)
-            return complaint
+                self._run_script(_DISCARD_SCRIPT)
+                raise self._make_write_error(error_line)
+            return error_line
         finally:
             stream.close()
 
-    def _feed(self, stream: Stream, meter: Meter) -> None:
-        with faults(f"{self._source} cannot be read"), self._source.open("rb") as file:
-            file.seek(self.gone)
-            while block := file.read(min(BLOCK, self.size - self.gone)):
+    def _stream_file(self, stream: Stream, meter: ProgressMeter) -> None:
+        with translate_os_errors(f"{self._source} cannot be read"), self._source.open("rb") as file:
+            file.seek(self.sent_bytes)
+            while block := file.read(min(UPLOAD_CHUNK_BYTES, self.size - self.sent_bytes)):
                 if self._cancelled is not None and self._cancelled.is_set():
-                    raise self.stopped()
-                stream.send(block, _STALL)
-                self.gone += len(block)
-                meter.at(self.gone)
+                    raise self.make_cancelled_error()
+                stream.send(block, _STALL_TIMEOUT)
+                self.sent_bytes += len(block)
+                meter.update(self.sent_bytes)
 
-    def _unwritable(self, reason: str, status: int = -1) -> CommandFailed:
+    def _make_write_error(self, reason: str, status: int = -1) -> CommandFailed:
         return CommandFailed(
             f"{self._target} on {self._runner.host} cannot be written: {reason or 'no reason was given'}.",
             "Check the disk and the permissions there.",
             status=status,
         )
 
-    def _run(self, script: str) -> str:
-        words = (*self._sudo, "sh", "-c", script, "etcdtui-deliver", self._target)
-        done = self._runner.run(words, timeout=_ASK)
-        if not done.ok:
-            raise self._unwritable(last_words(done.err()), done.status)
-        return done.out()
+    def _run_script(self, script: str) -> str:
+        command = (*self._sudo, "sh", "-c", script, "etcdtui-deliver", self._target)
+        result = self._runner.run(command, timeout=_COMMAND_TIMEOUT)
+        if not result.ok:
+            raise self._make_write_error(find_last_error_line(result.stderr_text()), result.status)
+        return result.stdout_text()

@@ -8,10 +8,10 @@ import threading
 import time
 from collections.abc import Callable
 
-LATE = 0.5
+SUSPEND_THRESHOLD_SECONDS = 0.5
 """A timer that is overdue by this much means that the process was suspended, by Ctrl-Z or with its machine.
 """
-GRACE = 1.0
+RESUME_GRACE_SECONDS = 1.0
 """How long other threads then have to read their responses and cancel their timers."""
 
 
@@ -24,40 +24,42 @@ class Watchdog:
     def __init__(self) -> None:
         self._changed = threading.Condition()
         # A heap of (deadline, timer ID), including cancelled timers.
-        self._due: list[tuple[float, int]] = []
-        self._calls: dict[int, Callable[[], object]] = {}
-        self._numbers = itertools.count()
-        self._awake = False
+        self._deadlines: list[tuple[float, int]] = []
+        self._callbacks: dict[int, Callable[[], object]] = {}
+        self._timer_ids = itertools.count()
+        self._thread_started = False
 
-    def start(self, seconds: float, call: Callable[[], object]) -> int:
+    def start_timer(self, seconds: float, callback: Callable[[], object]) -> int:
         """Run ``callback`` after ``seconds``, and return the ID with which to cancel it."""
-        due = time.monotonic() + max(0.0, seconds)
+        deadline = time.monotonic() + max(0.0, seconds)
         with self._changed:
-            if not self._awake:
-                threading.Thread(target=self._watch, name="watchdog", daemon=True).start()
-                self._awake = True
-            number = next(self._numbers)
-            self._calls[number] = call
+            if not self._thread_started:
+                threading.Thread(target=self._run_timer_loop, name="watchdog", daemon=True).start()
+                self._thread_started = True
+            timer_id = next(self._timer_ids)
+            self._callbacks[timer_id] = callback
             # Most timers are cancelled long before they are due, so wake the thread only for the earliest.
-            earliest = not self._due or due < self._due[0][0]
-            heapq.heappush(self._due, (due, number))
-            if earliest:
+            is_earliest = not self._deadlines or deadline < self._deadlines[0][0]
+            heapq.heappush(self._deadlines, (deadline, timer_id))
+            if is_earliest:
                 self._changed.notify()
-        return number
+        return timer_id
 
-    def cancel(self, number: int) -> None:
+    def cancel_timer(self, timer_id: int) -> None:
         """Cancel the callback, if it has not run yet."""
         with self._changed:
-            self._calls.pop(number, None)
+            self._callbacks.pop(timer_id, None)
 
-    def _watch(self) -> None:
+    def _run_timer_loop(self) -> None:
         with self._changed:
             while True:
-                if self._due and time.monotonic() - self._due[0][0] > LATE:
-                    self._changed.wait_for(lambda: False, GRACE)
+                if self._deadlines and time.monotonic() - self._deadlines[0][0] > SUSPEND_THRESHOLD_SECONDS:
+                    self._changed.wait_for(lambda: False, RESUME_GRACE_SECONDS)
                 now = time.monotonic()
-                while self._due and (self._due[0][0] <= now or self._due[0][1] not in self._calls):
-                    call = self._calls.pop(heapq.heappop(self._due)[1], None)
-                    if call is not None:
-                        threading.Thread(target=call, name="watchdog callback", daemon=True).start()
-                self._changed.wait(self._due[0][0] - now if self._due else None)
+                while self._deadlines and (
+                    self._deadlines[0][0] <= now or self._deadlines[0][1] not in self._callbacks
+                ):
+                    callback = self._callbacks.pop(heapq.heappop(self._deadlines)[1], None)
+                    if callback is not None:
+                        threading.Thread(target=callback, name="watchdog callback", daemon=True).start()
+                self._changed.wait(self._deadlines[0][0] - now if self._deadlines else None)

@@ -10,16 +10,18 @@ import re
 from functools import cache
 from pathlib import Path
 
-_HEAD = re.compile(r"\A(?:#.*\n)+")
-_INCLUDED = re.compile(r"^\. (\.\.?/[\w./]+)\.sh\n", re.MULTILINE)
+_HEADER_COMMENT_PATTERN = re.compile(r"\A(?:#.*\n)+")
+_INCLUDE_PATTERN = re.compile(r"^\. (\.\.?/[\w./]+)\.sh\n", re.MULTILINE)
 
 
-def script(name: str) -> str:
+def load_script(name: str) -> str:
     """Return the text of the script ``name``, which is a path below this directory without ``.sh``."""
-    return _read(Path(__file__).parent / f"{name}.sh")
+    return _read_with_includes(Path(__file__).parent / f"{name}.sh")
 
 
 @cache
-def _read(file: Path) -> str:
-    text = _HEAD.sub("", file.read_text(encoding="utf-8"))
-    return _INCLUDED.sub(lambda found: _read((file.parent / f"{found[1]}.sh").resolve()), text)
+def _read_with_includes(file: Path) -> str:
+    text = _HEADER_COMMENT_PATTERN.sub("", file.read_text(encoding="utf-8"))
+    return _INCLUDE_PATTERN.sub(
+        lambda match: _read_with_includes((file.parent / f"{match[1]}.sh").resolve()), text
+    )

@@ -12,20 +12,26 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from etcdtui.children.reaper import Reaper
+from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.snapshot.bbolt import Damaged
-from etcdtui.etcd.snapshot.verify_resources import BROKEN, MOST, Bounded, escapes, read_members
-from etcdtui.local_files import BLOCK, Landing, faults, room_for
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, grouped, size
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.etcd.snapshot.resources_archive import (
+    ARCHIVE_ERRORS,
+    MAX_ARCHIVE_FILES,
+    SizeLimitedStream,
+    is_outside_target,
+    read_members,
+)
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import BLOCK_BYTES, PartialFile, require_free_space, translate_os_errors
+from etcdtui.text import format_number, format_size, sanitize
 
-LARGEST: Final = 32 << 30  # etcd's largest recommended database is 8 GiB
-DEEPEST: Final = 12
+MAX_UNPACKED_BYTES: Final = 32 << 30  # etcd's largest recommended database is 8 GiB
+MAX_PATH_DEPTH: Final = 12
 
 
 @contextmanager
-def unpack(archive: Path, wanted: Callable[[str], bool]) -> Iterator[Path]:
+def unpack_archive(archive: Path, is_wanted: Callable[[str], bool]) -> Iterator[Path]:
     """Yield a temporary directory with the files (mode 0600) whose names pass ``is_wanted``.
 
     The directory is removed no matter how etcdtui exits. Raises Damaged, LocalFault, or NotAllowed if the
@@ -33,53 +39,65 @@ def unpack(archive: Path, wanted: Callable[[str], bool]) -> Iterator[Path]:
     """
     reaper = Reaper()
     try:
-        with faults(f"{archive} cannot be unpacked"):
-            folder = Path(tempfile.mkdtemp(prefix="etcdtui-"))
-            reaper.remove(folder)
+        with translate_os_errors(f"{archive} cannot be unpacked"):
+            directory = Path(tempfile.mkdtemp(prefix="etcdtui-"))
+            reaper.register_for_removal(directory)
             with archive.open("rb") as file:
-                packed = file.peek(2).startswith(b"\x1f\x8b")
-                _extract(archive, Bounded(gzip.GzipFile(fileobj=file) if packed else file), folder, wanted)
-        yield folder
+                is_gzipped = file.peek(2).startswith(b"\x1f\x8b")
+                _extract_members(
+                    archive,
+                    SizeLimitedStream(gzip.GzipFile(fileobj=file) if is_gzipped else file),
+                    directory,
+                    is_wanted,
+                )
+        yield directory
     finally:
         reaper.finish()
 
 
-def _extract(archive: Path, stream: Bounded, folder: Path, wanted: Callable[[str], bool]) -> None:
-    def refuse(why: str, code: Refusal) -> NotAllowed:
+def _extract_members(
+    archive: Path, stream: SizeLimitedStream, directory: Path, is_wanted: Callable[[str], bool]
+) -> None:
+    def make_refusal(reason: str, code: Refusal) -> NotAllowed:
         hint = "Inspect it with tar -tvf, unpack the backup yourself, and specify its directory."
-        return NotAllowed(f"{archive} was not unpacked: {why}.", hint, code=code)
+        return NotAllowed(f"{archive} was not unpacked: {reason}.", hint, code=code)
 
     total = 0
     try:
         for count, (tar, member) in enumerate(read_members(stream), 1):
             name, total = posixpath.normpath(member.name), total + max(0, member.size)
-            if count > MOST or total > LARGEST or name.count("/") >= DEEPEST:
-                limits = f"{grouped(MOST)} entries, {size(LARGEST)} or {DEEPEST} levels"
-                raise refuse(f"it has more than {limits}", Refusal.OVER_LIMIT)
-            if escapes(member.name):
-                why = f"{clean(member.name, 120)} points outside the target directory"
-                raise refuse(why, Refusal.UNSAFE_ARCHIVE)
+            if count > MAX_ARCHIVE_FILES or total > MAX_UNPACKED_BYTES or name.count("/") >= MAX_PATH_DEPTH:
+                limits = (
+                    f"{format_number(MAX_ARCHIVE_FILES)} entries, "
+                    f"{format_size(MAX_UNPACKED_BYTES)} or {MAX_PATH_DEPTH} levels"
+                )
+                raise make_refusal(f"it has more than {limits}", Refusal.OVER_LIMIT)
+            if is_outside_target(member.name):
+                reason = f"{sanitize(member.name, 120)} points outside the target directory"
+                raise make_refusal(reason, Refusal.UNSAFE_ARCHIVE)
             stream.limit += tar.offset - member.offset_data  # the rest of the limit is for headers
-            if wanted(posixpath.basename(name)) and not member.isdir():
-                if not member.isreg() or os.path.lexists(folder / name):
-                    why = f"{clean(name, 120)} is not a regular file, or appears twice"
-                    raise refuse(why, Refusal.UNSAFE_ARCHIVE)
-                _write(tar, member, folder / name)
-    except BROKEN as exc:
-        why = clean(str(exc), 120).rstrip(".")
-        raise Damaged(f"The archive {archive.name} is damaged: {why}.", "Take another backup.") from exc
+            if is_wanted(posixpath.basename(name)) and not member.isdir():
+                if not member.isreg() or os.path.lexists(directory / name):
+                    reason = f"{sanitize(name, 120)} is not a regular file, or appears twice"
+                    raise make_refusal(reason, Refusal.UNSAFE_ARCHIVE)
+                _extract_file(tar, member, directory / name)
+    except ARCHIVE_ERRORS as exc:
+        reason = sanitize(str(exc), 120).rstrip(".")
+        raise DamagedDatabase(
+            f"The archive {archive.name} is damaged: {reason}.", "Take another backup."
+        ) from exc
 
 
-def _write(tar: tarfile.TarFile, member: tarfile.TarInfo, target: Path) -> None:
-    with faults(f"{target} cannot be written"):
+def _extract_file(tar: tarfile.TarFile, member: tarfile.TarInfo, target: Path) -> None:
+    with translate_os_errors(f"{target} cannot be written"):
         target.parent.mkdir(parents=True, exist_ok=True)
-    room_for(target.parent, member.size, "Free up space there, or set TMPDIR to another directory.")
+    require_free_space(target.parent, member.size, "Free up space there, or set TMPDIR to another directory.")
     content = tar.extractfile(member)
     assert content is not None
-    with Landing(target) as landing:
-        while block := content.read(BLOCK):
+    with PartialFile(target) as landing:
+        while block := content.read(BLOCK_BYTES):
             landing.write(block)
-        landing.settle()
+        landing.commit()
     # The mtime reveals the time zone of the backup's stamp.
     with suppress(OSError, OverflowError, ValueError):
         os.utime(target, (member.mtime, member.mtime))

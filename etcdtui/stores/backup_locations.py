@@ -9,14 +9,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
-from etcdtui.local_files import Cancel, Progress
-from etcdtui.model.backups.retention import Rule
-from etcdtui.refusals import Refusal
-from etcdtui.stores.base import Item, Store
-from etcdtui.text import listed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import CancelEvent, TransferCallback
+from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.stores.base import BackupStore, UploadItem
+from etcdtui.text import join_with_and
 
-Sealing = Callable[
-    [Sequence[Item], Path, Progress | None, Cancel | None], AbstractContextManager[Sequence[Item]]
+EncryptItems = Callable[
+    [Sequence[UploadItem], Path, TransferCallback | None, CancelEvent | None],
+    AbstractContextManager[Sequence[UploadItem]],
 ]
 """Encrypts items for a store. Its temporary files go to the given directory and are removed after use."""
 
@@ -30,9 +31,9 @@ class ConfiguredStore:
     """
 
     name: str
-    open: Callable[[], Store]
-    rule: Rule = field(default_factory=Rule)
-    seal: Sealing | None = None
+    open: Callable[[], BackupStore]
+    rule: RetentionRule = field(default_factory=RetentionRule)
+    encrypt: EncryptItems | None = None
     identity: Path | None = None
 
 
@@ -46,33 +47,33 @@ class BackupLocations:
     """
 
     cluster: str
-    folder: Path
+    directory: Path
     stores: tuple[ConfiguredStore, ...] = ()
-    rule: Rule = field(default_factory=Rule)
-    rule_on_hosts: Rule = field(default_factory=Rule)
+    rule: RetentionRule = field(default_factory=RetentionRule)
+    rule_on_hosts: RetentionRule = field(default_factory=RetentionRule)
     max_age: float = 86400.0
-    former_folders: tuple[Path, ...] = ()
+    former_directories: tuple[Path, ...] = ()
 
-    def locate(self, name: str) -> Path:
+    def get_backup_directory(self, name: str) -> Path:
         """Return the local directory of the backup ``name``, or the one that a new backup would use."""
-        candidates = (folder / name for folder in (self.folder, *self.former_folders))
-        return next(filter(os.path.isdir, candidates), self.folder / name)
+        candidates = (directory / name for directory in (self.directory, *self.former_directories))
+        return next(filter(os.path.isdir, candidates), self.directory / name)
 
-    def is_former(self, backup_directory: str) -> bool:
+    def is_in_former_directory(self, backup_directory: str) -> bool:
         """Return whether a backup's local directory is inside one of the former directories."""
-        return Path(backup_directory).parent in self.former_folders
+        return Path(backup_directory).parent in self.former_directories
 
     @property
-    def rules(self) -> tuple[Rule, ...]:
+    def rules(self) -> tuple[RetentionRule, ...]:
         """The retention rules of all locations."""
         return (self.rule, self.rule_on_hosts, *(store.rule for store in self.stores))
 
-    def store(self, name: str) -> ConfiguredStore:
+    def get_store(self, name: str) -> ConfiguredStore:
         """Return the store with this name. Raises NotAllowed if it is not configured."""
         for store in self.stores:
             if store.name == name:
                 return store
-        known = listed([store.name for store in self.stores]) or "none"
+        known = join_with_and([store.name for store in self.stores]) or "none"
         raise NotAllowed(
             f"{self.cluster} has no store called {name}; configured: {known}.",
             "Add it to clusters.toml, or leave it out.",

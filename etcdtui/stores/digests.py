@@ -6,7 +6,7 @@ import hashlib
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Final
 
-SEAL: Final = 32  # a snapshot ends with the SHA-256 of everything before
+TRAILER_BYTES: Final = 32  # a snapshot ends with the SHA-256 of everything before
 
 
 class RunningDigest:
@@ -16,43 +16,43 @@ class RunningDigest:
     while the next block is received and written.
     """
 
-    def __init__(self, digest: hashlib._Hash, at: int, size: int) -> None:
-        self._whole, self._at, self._edge = digest, at, size - SEAL
-        self._body, self._seal = b"", b""
-        self._thread = ThreadPoolExecutor(1, "sha256")
-        self._behind: Future[None] | None = None
+    def __init__(self, digest: hashlib._Hash, offset: int, size: int) -> None:
+        self._digest, self._offset, self._trailer_offset = digest, offset, size - TRAILER_BYTES
+        self._body_digest, self._trailer = b"", b""
+        self._executor = ThreadPoolExecutor(1, "sha256")
+        self._pending: Future[None] | None = None
 
     def __enter__(self) -> RunningDigest:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._thread.shutdown()
+        self._executor.shutdown()
 
     def update(self, block: bytes) -> None:
-        self._catch_up()
-        self._behind = self._thread.submit(self._take, block)
+        self._wait_for_pending()
+        self._pending = self._executor.submit(self._hash_block, block)
 
-    def _catch_up(self) -> None:
-        if self._behind is not None:
-            self._behind.result()
+    def _wait_for_pending(self) -> None:
+        if self._pending is not None:
+            self._pending.result()
 
-    def _take(self, block: bytes) -> None:
-        before, self._at = self._at, self._at + len(block)
-        if self._at > self._edge:
-            cut = max(0, self._edge - before)
-            self._whole.update(block[:cut])
-            if before <= self._edge:
-                self._body = self._whole.digest()
-            block = block[cut:]
-            self._seal += block
-        self._whole.update(block)
+    def _hash_block(self, block: bytes) -> None:
+        block_start, self._offset = self._offset, self._offset + len(block)
+        if self._offset > self._trailer_offset:
+            body_length = max(0, self._trailer_offset - block_start)
+            self._digest.update(block[:body_length])
+            if block_start <= self._trailer_offset:
+                self._body_digest = self._digest.digest()
+            block = block[body_length:]
+            self._trailer += block
+        self._digest.update(block)
 
     def hexdigest(self) -> str:
-        self._catch_up()
-        return self._whole.hexdigest()
+        self._wait_for_pending()
+        return self._digest.hexdigest()
 
     @property
-    def sealed(self) -> bool:
+    def has_valid_trailer(self) -> bool:
         """Whether the file ends with the digest of everything before. False if that part was not hashed."""
-        self._catch_up()
-        return len(self._body) == SEAL and self._body == self._seal
+        self._wait_for_pending()
+        return len(self._body_digest) == TRAILER_BYTES and self._body_digest == self._trailer

@@ -13,42 +13,42 @@ from pathlib import Path
 
 from etcdtui.errors import ConfigError, NotFound
 from etcdtui.local_files import (
-    BLOCK,
-    PART,
-    Cancel,
-    Landing,
-    LocalFault,
-    Meter,
-    Progress,
-    landed,
-    room_for,
-    sync_folder,
+    BLOCK_BYTES,
+    PART_SUFFIX,
+    CancelEvent,
+    LocalFileError,
+    PartialFile,
+    ProgressMeter,
+    TransferCallback,
+    is_fully_written,
+    require_free_space,
+    sync_directory,
 )
 from etcdtui.stores.base import (
-    Folder,
+    DigestMismatch,
+    DirectoryPath,
     MountPoint,
-    Stored,
     StoreFault,
     StoreFull,
-    WrongDigest,
-    blocks_of,
-    check_count,
-    check_name,
-    stopped,
-    taken,
+    StoreObjectInfo,
+    check_file_count,
+    check_object_name,
+    make_name_taken_error,
+    make_upload_cancelled_error,
+    read_file_blocks,
 )
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 
 @dataclass(frozen=True, slots=True)
 class DirectorySettings:
     """A directory on another disk or on a mounted share."""
 
-    path: Folder  # it must exist
+    path: DirectoryPath  # it must exist
     mounted: MountPoint | None = None  # the directory itself or one of its parents
 
     def open(self, name: str, environ: Mapping[str, str]) -> DirectoryStore:
-        return DirectoryStore(name, self.path, mounted=self.mounted)
+        return DirectoryStore(name, self.path, mount_point=self.mounted)
 
 
 class DirectoryStore:
@@ -58,8 +58,8 @@ class DirectoryStore:
     ``mount_point`` is a required mount point at or above it, other than the root, or None to skip that check.
     """
 
-    def __init__(self, name: str, folder: Path, *, mounted: Path | None = None) -> None:
-        self._name, self._folder, self._mounted = name, folder, mounted
+    def __init__(self, name: str, directory: Path, *, mount_point: Path | None = None) -> None:
+        self._name, self._directory, self._mount_point = name, directory, mount_point
 
     @property
     def name(self) -> str:
@@ -70,163 +70,168 @@ class DirectoryStore:
         file: Path,
         name: str,
         digest: str,
-        progress: Progress | None = None,
-        cancelled: Cancel | None = None,
+        progress: TransferCallback | None = None,
+        cancelled: CancelEvent | None = None,
     ) -> None:
         """Upload a file. An interrupted upload starts again from the beginning."""
-        target = self._path(name)
-        with self._faults(f"{name} cannot be written"), self._made(target.parent):
+        target = self._get_object_path(name)
+        with self._convert_errors(f"{name} cannot be written"), self._create_directories(target.parent):
             size = file.stat().st_size
-            room_for(target.parent, size)
+            require_free_space(target.parent, size)
             if os.path.lexists(target):
-                raise taken(self._name, name)
-            with Landing(target) as landing:
-                landing.take_up(0)
+                raise make_name_taken_error(self._name, name)
+            with PartialFile(target) as landing:
+                landing.resume_at(0)
                 try:
-                    made = hashlib.sha256()
-                    stop = stopped(name, self._name)
-                    meter = Meter(name, size, progress)
-                    with contextlib.closing(blocks_of(file, meter, stop, cancelled)) as blocks:
+                    running_digest = hashlib.sha256()
+                    cancel_error = make_upload_cancelled_error(name, self._name)
+                    meter = ProgressMeter(name, size, progress)
+                    with contextlib.closing(read_file_blocks(file, meter, cancel_error, cancelled)) as blocks:
                         for block in blocks:
                             landing.write(block)
-                            made.update(block)
-                    if made.hexdigest() != digest:
-                        raise WrongDigest(
+                            running_digest.update(block)
+                    if running_digest.hexdigest() != digest:
+                        raise DigestMismatch(
                             f"{file} differs from what was verified: its SHA-256 does not match.",
                             "Check the disk of this machine.",
                         )
                     landing.sync()
                     if os.path.lexists(target):
-                        raise taken(self._name, name)
-                    landing.settle()
+                        raise make_name_taken_error(self._name, name)
+                    landing.commit()
                 except BaseException:
-                    with contextlib.suppress(LocalFault):
+                    with contextlib.suppress(LocalFileError):
                         landing.discard()
                     raise
 
-    def list(self, under: str = "") -> list[Stored]:
+    def list(self, under: str = "") -> list[StoreObjectInfo]:
         """List the objects. Files outside ``under`` need not be readable.
 
         Names that are not valid in a store, such as those of copied directories, are skipped.
         """
-        files: list[Stored] = []
-        with self._faults("it cannot be listed"):
-            self._there()
-            top = self._path(under) if under else self._folder
-            for folder, folders, names in os.walk(top, onerror=_unless_gone):
-                folders[:] = sorted(f for f in folders if not f.startswith("."))
-                check_count(self._name, len(files))
+        files: list[StoreObjectInfo] = []
+        with self._convert_errors("it cannot be listed"):
+            self._check_available()
+            top = self._get_object_path(under) if under else self._directory
+            for directory, subdirectories, names in os.walk(top, onerror=_raise_unless_missing):
+                subdirectories[:] = sorted(
+                    subdirectory for subdirectory in subdirectories if not subdirectory.startswith(".")
+                )
+                check_file_count(self._name, len(files))
                 for name in sorted(names):
-                    path = Path(folder, name)
+                    path = Path(directory, name)
                     with contextlib.suppress(FileNotFoundError, ConfigError):
-                        ours = check_name(path.relative_to(self._folder).as_posix())
-                        seen = path.lstat()
-                        if stat.S_ISREG(seen.st_mode) and not name.endswith(PART):
-                            files.append(Stored(ours, seen.st_size, seen.st_mtime))
+                        object_name = check_object_name(path.relative_to(self._directory).as_posix())
+                        file_stat = path.lstat()
+                        if stat.S_ISREG(file_stat.st_mode) and not name.endswith(PART_SUFFIX):
+                            files.append(StoreObjectInfo(object_name, file_stat.st_size, file_stat.st_mtime))
         return files
 
-    def stat(self, name: str) -> Stored | None:
-        with self._faults(f"{name} cannot be accessed"):
-            self._there()
+    def stat(self, name: str) -> StoreObjectInfo | None:
+        with self._convert_errors(f"{name} cannot be accessed"):
+            self._check_available()
             try:
-                seen = self._path(name).lstat()
+                file_stat = self._get_object_path(name).lstat()
             except FileNotFoundError:
                 return None
-        return Stored(name, seen.st_size, seen.st_mtime)
+        return StoreObjectInfo(name, file_stat.st_size, file_stat.st_mtime)
 
     @contextlib.contextmanager
-    def read_back(self, name: str) -> Iterator[Iterator[bytes]]:
+    def open_object(self, name: str) -> Iterator[Iterator[bytes]]:
         """Open an object, reading from the disk instead of the page cache."""
-        with self.read_on(name, 0) as (_, blocks):
+        with self.open_object_at(name, 0) as (_, blocks):
             yield blocks
 
     @contextlib.contextmanager
-    def read_on(self, name: str, begin: int) -> Iterator[tuple[int, Iterator[bytes]]]:
+    def open_object_at(self, name: str, start: int) -> Iterator[tuple[int, Iterator[bytes]]]:
         """Open an object at ``start``, reading from the disk instead of the page cache."""
-        with self._faults(f"{name} cannot be read"):
-            self._there()
+        with self._convert_errors(f"{name} cannot be read"):
+            self._check_available()
             try:
-                fd = os.open(self._path(name), os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
+                fd = os.open(self._get_object_path(name), os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC)
             except FileNotFoundError as exc:
                 raise NotFound(f"{self._name} has no {name}.") from exc
             try:
                 if sys.platform == "linux":
                     os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
-                os.lseek(fd, begin, os.SEEK_SET)
-                yield begin, iter(lambda: os.read(fd, BLOCK), b"")
+                os.lseek(fd, start, os.SEEK_SET)
+                yield start, iter(lambda: os.read(fd, BLOCK_BYTES), b"")
             finally:
                 os.close(fd)
 
     def delete(self, name: str) -> None:
-        with self._faults(f"{name} cannot be deleted"):
-            self._there()
-            path = self._path(name)
+        with self._convert_errors(f"{name} cannot be deleted"):
+            self._check_available()
+            path = self._get_object_path(name)
             with contextlib.suppress(FileNotFoundError):
-                landed(path)  # removes temporary files left by a crash, to free their space
+                is_fully_written(path)  # removes temporary files left by a crash, to free their space
                 path.unlink()
-                sync_folder(path.parent)
+                sync_directory(path.parent)
 
-    def _path(self, name: str) -> Path:
-        return self._folder / check_name(name)
+    def _get_object_path(self, name: str) -> Path:
+        return self._directory / check_object_name(name)
 
-    def _there(self) -> None:
-        if not self._folder.is_dir():
+    def _check_available(self) -> None:
+        if not self._directory.is_dir():
             raise StoreFault(
-                f"{self._name} is unavailable: there is no directory {self._folder}.",
+                f"{self._name} is unavailable: there is no directory {self._directory}.",
                 "Mount the share, or create the directory. The local copy is kept.",
             )
-        if self._mounted is None:
+        if self._mount_point is None:
             return
-        point = Path(os.path.realpath(self._mounted))
-        if point == point.parent or not point.is_mount():
+        mount_point = Path(os.path.realpath(self._mount_point))
+        if mount_point == mount_point.parent or not mount_point.is_mount():
             raise StoreFault(
-                f"{self._name} is unavailable: nothing is mounted at {self._mounted}.",
+                f"{self._name} is unavailable: nothing is mounted at {self._mount_point}.",
                 "Mount the share. If it is mounted further up, set that directory in clusters.toml, like "
                 'mounted = "/mnt/nas". The local copy is kept.',
             )
-        if not Path(os.path.realpath(self._folder)).is_relative_to(point):
+        if not Path(os.path.realpath(self._directory)).is_relative_to(mount_point):
             raise StoreFault(
-                f"{self._name} is unavailable: {self._folder} is not under the mount point {self._mounted}.",
+                f"{self._name} is unavailable: {self._directory} is not under the mount point "
+                f"{self._mount_point}.",
                 "Correct path or mounted in clusters.toml. The local copy is kept.",
             )
 
     @contextlib.contextmanager
-    def _made(self, folder: Path) -> Iterator[None]:
+    def _create_directories(self, directory: Path) -> Iterator[None]:
         """Create ``directory`` and its parents. If the block fails, remove those that are still empty."""
-        self._there()
-        missing = [p for p in (folder, *folder.parents) if not p.exists()]
-        made: list[Path] = []
+        self._check_available()
+        missing = [path for path in (directory, *directory.parents) if not path.exists()]
+        created: list[Path] = []
         try:
-            for each in reversed(missing):
+            for path in reversed(missing):
                 try:
-                    each.mkdir(mode=0o700)
-                    made.append(each)
+                    path.mkdir(mode=0o700)
+                    created.append(path)
                 except FileExistsError:
-                    if not each.is_dir():
+                    if not path.is_dir():
                         raise  # otherwise another etcdtui has created it
-                sync_folder(each.parent)
+                sync_directory(path.parent)
             yield
         except BaseException:
             with contextlib.suppress(OSError):  # no longer empty
-                for each in reversed(made):
-                    each.rmdir()
+                for path in reversed(created):
+                    path.rmdir()
             raise
 
     @contextlib.contextmanager
-    def _faults(self, what: str) -> Iterator[None]:
+    def _convert_errors(self, failure_text: str) -> Iterator[None]:
         try:
             yield
-        except LocalFault as exc:
-            kind = StoreFull if exc.full else StoreFault
-            raise kind(f"{self._name}: {exc.message}", f"{exc.hint} The local copy is kept.".strip()) from exc
+        except LocalFileError as exc:
+            error_class = StoreFull if exc.disk_full else StoreFault
+            raise error_class(
+                f"{self._name}: {exc.message}", f"{exc.hint} The local copy is kept.".strip()
+            ) from exc
         except OSError as exc:
-            which = f" ({clean(os.fsdecode(exc.filename), 300)})" if exc.filename else ""
+            path_note = f" ({sanitize(os.fsdecode(exc.filename), 300)})" if exc.filename else ""
             raise StoreFault(
-                f"{self._name}: {what}: {exc.strerror or exc}{which}.",
+                f"{self._name}: {failure_text}: {exc.strerror or exc}{path_note}.",
                 "Check the share and its permissions. The local copy is kept.",
             ) from exc
 
 
-def _unless_gone(error: OSError) -> None:
+def _raise_unless_missing(error: OSError) -> None:
     if not isinstance(error, FileNotFoundError):
         raise error

@@ -10,22 +10,22 @@ from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from etcdtui.local_files import Cancel, Progress
-from etcdtui.model.backups.retention import Rule
-from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore, Sealing
-from etcdtui.stores.base import Item, Store, StoreSettings
+from etcdtui.local_files import CancelEvent, TransferCallback
+from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore, EncryptItems
+from etcdtui.stores.base import BackupStore, StoreSettings, UploadItem
 
 if TYPE_CHECKING:
     from etcdtui.stores.encryption import Recipients
 
-KINDS: Mapping[str, str] = {
+SETTINGS_CLASS_NAMES: Mapping[str, str] = {
     "directory": "DirectorySettings",
     "nexus": "NexusSettings",
     "s3": "S3Settings",
 }
 """Maps each kind of store, which is also the name of its module, to its settings class."""
 
-MAX_AGE = 24.0
+DEFAULT_MAX_AGE_HOURS = 24.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,9 +36,9 @@ class BackupsConfig:
     """
 
     directory: Path = Path()
-    keep: Rule = field(default_factory=Rule)
-    keep_on_hosts: Rule = field(default_factory=Rule)
-    max_age: float = MAX_AGE
+    keep: RetentionRule = field(default_factory=RetentionRule)
+    keep_on_hosts: RetentionRule = field(default_factory=RetentionRule)
+    max_age: float = DEFAULT_MAX_AGE_HOURS
     age_identity: str | None = None
 
 
@@ -57,22 +57,27 @@ class StoreConfig:
 
     name: str
     settings: StoreSettings
-    keep: Rule = field(default_factory=Rule)
+    keep: RetentionRule = field(default_factory=RetentionRule)
     encryption: Encryption | None = None
 
-    def open(self, environ: Mapping[str, str] = os.environ) -> Store:
+    def open(self, environ: Mapping[str, str] = os.environ) -> BackupStore:
         """Create the store without connecting. Raises ConfigError."""
         return self.settings.open(self.name, environ)
 
 
-def settings_of(kind: str) -> type[StoreSettings]:
+def load_settings_class(kind: str) -> type[StoreSettings]:
     """Return the settings class for a kind of store. Raises KeyError for an unknown kind."""
-    found: type[StoreSettings] = getattr(import_module(f"{__package__}.{kind}"), KINDS[kind])
-    return found
+    settings_class: type[StoreSettings] = getattr(
+        import_module(f"{__package__}.{kind}"), SETTINGS_CLASS_NAMES[kind]
+    )
+    return settings_class
 
 
 def open_backup_locations(
-    cluster: str, backups: BackupsConfig, stores: Sequence[StoreConfig], former_folders: Sequence[Path] = ()
+    cluster: str,
+    backups: BackupsConfig,
+    stores: Sequence[StoreConfig],
+    former_directories: Sequence[Path] = (),
 ) -> BackupLocations:
     """Return the locations where the backups of ``cluster`` are kept.
 
@@ -87,15 +92,15 @@ def open_backup_locations(
                 store.name,
                 store.open,
                 store.keep,
-                _sealing(store),
-                _identity(store, backups.age_identity),
+                _make_encryptor(store),
+                _choose_identity_file(store, backups.age_identity),
             )
             for store in stores
         ),
         backups.keep,
         backups.keep_on_hosts,
         backups.max_age * 3600,
-        tuple(former_folders),
+        tuple(former_directories),
     )
 
 
@@ -104,34 +109,37 @@ def open_recipients(config: StoreConfig) -> Recipients | None:
 
     Raises ConfigError if a recipient is invalid or pyrage is missing.
     """
-    wanted = config.encryption
-    if wanted is None:
+    encryption = config.encryption
+    if encryption is None:
         return None
-    from etcdtui.stores.encryption import recipients_of
+    from etcdtui.stores.encryption import load_recipients
 
-    return recipients_of(config.name, wanted.recipients, wanted.recipients_file)
+    return load_recipients(config.name, encryption.recipients, encryption.recipients_file)
 
 
-def _identity(config: StoreConfig, otherwise: str | None) -> Path | None:
+def _choose_identity_file(config: StoreConfig, default_file: str | None) -> Path | None:
     """Return the store's identity file, or else the shared one, which earlier backups may need."""
-    own = config.encryption.identity if config.encryption else None
-    found = own or otherwise
-    return Path(found) if found else None
+    store_file = config.encryption.identity if config.encryption else None
+    file = store_file or default_file
+    return Path(file) if file else None
 
 
-def _sealing(config: StoreConfig) -> Sealing | None:
+def _make_encryptor(config: StoreConfig) -> EncryptItems | None:
     if config.encryption is None:
         return None
 
     @contextmanager
-    def sealing(
-        items: Sequence[Item], folder: Path, progress: Progress | None, cancelled: Cancel | None
-    ) -> Iterator[Sequence[Item]]:
-        from etcdtui.stores.encryption import seal
+    def encrypt_items(
+        items: Sequence[UploadItem],
+        directory: Path,
+        progress: TransferCallback | None,
+        cancelled: CancelEvent | None,
+    ) -> Iterator[Sequence[UploadItem]]:
+        from etcdtui.stores.encryption import encrypt_for_upload
 
         recipients = open_recipients(config)
         assert recipients is not None
-        with seal(recipients, items, folder, progress, cancelled) as sealed:
-            yield sealed
+        with encrypt_for_upload(recipients, items, directory, progress, cancelled) as encrypted:
+            yield encrypted
 
-    return sealing
+    return encrypt_items

@@ -20,34 +20,36 @@ from urllib3 import exceptions as failed
 from etcdtui.errors import (
     AuthFailed,
     ConfigError,
+    ConnectionDropped,
     ConnectionRefused,
-    Dropped,
     EtcdTuiError,
     Forbidden,
-    NameUnknown,
+    NameNotResolved,
     NotFound,
     TimedOut,
     TlsFailed,
     Unreachable,
 )
-from etcdtui.local_files import BLOCK
-from etcdtui.stores.base import SILENCE, StoreFault, StoreFull, secret
-from etcdtui.stores.server_address import host_of, trusting
-from etcdtui.text import clean
+from etcdtui.local_files import BLOCK_BYTES
+from etcdtui.stores.base import STALL_TIMEOUT, StoreFault, StoreFull, read_secret_variable
+from etcdtui.stores.server_address import make_ssl_context, parse_host_name
+from etcdtui.text import sanitize
 
-ANSWER_LIMIT = 16 * 1024 * 1024
+MAX_RESPONSE_BYTES = 16 * 1024 * 1024
 """The size limit for responses other than objects."""
 
-_CONNECT = 20.0  # seconds, also the timeout for each uploaded block
-_NETRC = "Each entry is: machine HOST login USER password PASSWORD. You must own the file, with mode 0600."
-_PROXY = (
+_CONNECT_TIMEOUT = 20.0  # seconds, also the timeout for each uploaded block
+_NETRC_HINT = (
+    "Each entry is: machine HOST login USER password PASSWORD. You must own the file, with mode 0600."
+)
+_PROXY_HINT = (
     "Write it as http://HOST:PORT or http://USER:PASSWORD@HOST:PORT. "
     "In the user and password, write # as %23 and / as %2F."
 )
-_STAYS = "The local copy is kept and can be uploaded again."
+_LOCAL_COPY_HINT = "The local copy is kept and can be uploaded again."
 
 
-class Http:
+class StoreHttpClient:
     """A client for the server of the store ``name``.
 
     ``url`` is any URL on that server, and ``login`` is a user and password.
@@ -60,66 +62,73 @@ class Http:
         *,
         login: tuple[str, str] | None = None,
         ca: str | None = None,
-        silence: float = SILENCE,
+        stall_timeout: float = STALL_TIMEOUT,
     ) -> None:
         parts = urlsplit(url)
         self._name, self._host = name, parts.hostname or ""
         self._headers = {"User-Agent": "etcdtui"}
         if login:
-            proof = base64.b64encode(":".join(login).encode(errors="surrogateescape")).decode()
-            self._headers["Authorization"] = f"Basic {proof}"
-        context = trusting(name, ca)
-        timeout = urllib3.Timeout(connect=min(_CONNECT, silence), read=silence)
-        via = proxy_of(parts.scheme, self._host)
+            basic_token = base64.b64encode(":".join(login).encode(errors="surrogateescape")).decode()
+            self._headers["Authorization"] = f"Basic {basic_token}"
+        ssl_context = make_ssl_context(name, ca)
+        timeout = urllib3.Timeout(connect=min(_CONNECT_TIMEOUT, stall_timeout), read=stall_timeout)
+        proxy = find_proxy(parts.scheme, self._host)
         self._pool: urllib3.PoolManager
-        if via:
-            ticket = None
-            if via.username:
-                words = f"{unquote(via.username)}:{unquote(via.password or '')}"
-                ticket = urllib3.make_headers(proxy_basic_auth=words.encode().decode("latin-1"))
-            plain = f"{via.scheme}://{_bracketed(via.hostname or '')}:{via.port or 3128}"
+        if proxy:
+            proxy_headers = None
+            if proxy.username:
+                credentials = f"{unquote(proxy.username)}:{unquote(proxy.password or '')}"
+                proxy_headers = urllib3.make_headers(proxy_basic_auth=credentials.encode().decode("latin-1"))
+            proxy_url = f"{proxy.scheme}://{_bracket_ipv6(proxy.hostname or '')}:{proxy.port or 3128}"
             self._pool = urllib3.ProxyManager(
-                plain, proxy_headers=ticket, ssl_context=context, timeout=timeout
+                proxy_url, proxy_headers=proxy_headers, ssl_context=ssl_context, timeout=timeout
             )
         else:
-            self._pool = urllib3.PoolManager(ssl_context=context, timeout=timeout)
+            self._pool = urllib3.PoolManager(ssl_context=ssl_context, timeout=timeout)
 
-    def ask(
+    def request(
         self,
         method: str,
         url: str,
         *,
-        what: str,
+        error_prefix: str,
         body: Iterable[bytes] | None = None,
         headers: Mapping[str, str] | None = None,
-        fine: tuple[int, ...] = (),
+        allowed_statuses: tuple[int, ...] = (),
     ) -> tuple[int, Mapping[str, str], bytes]:
         """Send one request, without retries, and return the status, headers and body.
 
         A status outside 200 to 299 raises an error unless it is in ``allowed_statuses``. Error messages start
         with ``error_prefix``.
         """
-        with self.open(method, url, what=what, body=body, headers=headers, fine=fine) as answer:
-            content = b"".join(_upto(answer, ANSWER_LIMIT))
-            return answer.status, answer.headers, content
+        with self.open_response(
+            method,
+            url,
+            error_prefix=error_prefix,
+            body=body,
+            headers=headers,
+            allowed_statuses=allowed_statuses,
+        ) as response:
+            content = b"".join(_read_up_to(response, MAX_RESPONSE_BYTES))
+            return response.status, response.headers, content
 
     @contextlib.contextmanager
-    def open(
+    def open_response(
         self,
         method: str,
         url: str,
         *,
-        what: str,
+        error_prefix: str,
         body: Iterable[bytes] | None = None,
         headers: Mapping[str, str] | None = None,
-        fine: tuple[int, ...] = (),
+        allowed_statuses: tuple[int, ...] = (),
     ) -> Iterator[urllib3.BaseHTTPResponse]:
         """Send a request like ``request``, but yield the response so that the caller can stream its body."""
-        answer: urllib3.BaseHTTPResponse | None = None
+        response: urllib3.BaseHTTPResponse | None = None
         connection: Any = None
-        with self._faults(what):
+        with self._convert_errors(error_prefix):
             try:
-                answer = self._pool.request(
+                response = self._pool.request(
                     method,
                     url,
                     body=body,
@@ -129,116 +138,133 @@ class Http:
                     preload_content=False,
                     decode_content=False,
                 )
-                connection = answer.connection
-                if not 200 <= answer.status <= 299 and answer.status not in fine:
-                    error_body = b"".join(_upto(answer, 4096)).decode("utf-8", "replace")
-                    raise fault(
-                        self._name, what, answer.status, answer.reason or "", error_body, answer.headers
+                connection = response.connection
+                if not 200 <= response.status <= 299 and response.status not in allowed_statuses:
+                    error_body = b"".join(_read_up_to(response, 4096)).decode("utf-8", "replace")
+                    raise make_status_error(
+                        self._name,
+                        error_prefix,
+                        response.status,
+                        response.reason or "",
+                        error_body,
+                        response.headers,
                     )
-                yield answer
+                yield response
             finally:
-                if answer is not None:
-                    answer.close()
+                if response is not None:
+                    response.close()
                 if connection is not None:
                     connection.close()  # requests are rare, so connections are not reused
 
-    def _faults(self, what: str) -> contextlib.AbstractContextManager[None]:
-        return transport_faults(what, self._host)
+    def _convert_errors(self, error_prefix: str) -> contextlib.AbstractContextManager[None]:
+        return convert_transport_errors(error_prefix, self._host)
 
 
 @contextlib.contextmanager
-def transport_faults(what: str, host: str) -> Iterator[None]:
+def convert_transport_errors(error_prefix: str, host: str) -> Iterator[None]:
     """Convert urllib3's exceptions into etcdtui errors whose messages start with ``error_prefix``."""
     try:
         yield
     except (failed.HTTPError, OSError) as exc:
-        known = transport_fault(what, host, exc)
-        if known is None:
+        error = make_transport_error(error_prefix, host, exc)
+        if error is None:
             raise
         try:
-            raise known from exc
+            raise error from exc
         finally:
-            del known  # breaks a reference cycle with this frame, which would keep connections open
+            del error  # breaks a reference cycle with this frame, which would keep connections open
 
 
-def transport_fault(what: str, host: str, exc: Exception) -> EtcdTuiError | None:
+def make_transport_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiError | None:
     """Return the etcdtui error for an exception of urllib3, or None for an unrelated exception."""
     match exc:
         case failed.NameResolutionError():
-            return NameUnknown(f"{what}: {host} does not resolve.", _STAYS)
+            return NameNotResolved(f"{error_prefix}: {host} does not resolve.", _LOCAL_COPY_HINT)
         case failed.NewConnectionError():
-            return ConnectionRefused(f"{what}: the connection to {host} failed: {_inner(exc)}.", _STAYS)
+            return ConnectionRefused(
+                f"{error_prefix}: the connection to {host} failed: {_describe_root_cause(exc)}.",
+                _LOCAL_COPY_HINT,
+            )
         case failed.ConnectTimeoutError() | failed.ReadTimeoutError() | TimeoutError():
-            return TimedOut(f"{what}: {host} does not answer.", _STAYS)
+            return TimedOut(f"{error_prefix}: {host} does not answer.", _LOCAL_COPY_HINT)
         case failed.ProxyError():
-            return Unreachable(f"{what}: the proxy connection failed: {_inner(exc)}.", _STAYS)
+            return Unreachable(
+                f"{error_prefix}: the proxy connection failed: {_describe_root_cause(exc)}.", _LOCAL_COPY_HINT
+            )
         case failed.SSLError() | ssl.SSLError():
-            return _tls_fault(what, host, exc)
+            return _make_tls_error(error_prefix, host, exc)
         case failed.ProtocolError() | failed.IncompleteRead() | ConnectionError():
-            if isinstance(_root(exc), TimeoutError):
-                return TimedOut(f"{what}: {host} stopped accepting data.", _STAYS)
-            return Dropped(f"{what}: {host} closed the connection early.", _STAYS)
+            if isinstance(_find_root_cause(exc), TimeoutError):
+                return TimedOut(f"{error_prefix}: {host} stopped accepting data.", _LOCAL_COPY_HINT)
+            return ConnectionDropped(f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT)
         case failed.HTTPError():
-            return Unreachable(f"{what}: {clean(str(exc), 200)}.", _STAYS)
+            return Unreachable(f"{error_prefix}: {sanitize(str(exc), 200)}.", _LOCAL_COPY_HINT)
     return None
 
 
-def _tls_fault(what: str, host: str, exc: Exception) -> EtcdTuiError:
-    cause = _root(exc)
+def _make_tls_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiError:
+    cause = _find_root_cause(exc)
     if isinstance(cause, ssl.SSLEOFError | ssl.SSLZeroReturnError | ConnectionError):
-        return Dropped(f"{what}: {host} closed the connection early.", _STAYS)
+        return ConnectionDropped(f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT)
     if isinstance(cause, ssl.SSLCertVerificationError):
         problem = f"the certificate of {host} was rejected"
     else:
         problem = f"TLS with {host} failed"
     return TlsFailed(
-        f"{what}: {problem}: {_inner(exc)}.",
+        f"{error_prefix}: {problem}: {_describe_root_cause(exc)}.",
         "Set ca to the file of its CA, or have the certificate renewed.",
     )
 
 
-def fault(
-    store: str, what: str, status: int, reason: str, body: str, headers: Mapping[str, str] | None = None
+def make_status_error(
+    store_name: str,
+    error_prefix: str,
+    status: int,
+    reason: str,
+    body: str,
+    headers: Mapping[str, str] | None = None,
 ) -> EtcdTuiError:
     """Return the error for an unsuccessful HTTP status."""
-    words = clean(reason, 120)
+    detail = sanitize(reason, 120)
     if body.strip() and not body.lstrip().startswith("<"):
-        words = clean(body.strip(), 200)
-    text = f"{what}: {store} answers {status}{f' ({words})' if words else ''}."
+        detail = sanitize(body.strip(), 200)
+    message = f"{error_prefix}: {store_name} answers {status}{f' ({detail})' if detail else ''}."
     match status:
         case 400 if "content type" in f"{reason} {body}".lower():
             return StoreFault(
-                text,
+                message,
                 "By default, Nexus rejects files of unknown type. Turn off Strict Content Type Validation "
                 "in the settings of that repository.",
-                again=False,
+                retryable=False,
             )
         case 401:
-            return AuthFailed(text, "Check the user and password in the environment, the keyring or netrc.")
+            return AuthFailed(
+                message, "Check the user and password in the environment, the keyring or netrc."
+            )
         case 403:
-            return Forbidden(text, "The user is not allowed to do this. Ask for the permission.")
+            return Forbidden(message, "The user is not allowed to do this. Ask for the permission.")
         case 404:
-            return NotFound(text, "Check the address and that the repository exists.")
+            return NotFound(message, "Check the address and that the repository exists.")
         case 407:
-            return AuthFailed(text, "The proxy requires a user and password. Add them to its address.")
+            return AuthFailed(message, "The proxy requires a user and password. Add them to its address.")
         case 413:
             return StoreFull(
-                text,
+                message,
                 "The object is too large. Raise the limit in the store or in the proxy in front of it.",
-                again=False,
+                retryable=False,
             )
         case 507:
-            return StoreFull(text, f"The store is full. Free up space there. {_STAYS}")
+            return StoreFull(message, f"The store is full. Free up space there. {_LOCAL_COPY_HINT}")
         case 301 | 302 | 303 | 307 | 308:
-            where = clean((headers or {}).get("Location", "elsewhere"), 200)
-            return ConfigError(text, f"It redirects to {where}. Configure that address instead.")
+            location = sanitize((headers or {}).get("Location", "elsewhere"), 200)
+            return ConfigError(message, f"It redirects to {location}. Configure that address instead.")
         case _ if status >= 500:
-            return StoreFault(text, f"The server has an internal problem. {_STAYS}")
-    return StoreFault(text, "Check the server's log.", again=False)
+            return StoreFault(message, f"The server has an internal problem. {_LOCAL_COPY_HINT}")
+    return StoreFault(message, "Check the server's log.", retryable=False)
 
 
 def find_login(
-    store: str,
+    store_name: str,
     url: str,
     environ: Mapping[str, str],
     user: str | None,
@@ -248,41 +274,41 @@ def find_login(
 
     Returns None if none of them has a login. ``user`` comes from the configuration. Raises ConfigError.
     """
-    user = secret(environ, variables[0], store) or user
-    password = secret(environ, variables[1], store)
+    user = read_secret_variable(environ, variables[0], store_name) or user
+    password = read_secret_variable(environ, variables[1], store_name)
     if user and password:
         return user, password
-    if user and (stored_password := _keyring(f"etcdtui {store}", user)):
+    if user and (stored_password := _read_keyring_password(f"etcdtui {store_name}", user)):
         return user, stored_password
     path = Path(environ.get("NETRC") or Path.home() / ".netrc")
     if not os.path.isfile(path):
         return None
     try:
-        entry = netrc.netrc(str(path)).authenticators(host_of(url))
+        entry = netrc.netrc(str(path)).authenticators(parse_host_name(url))
     except netrc.NetrcParseError as exc:  # the message may contain a password
-        raise ConfigError(f"{path} cannot be read: line {exc.lineno} is malformed.", _NETRC) from None
+        raise ConfigError(f"{path} cannot be read: line {exc.lineno} is malformed.", _NETRC_HINT) from None
     except UnicodeDecodeError:
-        raise ConfigError(f"{path} cannot be read: it is not UTF-8.", _NETRC) from None
+        raise ConfigError(f"{path} cannot be read: it is not UTF-8.", _NETRC_HINT) from None
     except OSError as exc:
-        raise ConfigError(f"{path} cannot be read: {exc.strerror or exc}.", _NETRC) from exc
+        raise ConfigError(f"{path} cannot be read: {exc.strerror or exc}.", _NETRC_HINT) from exc
     if entry is None or not entry[2] or (user and entry[0] and entry[0] != user):
         return None
     return entry[0] or user or "", entry[2]
 
 
-def _keyring(service: str, user: str) -> str | None:
+def _read_keyring_password(service: str, user: str) -> str | None:
     try:
         keyring = importlib.import_module("keyring")
     except ImportError:
         return None
     try:
-        found = keyring.get_password(service, user)
+        password = keyring.get_password(service, user)
     except Exception:  # keyring's backends raise many kinds of errors
         return None
-    return str(found) if found else None
+    return str(password) if password else None
 
 
-def proxy_of(scheme: str, host: str) -> SplitResult | None:
+def find_proxy(scheme: str, host: str) -> SplitResult | None:
     """Return the proxy for ``host`` from the environment, or None.
 
     Raises ConfigError, which leaves out the proxy's address because it may contain a password.
@@ -290,46 +316,48 @@ def proxy_of(scheme: str, host: str) -> SplitResult | None:
     proxy = urllib.request.getproxies().get(scheme)
     if not proxy or urllib.request.proxy_bypass(host):
         return None
-    wrong = ""
+    problem = ""
     try:
-        via = urlsplit(proxy if "://" in proxy else f"http://{proxy}")
-        if via.scheme not in ("http", "https"):
-            wrong = "its scheme is neither http nor https"
-        elif not via.hostname:
-            wrong = "it has no host"
-        elif via.port == 0 or via.path.strip("/") or via.query or via.fragment:
-            wrong = "something other than a port follows its host"
+        proxy_url = urlsplit(proxy if "://" in proxy else f"http://{proxy}")
+        if proxy_url.scheme not in ("http", "https"):
+            problem = "its scheme is neither http nor https"
+        elif not proxy_url.hostname:
+            problem = "it has no host"
+        elif proxy_url.port == 0 or proxy_url.path.strip("/") or proxy_url.query or proxy_url.fragment:
+            problem = "something other than a port follows its host"
         else:
-            urllib3.util.parse_url(f"{via.scheme}://{_bracketed(via.hostname)}")
+            urllib3.util.parse_url(f"{proxy_url.scheme}://{_bracket_ipv6(proxy_url.hostname)}")
     except ValueError:  # the message may contain a password
-        wrong = "its host or port is invalid"
-    if wrong:
-        raise ConfigError(f"The {scheme} proxy set in the environment cannot be used: {wrong}.", _PROXY)
-    return via
+        problem = "its host or port is invalid"
+    if problem:
+        raise ConfigError(
+            f"The {scheme} proxy set in the environment cannot be used: {problem}.", _PROXY_HINT
+        )
+    return proxy_url
 
 
-def _bracketed(host: str) -> str:
+def _bracket_ipv6(host: str) -> str:
     return f"[{host}]" if ":" in host else host
 
 
-def _upto(answer: urllib3.BaseHTTPResponse, limit: int) -> Iterator[bytes]:
-    left = limit
-    while left > 0 and (block := answer.read(min(BLOCK, left))):
-        left -= len(block)
+def _read_up_to(response: urllib3.BaseHTTPResponse, limit: int) -> Iterator[bytes]:
+    remaining = limit
+    while remaining > 0 and (block := response.read(min(BLOCK_BYTES, remaining))):
+        remaining -= len(block)
         yield block
 
 
-def _inner(exc: BaseException) -> str:
+def _describe_root_cause(exc: BaseException) -> str:
     """Return the message of the original error, without the library's wrappers."""
-    cause = _root(exc)
+    cause = _find_root_cause(exc)
     if isinstance(cause, ssl.SSLCertVerificationError):
-        return clean(cause.verify_message, 160)
+        return sanitize(cause.verify_message, 160)
     if isinstance(cause, OSError) and cause.errno and not isinstance(cause, ssl.SSLError):
         return os.strerror(cause.errno)
-    return clean(str(cause), 160)
+    return sanitize(str(cause), 160)
 
 
-def _root(exc: BaseException) -> BaseException:
-    while (under := exc.__cause__ or exc.__context__) is not None:
-        exc = under
+def _find_root_cause(exc: BaseException) -> BaseException:
+    while (cause := exc.__cause__ or exc.__context__) is not None:
+        exc = cause
     return exc

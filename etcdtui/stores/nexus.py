@@ -15,22 +15,22 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from etcdtui.errors import ConfigError, EtcdTuiError, NotFound, UnexpectedOutput
-from etcdtui.local_files import BLOCK, Cancel, Meter, Progress
+from etcdtui.local_files import BLOCK_BYTES, CancelEvent, ProgressMeter, TransferCallback
 from etcdtui.stores.base import (
-    SILENCE,
+    STALL_TIMEOUT,
     FilePath,
-    Stored,
     StoreFault,
-    blocks_of,
-    check_count,
-    check_name,
-    stopped,
-    taken,
+    StoreObjectInfo,
+    check_file_count,
+    check_object_name,
+    make_name_taken_error,
+    make_upload_cancelled_error,
+    read_file_blocks,
 )
-from etcdtui.stores.server_address import check_address
+from etcdtui.stores.server_address import check_server_url
 
-_REST = "service/rest/v1"
-_SETTLING = (0.3, 0.7, 1.5)
+_REST_API_PATH = "service/rest/v1"
+_INDEXING_DELAYS = (0.3, 0.7, 1.5)
 """Seconds to wait for an upload to appear in the Nexus search before reading the object back instead."""
 
 
@@ -78,19 +78,21 @@ class NexusStore:
         login: tuple[str, str] | None = None,
         ca: str | None = None,
         plain: bool = False,
-        silence: float = SILENCE,
+        stall_timeout: float = STALL_TIMEOUT,
     ) -> None:
-        check_address(name, url, "repository", "https://nexus.example.com/repository/NAME", plain=plain)
+        check_server_url(name, url, "repository", "https://nexus.example.com/repository/NAME", plain=plain)
         self._name = name
-        self._base = url.rstrip("/")
-        self._prefix = check_name(prefix.strip("/")) + "/" if prefix.strip("/") else ""
-        server, mark, repository = self._base.partition("/repository/")
-        self._rest = f"{server}/{_REST}" if mark else ""
+        self._base_url = url.rstrip("/")
+        self._prefix = check_object_name(prefix.strip("/")) + "/" if prefix.strip("/") else ""
+        server, separator, repository = self._base_url.partition("/repository/")
+        self._rest_url = f"{server}/{_REST_API_PATH}" if separator else ""
         self._repository = repository
-        from etcdtui.stores.http import Http  # late: parsing the configuration must not import urllib3
+        from etcdtui.stores.http import (
+            StoreHttpClient,  # late: parsing the configuration must not import urllib3
+        )
 
-        self._http = Http(name, url, login=login, ca=ca, silence=silence)
-        self._new: set[str] = set()
+        self._http = StoreHttpClient(name, url, login=login, ca=ca, stall_timeout=stall_timeout)
+        self._uploaded_names: set[str] = set()
 
     @property
     def name(self) -> str:
@@ -101,12 +103,17 @@ class NexusStore:
         file: Path,
         name: str,
         digest: str,
-        progress: Progress | None = None,
-        cancelled: Cancel | None = None,
+        progress: TransferCallback | None = None,
+        cancelled: CancelEvent | None = None,
     ) -> None:
         """Upload a file in one streamed PUT. The server discards interrupted uploads."""
-        what, size = f"{name} cannot be uploaded to {self._name}", file.stat().st_size
-        body = blocks_of(file, Meter(name, size, progress), stopped(name, self._name), cancelled)
+        error_prefix, size = f"{name} cannot be uploaded to {self._name}", file.stat().st_size
+        body = read_file_blocks(
+            file,
+            ProgressMeter(name, size, progress),
+            make_upload_cancelled_error(name, self._name),
+            cancelled,
+        )
         headers = {
             "Content-Length": str(size),
             "Content-Type": "application/octet-stream",
@@ -114,132 +121,158 @@ class NexusStore:
             "If-None-Match": "*",
         }
         with contextlib.closing(body):
-            status, _, answer_body = self._http.ask(
-                "PUT", self._url(name), what=what, body=body, headers=headers, fine=(409, 412)
+            status, _, response_body = self._http.request(
+                "PUT",
+                self._get_object_url(name),
+                error_prefix=error_prefix,
+                body=body,
+                headers=headers,
+                allowed_statuses=(409, 412),
             )
         if status in (409, 412):
-            from etcdtui.stores.http import fault
+            from etcdtui.stores.http import make_status_error
 
-            raise taken(self._name, name) from fault(
-                self._name, what, status, "", answer_body.decode("utf-8", "replace")
+            raise make_name_taken_error(self._name, name) from make_status_error(
+                self._name, error_prefix, status, "", response_body.decode("utf-8", "replace")
             )
-        self._new.add(name)
+        self._uploaded_names.add(name)
 
-    def list(self, under: str = "") -> list[Stored]:
+    def list(self, under: str = "") -> list[StoreObjectInfo]:
         """List the objects. This needs Nexus, because plain HTTP servers cannot list their contents."""
-        what = f"The backups in {self._name} cannot be listed"
-        files: list[Stored] = []
+        error_prefix = f"The backups in {self._name} cannot be listed"
+        files: list[StoreObjectInfo] = []
         prefix = f"{self._prefix}{under}/" if under else self._prefix
         token: str | None = ""
-        seen = 0  # includes files of other users, which have to be read too
+        asset_count = 0  # includes files of other users, which have to be read too
         while token is not None:
-            check_count(self._name, seen)
+            check_file_count(self._name, asset_count)
             query = {"repository": self._repository} | ({"continuationToken": token} if token else {})
-            answer = self._ask_rest("assets", query, what)
-            if answer is None:
+            response = self._query_rest_api("assets", query, error_prefix)
+            if response is None:
                 raise StoreFault(
-                    f"{what}: it does not respond like Nexus.", "It can only be written to.", again=False
+                    f"{error_prefix}: it does not respond like Nexus.",
+                    "It can only be written to.",
+                    retryable=False,
                 )
-            seen += len(answer.get("items") or ())
-            for asset in answer.get("items") or ():
+            asset_count += len(response.get("items") or ())
+            for asset in response.get("items") or ():
                 path = str(asset.get("path") or "").lstrip("/")
                 if path.startswith(prefix):
-                    files += self._stored(path.removeprefix(self._prefix), asset)
-            token = answer.get("continuationToken") or None
+                    files += self._parse_asset(path.removeprefix(self._prefix), asset)
+            token = response.get("continuationToken") or None
         return sorted(files, key=lambda stored: stored.name)
 
-    def stat(self, name: str) -> Stored | None:
-        what = f"{name} cannot be looked up in {self._name}"
-        status, headers, _ = self._http.ask("HEAD", self._url(name), what=what, fine=(404,))
+    def stat(self, name: str) -> StoreObjectInfo | None:
+        error_prefix = f"{name} cannot be looked up in {self._name}"
+        status, headers, _ = self._http.request(
+            "HEAD", self._get_object_url(name), error_prefix=error_prefix, allowed_statuses=(404,)
+        )
         if status == 404:
             return None
         length = headers.get("Content-Length", "")
         if not length.isdigit():
             raise UnexpectedOutput(
-                f"{what}: the response has no Content-Length.", "Check the proxy in front of the store."
+                f"{error_prefix}: the response has no Content-Length.",
+                "Check the proxy in front of the store.",
             )
-        return Stored(name, int(length), _http_date(headers.get("Last-Modified")), self._digest(name))
+        return StoreObjectInfo(
+            name, int(length), _parse_http_date(headers.get("Last-Modified")), self._search_digest(name)
+        )
 
     @contextlib.contextmanager
-    def read_back(self, name: str) -> Iterator[Iterator[bytes]]:
-        what = f"{name} cannot be read from {self._name}"
-        with self._http.open(
-            "GET", self._url(name), what=what, headers={"Cache-Control": "no-cache"}
-        ) as answer:
-            yield answer.stream(BLOCK)
+    def open_object(self, name: str) -> Iterator[Iterator[bytes]]:
+        error_prefix = f"{name} cannot be read from {self._name}"
+        with self._http.open_response(
+            "GET",
+            self._get_object_url(name),
+            error_prefix=error_prefix,
+            headers={"Cache-Control": "no-cache"},
+        ) as response:
+            yield response.stream(BLOCK_BYTES)
 
     @contextlib.contextmanager
-    def read_on(self, name: str, begin: int) -> Iterator[tuple[int, Iterator[bytes]]]:
+    def open_object_at(self, name: str, start: int) -> Iterator[tuple[int, Iterator[bytes]]]:
         """Open an object at ``start``. Not every server supports range requests."""
-        if not begin:
-            with self.read_back(name) as blocks:
+        if not start:
+            with self.open_object(name) as blocks:
                 yield 0, blocks
             return
-        what = f"{name} cannot be read from {self._name}"
-        headers = {"Cache-Control": "no-cache", "Range": f"bytes={begin}-"}
-        with self._http.open("GET", self._url(name), what=what, headers=headers) as answer:
-            part = answer.headers.get("Content-Range", "").startswith(f"bytes {begin}-")
-            if answer.status == 206 and not part:
+        error_prefix = f"{name} cannot be read from {self._name}"
+        headers = {"Cache-Control": "no-cache", "Range": f"bytes={start}-"}
+        with self._http.open_response(
+            "GET", self._get_object_url(name), error_prefix=error_prefix, headers=headers
+        ) as response:
+            is_requested_range = response.headers.get("Content-Range", "").startswith(f"bytes {start}-")
+            if response.status == 206 and not is_requested_range:
                 raise UnexpectedOutput(
-                    f"{what}: it sent a different range than requested.", "Check the proxy in front of it."
+                    f"{error_prefix}: it sent a different range than requested.",
+                    "Check the proxy in front of it.",
                 )
-            yield begin if part else 0, answer.stream(BLOCK)
+            yield start if is_requested_range else 0, response.stream(BLOCK_BYTES)
 
     def delete(self, name: str) -> None:
-        what = f"{name} cannot be deleted from {self._name}"
-        self._http.ask("DELETE", self._url(name), what=what, fine=(404,))
+        error_prefix = f"{name} cannot be deleted from {self._name}"
+        self._http.request(
+            "DELETE", self._get_object_url(name), error_prefix=error_prefix, allowed_statuses=(404,)
+        )
 
-    def _url(self, name: str) -> str:
-        return f"{self._base}/{quote(self._prefix + check_name(name))}"
+    def _get_object_url(self, name: str) -> str:
+        return f"{self._base_url}/{quote(self._prefix + check_object_name(name))}"
 
-    def _digest(self, name: str) -> str | None:
+    def _search_digest(self, name: str) -> str | None:
         """Return the SHA-256 from the Nexus search, or None without Nexus or if it is not indexed yet."""
         path = self._prefix + name
-        for pause in (*(_SETTLING if name in self._new else ()), None):
-            for asked in (path, f"/{path}"):  # older and newer versions differ in the leading slash
+        for delay in (*(_INDEXING_DELAYS if name in self._uploaded_names else ()), None):
+            for search_term in (path, f"/{path}"):  # older and newer versions differ in the leading slash
                 try:
-                    answer = self._ask_rest("search/assets", {"repository": self._repository, "q": asked}, "")
+                    response = self._query_rest_api(
+                        "search/assets", {"repository": self._repository, "q": search_term}, ""
+                    )
                 except EtcdTuiError:
                     return None  # the object is read back instead
-                if answer is None:
+                if response is None:
                     return None
-                for asset in answer.get("items") or ():
+                for asset in response.get("items") or ():
                     checksums = asset.get("checksum") or {}
                     if str(asset.get("path") or "").lstrip("/") == path and checksums.get("sha256"):
                         return str(checksums["sha256"]).lower()
-            if pause is not None:
-                time.sleep(pause)
+            if delay is not None:
+                time.sleep(delay)
         return None
 
-    def _ask_rest(self, what: str, query: dict[str, str], sentence: str) -> dict[str, Any] | None:
-        if not self._rest:
+    def _query_rest_api(
+        self, endpoint: str, query: dict[str, str], error_prefix: str
+    ) -> dict[str, Any] | None:
+        if not self._rest_url:
             return None
-        url = f"{self._rest}/{what}?{urlencode(query)}"
+        url = f"{self._rest_url}/{endpoint}?{urlencode(query)}"
         try:
-            _, _, said = self._http.ask("GET", url, what=sentence, headers={"Accept": "application/json"})
-            answer = json.loads(said)
+            _, _, body = self._http.request(
+                "GET", url, error_prefix=error_prefix, headers={"Accept": "application/json"}
+            )
+            response = json.loads(body)
         except (NotFound, ValueError):
             return None
-        return answer if isinstance(answer, dict) and isinstance(answer.get("items"), list) else None
+        return response if isinstance(response, dict) and isinstance(response.get("items"), list) else None
 
-    def _stored(self, name: str, asset: dict[str, Any]) -> tuple[Stored, ...]:
+    def _parse_asset(self, name: str, asset: dict[str, Any]) -> tuple[StoreObjectInfo, ...]:
         size = asset.get("fileSize")  # missing in older versions
         try:
-            check_name(name)
+            check_object_name(name)
         except ConfigError:
             return ()  # not a name that etcdtui creates
         if not isinstance(size, int):
-            known = self.stat(name)
-            return (known,) if known else ()
+            stored = self.stat(name)
+            return (stored,) if stored else ()
         checksum = (asset.get("checksum") or {}).get("sha256")
         modified = asset.get("lastModified")
-        when = None
+        modified_at = None
         with contextlib.suppress(TypeError, ValueError):
-            when = datetime.fromisoformat(modified).timestamp()  # type: ignore[arg-type]
-        return (Stored(name, size, when, str(checksum).lower() if checksum else None),)
+            modified_at = datetime.fromisoformat(modified).timestamp()  # type: ignore[arg-type]
+        return (StoreObjectInfo(name, size, modified_at, str(checksum).lower() if checksum else None),)
 
 
-def _http_date(text: str | None) -> float | None:
+def _parse_http_date(text: str | None) -> float | None:
     try:
         return parsedate_to_datetime(text).timestamp() if text else None
     except ValueError:

@@ -16,18 +16,34 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError, NotFound, UnexpectedOutput, advise_extra
-from etcdtui.local_files import BLOCK, Cancel, Meter, Progress, faults
-from etcdtui.stores.base import SILENCE, FilePath, Stored, check_count, check_name, digest_of, stopped, taken
-from etcdtui.stores.server_address import check_address, trusting
+from etcdtui.errors import (
+    Cancelled,
+    ConfigError,
+    EtcdTuiError,
+    NotFound,
+    UnexpectedOutput,
+    suggest_installing_extra,
+)
+from etcdtui.local_files import BLOCK_BYTES, CancelEvent, ProgressMeter, TransferCallback, translate_os_errors
+from etcdtui.stores.base import (
+    STALL_TIMEOUT,
+    FilePath,
+    StoreObjectInfo,
+    check_file_count,
+    check_object_name,
+    compute_object_digest,
+    make_name_taken_error,
+    make_upload_cancelled_error,
+)
+from etcdtui.stores.server_address import check_server_url, make_ssl_context
 
-PART_SIZE = 8 * 1024 * 1024
+PART_BYTES = 8 * 1024 * 1024
 """The size of the parts that are held in memory and uploaded. Smaller files need only one request."""
 
-_MOST_PARTS = 10_000
-_CONNECT = 20.0  # seconds, also the timeout for each uploaded block
-_TRIES = 3  # for each request, with backoff
-_WRONG_CONTENT = ("BadDigest", "XAmzContentChecksumMismatch")
+_MAX_PARTS = 10_000
+_CONNECT_TIMEOUT = 20.0  # seconds, also the timeout for each uploaded block
+_MAX_ATTEMPTS = 3  # for each request, with backoff
+_CONTENT_MISMATCH_CODES = ("BadDigest", "XAmzContentChecksumMismatch")
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,25 +96,25 @@ class S3Store:
         profile: str | None = None,
         ca: str | None = None,
         plain: bool = False,
-        silence: float = SILENCE,
+        stall_timeout: float = STALL_TIMEOUT,
     ) -> None:
         if importlib.util.find_spec("boto3") is None:
             raise ConfigError(
-                f"{name} is a store of kind s3, but boto3 is not installed.", advise_extra("s3")
+                f"{name} is a store of kind s3, but boto3 is not installed.", suggest_installing_extra("s3")
             )
         if not bucket or "/" in bucket:
             raise ConfigError(
                 f"{name}: {bucket!r} is not a valid bucket name.", "Give only the name, without s3://."
             )
         if endpoint is not None:
-            check_address(name, endpoint, "endpoint", "https://s3.example.com", plain=plain)
-        trusting(name, ca)
-        self._name, self._bucket, self._silence = name, bucket, silence
-        self._prefix = check_name(prefix.strip("/")) + "/" if prefix.strip("/") else ""
+            check_server_url(name, endpoint, "endpoint", "https://s3.example.com", plain=plain)
+        make_ssl_context(name, ca)
+        self._name, self._bucket, self._stall_timeout = name, bucket, stall_timeout
+        self._prefix = check_object_name(prefix.strip("/")) + "/" if prefix.strip("/") else ""
         self._endpoint, self._region, self._profile, self._ca = endpoint, region, profile, ca
-        self._made: Any = None
-        self._sending: _Part | None = None
-        self._new_checksums = True  # until the server rejects them, as some compatible ones do
+        self._cached_client: Any = None
+        self._current_part: _PartBody | None = None
+        self._supports_sha256 = True  # until the server rejects them, as some compatible ones do
 
     @property
     def name(self) -> str:
@@ -109,209 +125,241 @@ class S3Store:
         file: Path,
         name: str,
         digest: str,
-        progress: Progress | None = None,
-        cancelled: Cancel | None = None,
+        progress: TransferCallback | None = None,
+        cancelled: CancelEvent | None = None,
     ) -> None:
         """Upload a file, in parts if it is large. An existing object with the same content is kept."""
         size = file.stat().st_size
-        place = self._place(name)
+        object_args = self._make_object_args(name)
         if self.stat(name) is not None:
-            return self._must_be(name, size, digest, progress, cancelled)
-        flow = _Flow(Meter(name, size, progress), cancelled or threading.Event())
+            return self._require_same_content(name, size, digest, progress, cancelled)
+        tracker = _UploadTracker(ProgressMeter(name, size, progress), cancelled or threading.Event())
         try:
             with (
-                faults(f"{file} cannot be read"),
-                self._faults(f"{name} cannot be uploaded to {self._name}"),
+                translate_os_errors(f"{file} cannot be read"),
+                self._convert_errors(f"{name} cannot be uploaded to {self._name}"),
                 file.open("rb") as source,
             ):
-                for left in reversed(range(_TRIES)):
+                for attempts_left in reversed(range(_MAX_ATTEMPTS)):
                     source.seek(0)
                     try:
-                        if size <= PART_SIZE:
-                            self._put_whole(place, source.read(), digest, flow)
+                        if size <= PART_BYTES:
+                            self._upload_in_one_request(object_args, source.read(), digest, tracker)
                         else:
-                            self._put_parts(place, source, size, flow)
+                            self._upload_in_parts(object_args, source, size, tracker)
                         break
                     except self._client.exceptions.ClientError as exc:
                         # Another client changed the object meanwhile: S3 requires a complete new upload.
-                        if not left or _code(exc) != "ConditionalRequestConflict":
+                        if not attempts_left or _get_error_code(exc) != "ConditionalRequestConflict":
                             raise
-        except _Exists:
-            self._must_be(name, size, digest, progress, cancelled)
+        except _ObjectExists:
+            self._require_same_content(name, size, digest, progress, cancelled)
         except EtcdTuiError as exc:
-            if flow.cancelled.is_set() and not isinstance(exc, Cancelled):
-                raise stopped(name, self._name) from exc
+            if tracker.cancelled.is_set() and not isinstance(exc, Cancelled):
+                raise make_upload_cancelled_error(name, self._name) from exc
             raise
-        except _Stop as exc:
-            raise stopped(name, self._name) from exc
+        except _UploadCancelled as exc:
+            raise make_upload_cancelled_error(name, self._name) from exc
 
-    def list(self, under: str = "") -> list[Stored]:
-        files: list[Stored] = []
-        what = f"The backups in {self._name} cannot be listed"
-        more: dict[str, str] = {}
+    def list(self, under: str = "") -> list[StoreObjectInfo]:
+        files: list[StoreObjectInfo] = []
+        error_prefix = f"The backups in {self._name} cannot be listed"
+        paging: dict[str, str] = {}
         prefix = f"{self._prefix}{under}/" if under else self._prefix
         while True:
-            with self._faults(what):
-                answer = self._client.list_objects_v2(Bucket=self._bucket, Prefix=prefix, **more)
-            if "IsTruncated" not in answer:
-                raise UnexpectedOutput(f"{what}: it does not respond like S3.", "Check the endpoint.")
-            for entry in answer.get("Contents", ()):
+            with self._convert_errors(error_prefix):
+                response = self._client.list_objects_v2(Bucket=self._bucket, Prefix=prefix, **paging)
+            if "IsTruncated" not in response:
+                raise UnexpectedOutput(f"{error_prefix}: it does not respond like S3.", "Check the endpoint.")
+            for entry in response.get("Contents", ()):
                 name = str(entry["Key"]).removeprefix(self._prefix)
                 with contextlib.suppress(ConfigError):  # not a name that etcdtui creates
-                    files.append(Stored(check_name(name), entry["Size"], entry["LastModified"].timestamp()))
-            check_count(self._name, len(files))
-            token = answer.get("NextContinuationToken")
-            if not answer["IsTruncated"] or not token:
+                    files.append(
+                        StoreObjectInfo(
+                            check_object_name(name), entry["Size"], entry["LastModified"].timestamp()
+                        )
+                    )
+            check_file_count(self._name, len(files))
+            token = response.get("NextContinuationToken")
+            if not response["IsTruncated"] or not token:
                 return files
-            more = {"ContinuationToken": token}
+            paging = {"ContinuationToken": token}
 
-    def stat(self, name: str) -> Stored | None:
+    def stat(self, name: str) -> StoreObjectInfo | None:
         """Return the metadata of one object, or None if it does not exist.
 
         The digest is known only for objects uploaded in one request, and only if the server keeps it.
         """
-        place = self._place(name)
+        object_args = self._make_object_args(name)
         try:
-            with self._faults(f"{name} cannot be looked up in {self._name}"):
-                answer = self._head(place)
+            with self._convert_errors(f"{name} cannot be looked up in {self._name}"):
+                response = self._head_object(object_args)
         except NotFound:
             return None
-        return Stored(name, answer["ContentLength"], answer["LastModified"].timestamp(), _full_digest(answer))
+        return StoreObjectInfo(
+            name,
+            response["ContentLength"],
+            response["LastModified"].timestamp(),
+            _parse_object_digest(response),
+        )
 
-    def _head(self, place: dict[str, str]) -> Any:
-        if self._new_checksums:
+    def _head_object(self, object_args: dict[str, str]) -> Any:
+        if self._supports_sha256:
             try:
-                return self._client.head_object(**place, ChecksumMode="ENABLED")
+                return self._client.head_object(**object_args, ChecksumMode="ENABLED")
             except self._client.exceptions.ClientError as exc:
                 if exc.response.get("ResponseMetadata", {}).get("HTTPStatusCode") not in (400, 501):
                     raise  # responses to HEAD have no body that explains the error
-        return self._client.head_object(**place)
+        return self._client.head_object(**object_args)
 
     @contextlib.contextmanager
-    def read_back(self, name: str) -> Iterator[Iterator[bytes]]:
-        with self.read_on(name, 0) as (_, blocks):
+    def open_object(self, name: str) -> Iterator[Iterator[bytes]]:
+        with self.open_object_at(name, 0) as (_, blocks):
             yield blocks
 
     @contextlib.contextmanager
-    def read_on(self, name: str, begin: int) -> Iterator[tuple[int, Iterator[bytes]]]:
+    def open_object_at(self, name: str, start: int) -> Iterator[tuple[int, Iterator[bytes]]]:
         """Open an object at ``start``. S3 supports range requests, but compatible servers may not."""
-        only = {"Range": f"bytes={begin}-"} if begin else {}
-        with self._faults(f"{name} cannot be read from {self._name}"):
-            answer = self._client.get_object(**self._place(name), **only)
-            body = answer["Body"]
+        range_args = {"Range": f"bytes={start}-"} if start else {}
+        with self._convert_errors(f"{name} cannot be read from {self._name}"):
+            response = self._client.get_object(**self._make_object_args(name), **range_args)
+            body = response["Body"]
             try:
-                part = str(answer.get("ContentRange") or "").startswith(f"bytes {begin}-")
-                yield begin if part else 0, body.iter_chunks(BLOCK)
+                is_requested_range = str(response.get("ContentRange") or "").startswith(f"bytes {start}-")
+                yield start if is_requested_range else 0, body.iter_chunks(BLOCK_BYTES)
             finally:
                 body.close()
 
     def delete(self, name: str) -> None:
-        with contextlib.suppress(NotFound), self._faults(f"{name} cannot be deleted from {self._name}"):
-            self._client.delete_object(**self._place(name))
+        with (
+            contextlib.suppress(NotFound),
+            self._convert_errors(f"{name} cannot be deleted from {self._name}"),
+        ):
+            self._client.delete_object(**self._make_object_args(name))
 
-    def _place(self, name: str) -> dict[str, str]:
-        return {"Bucket": self._bucket, "Key": self._prefix + check_name(name)}
+    def _make_object_args(self, name: str) -> dict[str, str]:
+        return {"Bucket": self._bucket, "Key": self._prefix + check_object_name(name)}
 
-    def _must_be(
-        self, name: str, size: int, digest: str, progress: Progress | None, cancelled: Cancel | None
+    def _require_same_content(
+        self,
+        name: str,
+        size: int,
+        digest: str,
+        progress: TransferCallback | None,
+        cancelled: CancelEvent | None,
     ) -> None:
         """Raise NotAllowed if the stored object has different content, or NotFound if there is none."""
-        found = self.stat(name)
-        if found is None:
+        stored = self.stat(name)
+        if stored is None:
             raise NotFound(
                 f"{name} was uploaded to {self._name}, but the object is not there.",
                 "Upload it again. If this happens again, check the store's own log. The local copy is kept.",
             )
-        if found.size != size:
-            raise taken(self._name, name)
-        if (found.digest or digest_of(self, name, size, progress, cancelled)) != digest:
-            raise taken(self._name, name)
+        if stored.size != size:
+            raise make_name_taken_error(self._name, name)
+        if (stored.digest or compute_object_digest(self, name, size, progress, cancelled)) != digest:
+            raise make_name_taken_error(self._name, name)
 
-    def _put_whole(self, place: dict[str, str], content: bytes, digest: str, flow: _Flow) -> None:
-        def put(**only: str) -> None:
-            call = functools.partial(self._client.put_object, **place, **only)
-            self._send(flow.part(content, 0), call)
+    def _upload_in_one_request(
+        self, object_args: dict[str, str], content: bytes, digest: str, tracker: _UploadTracker
+    ) -> None:
+        def put(**extra_args: str) -> None:
+            call = functools.partial(self._client.put_object, **object_args, **extra_args)
+            self._send_part(tracker.make_part(content, 0), call)
 
-        if self._new_checksums:
+        if self._supports_sha256:
             # The server verifies this checksum before it stores the object, and reports it later.
             sha256 = base64.b64encode(bytes.fromhex(digest)).decode()
             try:
-                self._once(functools.partial(put, ChecksumAlgorithm="SHA256", ChecksumSHA256=sha256))
+                self._create_if_absent(
+                    functools.partial(put, ChecksumAlgorithm="SHA256", ChecksumSHA256=sha256)
+                )
                 return
             except self._client.exceptions.ClientError as exc:
-                if not _unknown_checksum(exc):
+                if not _is_checksum_unsupported(exc):
                     raise
-                self._new_checksums = False  # the object is read back and compared instead
-        self._once(functools.partial(put, ContentMD5=_md5(content)))
+                self._supports_sha256 = False  # the object is read back and compared instead
+        self._create_if_absent(functools.partial(put, ContentMD5=_compute_md5_base64(content)))
 
-    def _put_parts(self, place: dict[str, str], source: io.BufferedReader, size: int, flow: _Flow) -> None:
-        length = max(PART_SIZE, -(-size // _MOST_PARTS))
-        upload = {**place, "UploadId": self._client.create_multipart_upload(**place)["UploadId"]}
+    def _upload_in_parts(
+        self, object_args: dict[str, str], source: io.BufferedReader, size: int, tracker: _UploadTracker
+    ) -> None:
+        part_bytes = max(PART_BYTES, -(-size // _MAX_PARTS))
+        upload = {**object_args, "UploadId": self._client.create_multipart_upload(**object_args)["UploadId"]}
         try:
             parts: list[dict[str, Any]] = []
-            done = 0
-            while content := source.read(length):
+            sent_bytes = 0
+            while content := source.read(part_bytes):
                 number = len(parts) + 1
                 # Buckets with Object Lock require a checksum for each part; every server supports this one.
                 upload_part = functools.partial(
-                    self._client.upload_part, **upload, PartNumber=number, ContentMD5=_md5(content)
+                    self._client.upload_part,
+                    **upload,
+                    PartNumber=number,
+                    ContentMD5=_compute_md5_base64(content),
                 )
-                answer = self._send(flow.part(content, done), upload_part)
-                parts.append({"PartNumber": number, "ETag": answer["ETag"]})
-                done += len(content)
-            whole = {"Parts": parts}
-            self._once(
-                lambda **only: self._client.complete_multipart_upload(
-                    **upload, MultipartUpload=whole, **only
+                response = self._send_part(tracker.make_part(content, sent_bytes), upload_part)
+                parts.append({"PartNumber": number, "ETag": response["ETag"]})
+                sent_bytes += len(content)
+            part_list = {"Parts": parts}
+            self._create_if_absent(
+                lambda **condition: self._client.complete_multipart_upload(
+                    **upload, MultipartUpload=part_list, **condition
                 ),
-                exists=(404, 409, 412),  # 404: an earlier attempt completed it, and its response was lost
+                exists_statuses=(
+                    404,
+                    409,
+                    412,
+                ),  # 404: an earlier attempt completed it, and its response was lost
             )
         except BaseException:
             with contextlib.suppress(Exception):  # the original error is reported
                 self._client.abort_multipart_upload(**upload)
             raise
 
-    def _send(self, part: _Part, call: Callable[..., Any]) -> Any:
-        self._sending = part
+    def _send_part(self, part: _PartBody, call: Callable[..., Any]) -> Any:
+        self._current_part = part
         try:
             return call(Body=part)
         finally:
-            self._sending = None
+            self._current_part = None
 
-    def _once(self, call: Callable[..., Any], exists: tuple[int, ...] = (409, 412)) -> None:
+    def _create_if_absent(
+        self, call: Callable[..., Any], exists_statuses: tuple[int, ...] = (409, 412)
+    ) -> None:
         """Make ``call`` conditional on the object not existing. ``exists_statuses`` mean that it does.
 
         If the server does not support the condition, call without it and rely on the earlier check.
         """
-        for only in ({"IfNoneMatch": "*"}, {}):
+        for condition in ({"IfNoneMatch": "*"}, {}):
             try:
-                call(**only)
+                call(**condition)
                 return
             except self._client.exceptions.ClientError as exc:
                 status = exc.response.get("ResponseMetadata", {}).get("HTTPStatusCode")
-                if status in exists and _code(exc) != "ConditionalRequestConflict":
-                    raise _Exists from exc
-                if status != 501 or not only:
+                if status in exists_statuses and _get_error_code(exc) != "ConditionalRequestConflict":
+                    raise _ObjectExists from exc
+                if status != 501 or not condition:
                     raise
 
     def _before_send(self, **_: Any) -> None:
         """Tell the current part that further reads are for sending, no longer for computing its signature."""
-        if self._sending is not None:
-            self._sending.begin()
+        if self._current_part is not None:
+            self._current_part.start_sending()
 
     @property
     def _client(self) -> Any:
-        if self._made is None:
-            where = urlsplit(self._endpoint or "https://s3.amazonaws.com")
-            from etcdtui.stores.http import proxy_of  # late, because it imports urllib3
+        if self._cached_client is None:
+            endpoint_url = urlsplit(self._endpoint or "https://s3.amazonaws.com")
+            from etcdtui.stores.http import find_proxy  # late, because it imports urllib3
 
             # Validate the proxy first. boto reads it too, and its errors would reveal the proxy's address.
-            proxy_of(where.scheme, where.hostname or "")
+            find_proxy(endpoint_url.scheme, endpoint_url.hostname or "")
             boto3 = importlib.import_module("boto3")
             config = importlib.import_module("botocore.config").Config(
-                connect_timeout=min(_CONNECT, self._silence),
-                read_timeout=self._silence,
-                retries={"mode": "standard", "total_max_attempts": _TRIES},
+                connect_timeout=min(_CONNECT_TIMEOUT, self._stall_timeout),
+                read_timeout=self._stall_timeout,
+                retries={"mode": "standard", "total_max_attempts": _MAX_ATTEMPTS},
                 tcp_keepalive=True,
                 max_pool_connections=1,
                 user_agent_extra="etcdtui",
@@ -322,84 +370,92 @@ class S3Store:
                 s3={"addressing_style": "path" if self._endpoint else "auto"},
             )
             session = boto3.session.Session(profile_name=self._profile, region_name=self._region)
-            self._made = session.client("s3", endpoint_url=self._endpoint, verify=self._ca, config=config)
-            self._made.meta.events.register("before-send.s3", self._before_send)
-        return self._made
+            self._cached_client = session.client(
+                "s3", endpoint_url=self._endpoint, verify=self._ca, config=config
+            )
+            self._cached_client.meta.events.register("before-send.s3", self._before_send)
+        return self._cached_client
 
-    def _faults(self, what: str) -> contextlib.AbstractContextManager[None]:
-        from etcdtui.stores.s3_errors import s3_faults  # late, because it imports botocore
+    def _convert_errors(self, error_prefix: str) -> contextlib.AbstractContextManager[None]:
+        from etcdtui.stores.s3_errors import convert_s3_errors  # late, because it imports botocore
 
         host = urlsplit(self._endpoint or "").hostname or "S3"
-        return s3_faults(self._name, host, what)
+        return convert_s3_errors(self._name, host, error_prefix)
 
 
-class _Stop(Exception):
+class _UploadCancelled(Exception):
     """Cancelled by the user in the middle of a request."""
 
 
-class _Exists(Exception):
+class _ObjectExists(Exception):
     """An object with this name exists, created by another client or by an attempt whose response was lost."""
 
 
-class _Flow:
+class _UploadTracker:
     """Progress and cancellation of one upload."""
 
-    def __init__(self, meter: Meter, cancelled: Cancel) -> None:
+    def __init__(self, meter: ProgressMeter, cancelled: CancelEvent) -> None:
         self.meter, self.cancelled = meter, cancelled
 
-    def part(self, content: bytes, offset: int) -> _Part:
-        return _Part(content, offset, self)
+    def make_part(self, content: bytes, offset: int) -> _PartBody:
+        return _PartBody(content, offset, self)
 
 
-class _Part(io.BytesIO):
+class _PartBody(io.BytesIO):
     """The body of one request, which reports progress as it is sent."""
 
-    def __init__(self, content: bytes, offset: int, flow: _Flow) -> None:
+    def __init__(self, content: bytes, offset: int, tracker: _UploadTracker) -> None:
         super().__init__(content)
-        self._offset, self._flow, self._goes = offset, flow, False
+        self._offset, self._tracker, self._is_sending = offset, tracker, False
 
-    def begin(self) -> None:
-        self._goes = True
-        self._stop()
+    def start_sending(self) -> None:
+        self._is_sending = True
+        self._check_cancelled()
 
     def seek(self, offset: int, whence: int = io.SEEK_SET, /) -> int:
         if offset == 0 and whence == io.SEEK_SET:
-            self._goes = False
+            self._is_sending = False
         return super().seek(offset, whence)
 
     def read(self, size: int | None = -1, /) -> bytes:
         block = super().read(size)
-        if self._goes:
-            self._stop()
-            self._flow.meter.at(self._offset + self.tell())
+        if self._is_sending:
+            self._check_cancelled()
+            self._tracker.meter.update(self._offset + self.tell())
         return block
 
-    def _stop(self) -> None:
-        if self._flow.cancelled.is_set():
-            raise _Stop
+    def _check_cancelled(self) -> None:
+        if self._tracker.cancelled.is_set():
+            raise _UploadCancelled
 
 
-def _code(exc: Any) -> str:
+def _get_error_code(exc: Any) -> str:
     return str(exc.response.get("Error", {}).get("Code", ""))
 
 
-def _unknown_checksum(exc: Any) -> bool:
+def _is_checksum_unsupported(exc: Any) -> bool:
     """Return whether the server rejected the checksum header rather than the content."""
     error, meta = exc.response.get("Error", {}), exc.response.get("ResponseMetadata", {})
-    named = "checksum" in str(error.get("Message", "")).lower() or _code(exc) == "NotImplemented"
-    return meta.get("HTTPStatusCode") in (400, 501) and named and _code(exc) not in _WRONG_CONTENT
+    is_about_checksum = (
+        "checksum" in str(error.get("Message", "")).lower() or _get_error_code(exc) == "NotImplemented"
+    )
+    return (
+        meta.get("HTTPStatusCode") in (400, 501)
+        and is_about_checksum
+        and _get_error_code(exc) not in _CONTENT_MISMATCH_CODES
+    )
 
 
-def _md5(content: bytes) -> str:
+def _compute_md5_base64(content: bytes) -> str:
     return base64.b64encode(hashlib.md5(content, usedforsecurity=False).digest()).decode()
 
 
-def _full_digest(answer: dict[str, Any]) -> str | None:
+def _parse_object_digest(response: dict[str, Any]) -> str | None:
     """Return the object's SHA-256 in hex, or None for a multipart upload or if the server keeps none."""
-    told = answer.get("ChecksumSHA256") or ""
-    if "-" in told or answer.get("ChecksumType", "FULL_OBJECT") != "FULL_OBJECT":
+    checksum = response.get("ChecksumSHA256") or ""
+    if "-" in checksum or response.get("ChecksumType", "FULL_OBJECT") != "FULL_OBJECT":
         return None
     with contextlib.suppress(ValueError):
-        raw = base64.b64decode(told, validate=True)
+        raw = base64.b64decode(checksum, validate=True)
         return raw.hex() if len(raw) == 32 else None
     return None

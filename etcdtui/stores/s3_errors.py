@@ -12,114 +12,136 @@ from botocore.parsers import ResponseParserError
 from etcdtui.errors import (
     AuthFailed,
     ConfigError,
-    Dropped,
+    ConnectionDropped,
     EtcdTuiError,
     Forbidden,
     NotFound,
     TimedOut,
     UnexpectedOutput,
 )
-from etcdtui.stores.base import StoreFault, StoreFull, WrongDigest
-from etcdtui.stores.http import fault, transport_fault
-from etcdtui.text import clean
+from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull
+from etcdtui.stores.http import make_status_error, make_transport_error
+from etcdtui.text import sanitize
 
-_STAYS = "The local copy is kept and can be uploaded again."
-_NO_LOGIN = "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or select a profile from ~/.aws/credentials."
+_LOCAL_COPY_HINT = "The local copy is kept and can be uploaded again."
+_CREDENTIALS_HINT = (
+    "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or select a profile from ~/.aws/credentials."
+)
 
-_WRONG_LOGIN = {
+_HINT_BY_AUTH_ERROR = {
     "InvalidAccessKeyId": "The access key is unknown. Check which key boto finds, and the profile.",
     "SignatureDoesNotMatch": "The secret key does not match the access key, or a proxy is altering requests.",
     "ExpiredToken": "The login has expired. Log in again.",
     "InvalidToken": "The session token is not valid. Log in again.",
     "RequestTimeTooSkewed": "The clock of this machine is wrong. Correct it.",
 }
-_FULL = {
+_STORE_FULL_CODES = {
     "QuotaExceeded",
     "XMinioStorageFull",
     "XMinioAdminBucketQuotaExceeded",
     "InsufficientStorage",
     "InsufficientCapacity",
 }
-_TOO_LARGE = {"EntityTooLarge", "MaxMessageLengthExceeded"}
-_ELSEWHERE = {
+_TOO_LARGE_CODES = {"EntityTooLarge", "MaxMessageLengthExceeded"}
+_WRONG_REGION_CODES = {
     "PermanentRedirect",
     "TemporaryRedirect",
     "AuthorizationHeaderMalformed",
     "IllegalLocationConstraintException",
 }
-_NAMED_WRONGLY = {"NoSuchBucket", "InvalidBucketName"}
-_DAMAGED = {"BadDigest", "InvalidDigest", "XAmzContentSHA256Mismatch", "XAmzContentChecksumMismatch"}
+_WRONG_BUCKET_CODES = {"NoSuchBucket", "InvalidBucketName"}
+_CORRUPT_UPLOAD_CODES = {
+    "BadDigest",
+    "InvalidDigest",
+    "XAmzContentSHA256Mismatch",
+    "XAmzContentChecksumMismatch",
+}
 
 
 @contextlib.contextmanager
-def s3_faults(store: str, host: str, what: str) -> Iterator[None]:
+def convert_s3_errors(store_name: str, host: str, error_prefix: str) -> Iterator[None]:
     """Convert botocore's exceptions into etcdtui errors whose messages start with ``error_prefix``."""
     try:
         yield
     except failed.ClientError as exc:
-        raise client_fault(store, what, exc.response) from exc
+        raise make_client_error(store_name, error_prefix, exc.response) from exc
     except (failed.NoCredentialsError, failed.PartialCredentialsError) as exc:
-        raise AuthFailed(f"{what}: no credentials were found for {store}.", _NO_LOGIN) from exc
+        raise AuthFailed(
+            f"{error_prefix}: no credentials were found for {store_name}.", _CREDENTIALS_HINT
+        ) from exc
     except failed.ProfileNotFound as exc:
-        raise ConfigError(f"{what}: {clean(str(exc), 200)}.", "Check the profile of the store.") from exc
+        raise ConfigError(
+            f"{error_prefix}: {sanitize(str(exc), 200)}.", "Check the profile of the store."
+        ) from exc
     except (
         failed.CredentialRetrievalError,
         failed.TokenRetrievalError,
         failed.UnauthorizedSSOTokenError,
         failed.SSOError,
     ) as exc:
-        raise AuthFailed(f"{what}: {clean(str(exc), 200)}.", "Log in again, and check the profile.") from exc
+        raise AuthFailed(
+            f"{error_prefix}: {sanitize(str(exc), 200)}.", "Log in again, and check the profile."
+        ) from exc
     except failed.IncompleteReadError as exc:
-        raise Dropped(f"{what}: {host} closed the connection early.", _STAYS) from exc
+        raise ConnectionDropped(
+            f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT
+        ) from exc
     except (failed.ReadTimeoutError, failed.ConnectTimeoutError) as exc:
-        raise TimedOut(f"{what}: {host} does not answer.", _STAYS) from exc
+        raise TimedOut(f"{error_prefix}: {host} does not answer.", _LOCAL_COPY_HINT) from exc
     except ResponseParserError as exc:
         raise UnexpectedOutput(
-            f"{what}: {host} does not respond like S3.", "Check the endpoint and the proxy in front of it."
+            f"{error_prefix}: {host} does not respond like S3.",
+            "Check the endpoint and the proxy in front of it.",
         ) from exc
     except (failed.HTTPClientError, failed.ConnectionError) as exc:
         inner = exc.kwargs.get("error")
         if not isinstance(inner, Exception):
-            raise Dropped(f"{what}: {clean(str(exc), 200)}.", _STAYS) from exc
-        raise transport_fault(what, host, inner) or inner from exc
+            raise ConnectionDropped(f"{error_prefix}: {sanitize(str(exc), 200)}.", _LOCAL_COPY_HINT) from exc
+        raise make_transport_error(error_prefix, host, inner) or inner from exc
     except (failed.BotoCoreError, ValueError) as exc:  # ValueError: the endpoint is not a URL
-        raise ConfigError(f"{what}: {clean(str(exc), 200)}.", "Check the store's settings.") from exc
+        raise ConfigError(
+            f"{error_prefix}: {sanitize(str(exc), 200)}.", "Check the store's settings."
+        ) from exc
 
 
-def client_fault(store: str, what: str, answer: Mapping[str, Any]) -> EtcdTuiError:
+def make_client_error(store_name: str, error_prefix: str, response: Mapping[str, Any]) -> EtcdTuiError:
     """Return the error for an unsuccessful S3 response."""
-    error, meta = answer.get("Error", {}), answer.get("ResponseMetadata", {})
+    error, meta = response.get("Error", {}), response.get("ResponseMetadata", {})
     code, status = str(error.get("Code", "")), int(meta.get("HTTPStatusCode", 0))
     headers = meta.get("HTTPHeaders", {})
     detail = "" if code == str(status) else f"{code}: {error.get('Message') or ''}".strip(": ")
-    text = f"{what}: {store} answers {status}{f' ({clean(detail, 200)})' if detail else ''}."
-    if code in _WRONG_LOGIN:
-        return AuthFailed(text, _WRONG_LOGIN[code])
-    if code in _FULL:
-        return StoreFull(text, f"The store is full. Free up space there, or raise the quota. {_STAYS}")
-    if code in _TOO_LARGE:
-        return StoreFull(text, "The object is too large. Raise the limit in the store.", again=False)
-    if code in _NAMED_WRONGLY:
-        return NotFound(text, "Check the bucket and the endpoint. etcdtui does not create buckets.")
-    if code in _ELSEWHERE or status in (301, 302, 307):
-        region = clean(str(error.get("Region") or headers.get("x-amz-bucket-region") or ""), 60)
-        where = f"Set region = {region!r}." if region else "Check the region and the endpoint."
-        return ConfigError(text, where)
-    if code in _DAMAGED:
-        return WrongDigest(text, f"The upload was corrupted in transit. {_STAYS}")
+    message = (
+        f"{error_prefix}: {store_name} answers {status}{f' ({sanitize(detail, 200)})' if detail else ''}."
+    )
+    if code in _HINT_BY_AUTH_ERROR:
+        return AuthFailed(message, _HINT_BY_AUTH_ERROR[code])
+    if code in _STORE_FULL_CODES:
+        return StoreFull(
+            message, f"The store is full. Free up space there, or raise the quota. {_LOCAL_COPY_HINT}"
+        )
+    if code in _TOO_LARGE_CODES:
+        return StoreFull(message, "The object is too large. Raise the limit in the store.", retryable=False)
+    if code in _WRONG_BUCKET_CODES:
+        return NotFound(message, "Check the bucket and the endpoint. etcdtui does not create buckets.")
+    if code in _WRONG_REGION_CODES or status in (301, 302, 307):
+        region = sanitize(str(error.get("Region") or headers.get("x-amz-bucket-region") or ""), 60)
+        region_hint = f"Set region = {region!r}." if region else "Check the region and the endpoint."
+        return ConfigError(message, region_hint)
+    if code in _CORRUPT_UPLOAD_CODES:
+        return DigestMismatch(message, f"The upload was corrupted in transit. {_LOCAL_COPY_HINT}")
     if status == 403:
         return Forbidden(
-            text,
+            message,
             "The login needs s3:PutObject, s3:GetObject, s3:DeleteObject, s3:AbortMultipartUpload, "
             "and s3:ListBucket. Without s3:ListBucket, S3 answers 403 for objects that do not exist.",
         )
     if status == 401:
-        return AuthFailed(text, _NO_LOGIN)
+        return AuthFailed(message, _CREDENTIALS_HINT)
     if status == 400 and not detail:
-        return StoreFault(text, "S3 gives no reason. Check the region and the login.", again=False)
+        return StoreFault(message, "S3 gives no reason. Check the region and the login.", retryable=False)
     if status == 404:
-        return NotFound(text, "Check the endpoint and the bucket.")
+        return NotFound(message, "Check the endpoint and the bucket.")
     if status >= 500 and status != 507 and not detail:
-        hint = f"The server has an internal problem, or it is not S3. Check the endpoint. {_STAYS}"
-        return StoreFault(text, hint)
-    return fault(store, what, status, detail, "", headers)
+        hint = f"The server has an internal problem, or it is not S3. Check the endpoint. {_LOCAL_COPY_HINT}"
+        return StoreFault(message, hint)
+    return make_status_error(store_name, error_prefix, status, detail, "", headers)

@@ -12,84 +12,93 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.local_files import PART, faults
-from etcdtui.model.backups.file_names import AGE, manifest_name
-from etcdtui.model.backups.host_files import BackupSet, FoundFile, join, stamp_of
-from etcdtui.model.backups.manifest import SUFFIX
-from etcdtui.model.hints import name_command
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, grouped
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import PART_SUFFIX, translate_os_errors
+from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX, format_manifest_name
+from etcdtui.model.backups.host_files import BackupSet, ListedFile, group_files_into_sets, parse_stamp
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+from etcdtui.text import format_number, sanitize
 
-STAMP: Final = re.compile(r"\d{4}-\d\d-\d\d_\d{6}")
-ARCHIVES: Final = (".tar.gz", ".tgz", ".tar")
-PACKED: Final = (".zip", ".tar.zst", ".tar.xz", ".db.gz", ".db.zst", ".db.xz")  # reported, never unpacked
-DATABASE: Final = "db"
-DEEPEST: Final = 32  # levels below the given directory
-MOST: Final = 20_000
+STAMP_PATTERN: Final = re.compile(r"\d{4}-\d\d-\d\d_\d{6}")
+ARCHIVE_SUFFIXES: Final = (".tar.gz", ".tgz", ".tar")
+COMPRESSED_SUFFIXES: Final = (
+    ".zip",
+    ".tar.zst",
+    ".tar.xz",
+    ".db.gz",
+    ".db.zst",
+    ".db.xz",
+)  # reported, never unpacked
+DATABASE_FILE_NAME: Final = "db"
+MAX_SEARCH_DEPTH: Final = 32  # levels below the given directory
+MAX_SEARCHED_DIRECTORIES: Final = 20_000
 
 
 @dataclass(frozen=True, slots=True)
-class SharedFolder:
+class SharedDirectory:
     """A directory that may hold backups of several clusters. ``accept`` filters their directories."""
 
     path: Path
     accept: Callable[[Path], bool]
 
 
-Folders = Sequence[Path | SharedFolder]
+SearchDirectories = Sequence[Path | SharedDirectory]
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class LocalBackupMatch:
     """A backup in ``directory``, or the single ``file`` of it that the user specified.
 
     ``backup`` is None for a file that is not named like a backup. ``display_path`` is the directory as the
     user knows it, which may be inside an archive.
     """
 
-    folder: Path
-    shown: Path
+    directory: Path
+    display_path: Path
     backup: BackupSet | None = None
     file: str = ""
 
     @property
-    def archive(self) -> bool:
-        return self.backup is None and self.file.endswith(ARCHIVES)
+    def is_archive(self) -> bool:
+        return self.backup is None and self.file.endswith(ARCHIVE_SUFFIXES)
 
     @property
-    def snapshot(self) -> Path | None:
+    def snapshot_path(self) -> Path | None:
         """The specified file, or otherwise the backup's snapshot, even if it is compressed."""
-        own = self.backup and (self.backup.snapshot or self.backup.packed)
-        name = self.file or (own.name if own else "")
-        return self.folder / name if name else None
+        snapshot_file = self.backup and (self.backup.snapshot or self.backup.compressed_snapshot)
+        name = self.file or (snapshot_file.name if snapshot_file else "")
+        return self.directory / name if name else None
 
-    def find_resources(self) -> Path | None:
+    def find_resources_file(self) -> Path | None:
         """Return the backup's resources file, even if only its snapshot was specified. Raises LocalFault."""
         backup = self.backup
         if backup and self.file:
-            with faults(f"{clean(str(self.shown))} cannot be accessed"):
-                beside = _list(self.folder, os.listdir(self.folder))
-            backup = next((each.backup for each in beside if each.snapshot == self.snapshot), None)
-        return self.folder / backup.resources.name if backup and backup.resources else None
+            with translate_os_errors(f"{sanitize(str(self.display_path))} cannot be accessed"):
+                siblings = _group_into_matches(self.directory, os.listdir(self.directory))
+            backup = next(
+                (match.backup for match in siblings if match.snapshot_path == self.snapshot_path), None
+            )
+        return self.directory / backup.resources.name if backup and backup.resources else None
 
     @property
-    def manifest(self) -> Path | None:
+    def manifest_path(self) -> Path | None:
         """The path where the backup's manifest would be, or None if this is not a backup."""
-        return self.folder / manifest_name(self.backup) if self.backup else None
+        return self.directory / format_manifest_name(self.backup) if self.backup else None
 
     @property
     def refusal(self) -> NotAllowed | None:
         """The reason why this is not read even though it may be a backup, or None."""
-        path = clean(str(self.shown / self.file))
-        if self.file.endswith(AGE):
-            stamp = STAMP.search(self.file)
+        path = sanitize(str(self.display_path / self.file))
+        if self.file.endswith(ENCRYPTED_SUFFIX):
+            stamp = STAMP_PATTERN.search(self.file)
             return NotAllowed(
                 f"{path} is encrypted, so its contents cannot be inspected.",
                 "Decrypt it with age -d, or fetch, decrypt and verify the backup from its store with "
-                f"{name_command('fetch', stamp[0] if stamp else 'STAMP')}",
+                f"{format_cli_command('fetch', stamp[0] if stamp else 'STAMP')}",
                 code=Refusal.ENCRYPTED,
             )
-        if self.archive and self.shown != self.folder:
+        if self.is_archive and self.display_path != self.directory:
             return NotAllowed(
                 f"{path} is an archive inside an archive, and is not read.",
                 "Unpack the outer one, and specify its directory.",
@@ -98,146 +107,182 @@ class Found:
         return None
 
 
-def find(what: str, folders: Callable[[], Folders]) -> list[Found]:
+def find_local_backups(
+    reference: str, get_directories: Callable[[], SearchDirectories]
+) -> list[LocalBackupMatch]:
     """Return the backups at the path ``reference``, or those with that stamp in ``get_directories()``.
 
     Archives are not opened. Raises ConfigError if there is no backup, NotAllowed if it is encrypted or there
     are too many directories, and LocalFault.
     """
-    with faults(f"{clean(what)} cannot be accessed"):
+    with translate_os_errors(f"{sanitize(reference)} cannot be accessed"):
         try:
-            path = Path(what).expanduser()
+            path = Path(reference).expanduser()
         except RuntimeError as exc:
-            raise ConfigError(f"{clean(what)}: that user has no home directory on this machine.") from exc
+            raise ConfigError(
+                f"{sanitize(reference)}: that user has no home directory on this machine."
+            ) from exc
         with suppress(FileNotFoundError, NotADirectoryError, ValueError):
             # Raise any permission error. Since Python 3.14, is_file() reports an inaccessible path as
             # missing.
             path.stat()
-        if path.is_file() and path.name.endswith(SUFFIX):
+        if path.is_file() and path.name.endswith(MANIFEST_SUFFIX):
             raise ConfigError(
-                f"{clean(what)} is the manifest of a backup, not one of its files.",
+                f"{sanitize(reference)} is the manifest of a backup, not one of its files.",
                 "Specify the snapshot or the directory.",
             )
-        found: list[Found] = []
+        matches: list[LocalBackupMatch] = []
         if path.is_file():
-            named = _list(path.parent, [path.name]) or [Found(path.parent, path.parent)]
-            found = [replace(named[0], file=path.name)]
-        elif what and path.is_dir():
-            found = _search(path)
-        elif STAMP.fullmatch(what):
-            found = _find_stamp(what, folders())
-    if readable := [each for each in found if not each.refusal]:
-        return readable if STAMP.fullmatch(what) else found  # for a stamp, any copy will do
-    if found and (refusal := found[0].refusal):
+            candidates = _group_into_matches(path.parent, [path.name]) or [
+                LocalBackupMatch(path.parent, path.parent)
+            ]
+            matches = [replace(candidates[0], file=path.name)]
+        elif reference and path.is_dir():
+            matches = _search_directory_tree(path)
+        elif STAMP_PATTERN.fullmatch(reference):
+            matches = _find_by_stamp(reference, get_directories())
+    if readable := [match for match in matches if not match.refusal]:
+        return readable if STAMP_PATTERN.fullmatch(reference) else matches  # for a stamp, any copy will do
+    if matches and (refusal := matches[0].refusal):
         raise refusal
-    if STAMP.fullmatch(what):
+    if STAMP_PATTERN.fullmatch(reference):
         raise ConfigError(
-            f"The files of {what} are not on this machine.",
-            f"{name_command('backups')} shows where it is. If it is on a host, press b in its details in the "
-            f"dashboard. If it is in a store, copy and verify it with {name_command('fetch', what)}",
+            f"The files of {reference} are not on this machine.",
+            f"{format_cli_command('backups')} shows where it is. If it is on a host, "
+            "press b in its details in the "
+            "dashboard. If it is in a store, copy and verify it with "
+            f"{format_cli_command('fetch', reference)}",
         )
-    raise none_in(what)
+    raise make_not_found_error(reference)
 
 
-def _find_stamp(stamp: str, folders: Folders) -> list[Found]:
-    found: dict[Path, list[Found]] = {}
-    for folder in folders:
-        parent = folder if isinstance(folder, Path) else folder.path
-        for place, files in groupby(sorted(parent.glob(f"[!.]*/*_{stamp}*")), lambda file: file.parent):
-            if place not in found and (isinstance(folder, Path) or folder.accept(place)):
-                found[place] = _list(place, (file.name for file in files))
-    return [each for backups in found.values() for each in backups]
+def _find_by_stamp(stamp: str, directories: SearchDirectories) -> list[LocalBackupMatch]:
+    matches: dict[Path, list[LocalBackupMatch]] = {}
+    for directory in directories:
+        parent = directory if isinstance(directory, Path) else directory.path
+        for backup_directory, files in groupby(
+            sorted(parent.glob(f"[!.]*/*_{stamp}*")), lambda file: file.parent
+        ):
+            if backup_directory not in matches and (
+                isinstance(directory, Path) or directory.accept(backup_directory)
+            ):
+                matches[backup_directory] = _group_into_matches(
+                    backup_directory, (file.name for file in files)
+                )
+    return [match for backups in matches.values() for match in backups]
 
 
-def none_in(what: str) -> ConfigError:
+def make_not_found_error(reference: str) -> ConfigError:
     return ConfigError(
-        f"{clean(what) or 'An empty name'} is not a file, a directory with a backup, or a backup on this "
+        f"{sanitize(reference) or 'An empty name'} is not a file, a directory with a backup, "
+        "or a backup on this "
         "machine.",
-        f"Specify a snapshot file, the directory of a backup, or a time stamp from {name_command('backups')}",
+        "Specify a snapshot file, the directory of a backup, "
+        f"or a time stamp from {format_cli_command('backups')}",
     )
 
 
 @contextmanager
-def open_archive(found: Found) -> Iterator[list[Found]]:
+def open_archive(match: LocalBackupMatch) -> Iterator[list[LocalBackupMatch]]:
     """Yield the backups in an archive, possibly none. A match that is no archive is yielded as it is.
 
     Raises the errors of ``archive.unpack_archive``.
     """
-    if not found.archive:
-        yield [found]
+    if not match.is_archive:
+        yield [match]
         return
     from etcdtui.stores import archive
 
-    with archive.unpack(found.folder / found.file, _is_of_backup) as top:
-        shown = found.shown / found.file
-        inside = _search(top)
-        yield [replace(each, shown=shown / each.folder.relative_to(top)) for each in inside]
+    with archive.unpack_archive(match.directory / match.file, _is_backup_related) as top:
+        archive_path = match.display_path / match.file
+        inner_matches = _search_directory_tree(top)
+        yield [
+            replace(inner, display_path=archive_path / inner.directory.relative_to(top))
+            for inner in inner_matches
+        ]
 
 
 @contextmanager
-def open_backup(what: str, folders: Callable[[], Folders]) -> Iterator[tuple[Found, Path]]:
+def open_backup(
+    reference: str, get_directories: Callable[[], SearchDirectories]
+) -> Iterator[tuple[LocalBackupMatch, Path]]:
     """Yield the single backup that ``reference`` identifies, and the path of its snapshot.
 
     Raises the errors of ``find_local_backups`` and ``open_archive``.
     """
-    named = find(what, folders)
+    candidates = find_local_backups(reference, get_directories)
     with ExitStack() as archives:
-        found = [
-            (each, each.snapshot)
+        matches = [
+            (match, match.snapshot_path)
             # For a stamp, any copy will do
-            for one in (named[:1] if STAMP.fullmatch(what) else named)
-            for each in archives.enter_context(open_archive(one))
-            if each.snapshot
+            for candidate in (candidates[:1] if STAMP_PATTERN.fullmatch(reference) else candidates)
+            for match in archives.enter_context(open_archive(candidate))
+            if match.snapshot_path
         ]
-        if not found:
-            raise none_in(what)
-        if len(found) > 1:
+        if not matches:
+            raise make_not_found_error(reference)
+        if len(matches) > 1:
             raise NotAllowed(
-                f"{clean(what)} holds {len(found)} backups.",
+                f"{sanitize(reference)} holds {len(matches)} backups.",
                 "Specify the snapshot of one of them. If they are in an archive, unpack it first.",
                 code=Refusal.SEVERAL_BACKUPS,
             )
-        if refusal := found[0][0].refusal:
+        if refusal := matches[0][0].refusal:
             raise refusal
-        yield found[0]
+        yield matches[0]
 
 
-def _is_of_backup(name: str) -> bool:
-    return _is_paired(name) or _may_hold_one(name) or name.endswith(SUFFIX)
+def _is_backup_related(name: str) -> bool:
+    return _has_backup_file_name(name) or _may_contain_backup(name) or name.endswith(MANIFEST_SUFFIX)
 
 
-def _may_hold_one(name: str) -> bool:
-    return name == DATABASE or name.endswith((".db", AGE, *ARCHIVES, *PACKED))
+def _may_contain_backup(name: str) -> bool:
+    return name == DATABASE_FILE_NAME or name.endswith(
+        (".db", ENCRYPTED_SUFFIX, *ARCHIVE_SUFFIXES, *COMPRESSED_SUFFIXES)
+    )
 
 
-def _is_paired(name: str) -> bool:
-    return bool(stamp_of(name)) or (name.startswith("static_kuberesources_") and not name.endswith(AGE))
+def _has_backup_file_name(name: str) -> bool:
+    return bool(parse_stamp(name)) or (
+        name.startswith("static_kuberesources_") and not name.endswith(ENCRYPTED_SUFFIX)
+    )
 
 
-def _search(top: Path) -> list[Found]:
+def _search_directory_tree(top: Path) -> list[LocalBackupMatch]:
     """Return the backups in and below ``top``, skipping hidden and symlinked directories."""
 
-    def fail(error: OSError) -> None:
+    def reraise(error: OSError) -> None:
         raise error
 
-    found: list[Found] = []
-    for count, (place, below, names) in enumerate(os.walk(top, onerror=fail), 1):
-        folder = Path(place)
-        if count > MOST or len(folder.parts) - len(top.parts) > DEEPEST:
+    matches: list[LocalBackupMatch] = []
+    for count, (path, subdirectories, names) in enumerate(os.walk(top, onerror=reraise), 1):
+        directory = Path(path)
+        if count > MAX_SEARCHED_DIRECTORIES or len(directory.parts) - len(top.parts) > MAX_SEARCH_DEPTH:
             raise NotAllowed(
-                f"{top} has more than {grouped(MOST)} directories, or more than {DEEPEST} levels.",
+                f"{top} has more than {format_number(MAX_SEARCHED_DIRECTORIES)} directories, "
+                f"or more than {MAX_SEARCH_DEPTH} levels.",
                 "Specify a directory closer to the backups.",
                 code=Refusal.OVER_LIMIT,
             )
-        found += _list(folder, [*names, *filter(stamp_of, below)])
-        below[:] = sorted(name for name in below if name[0] != "." and name != "lost+found")
-    return found
+        matches += _group_into_matches(directory, [*names, *filter(parse_stamp, subdirectories)])
+        subdirectories[:] = sorted(name for name in subdirectories if name[0] != "." and name != "lost+found")
+    return matches
 
 
-def _list(folder: Path, names: Iterable[str]) -> list[Found]:
+def _group_into_matches(directory: Path, names: Iterable[str]) -> list[LocalBackupMatch]:
     """Return the backups among ``names``, and other files that may be or contain a backup."""
-    whole = sorted(name for name in names if not (name.startswith(".") or name.endswith(PART)))
-    sets = join(FoundFile("", str(folder), name, 0, 0.0) for name in whole)
-    decrypted = {name + AGE for name in whole}
-    others = (name for name in whole if _may_hold_one(name) and not (_is_paired(name) or name in decrypted))
-    return [Found(folder, folder, each) for each in sets] + [Found(folder, folder, None, n) for n in others]
+    complete_names = sorted(
+        name for name in names if not (name.startswith(".") or name.endswith(PART_SUFFIX))
+    )
+    backup_sets = group_files_into_sets(
+        ListedFile("", str(directory), name, 0, 0.0) for name in complete_names
+    )
+    already_decrypted = {name + ENCRYPTED_SUFFIX for name in complete_names}
+    others = (
+        name
+        for name in complete_names
+        if _may_contain_backup(name) and not (_has_backup_file_name(name) or name in already_decrypted)
+    )
+    return [LocalBackupMatch(directory, directory, backup) for backup in backup_sets] + [
+        LocalBackupMatch(directory, directory, None, name) for name in others
+    ]

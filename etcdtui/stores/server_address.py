@@ -6,35 +6,36 @@ import ssl
 from urllib.parse import urlsplit
 
 from etcdtui.errors import ConfigError
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 
-def check_address(name: str, url: str, what: str, like: str, *, plain: bool) -> None:
+def check_server_url(store_name: str, url: str, kind: str, example: str, *, plain: bool) -> None:
     """Raise ConfigError unless ``url`` is valid and uses TLS, or ``plain`` allows it not to.
 
     ``kind`` and ``example`` appear in the message. A password in the URL never does.
     """
-    shown, wrong = "its address", True
+    display_url, is_invalid = "its address", True
     try:
         parts = urlsplit(url)
-        shown = repr(parts._replace(netloc=parts.hostname or "").geturl())
-        wrong = parts.scheme not in ("http", "https") or not parts.hostname or bool(parts.query)
-        wrong = wrong or parts.username is not None or parts.port == 0
+        display_url = repr(parts._replace(netloc=parts.hostname or "").geturl())
+        is_invalid = parts.scheme not in ("http", "https") or not parts.hostname or bool(parts.query)
+        is_invalid = is_invalid or parts.username is not None or parts.port == 0
     except ValueError:
         pass  # an unclosed bracket, or an invalid port
-    if wrong:
+    if is_invalid:
         raise ConfigError(
-            f"{name}: {clean(shown, 300)} is not a valid {what}.",
-            f"Write it as {like}, without a user or password.",
+            f"{store_name}: {sanitize(display_url, 300)} is not a valid {kind}.",
+            f"Write it as {example}, without a user or password.",
         )
     if parts.scheme == "http" and not plain:
         raise ConfigError(
-            f"{name}: {clean(url, 300)} is not encrypted, and a backup holds every secret of the cluster.",
+            f"{store_name}: {sanitize(url, 300)} is not encrypted, "
+            "and a backup holds every secret of the cluster.",
             "Use https.",
         )
 
 
-def host_of(url: str) -> str:
+def parse_host_name(url: str) -> str:
     """Return the host name in ``url``, or an empty string if it has none or is invalid."""
     try:
         return urlsplit(url).hostname or ""
@@ -42,7 +43,7 @@ def host_of(url: str) -> str:
         return ""
 
 
-def trusting(name: str, ca: str | None) -> ssl.SSLContext:
+def make_ssl_context(store_name: str, ca: str | None) -> ssl.SSLContext:
     """Return a TLS context that trusts the system's CAs and those in the file ``ca``. Raises ConfigError."""
     context = ssl.create_default_context()
     # Python 3.13 would reject CAs that curl accepts
@@ -52,12 +53,12 @@ def trusting(name: str, ca: str | None) -> ssl.SSLContext:
             context.load_verify_locations(ca)
         except ssl.SSLError as exc:
             raise ConfigError(
-                f"The CA file {ca} of {name} cannot be used: it contains no certificate.",
+                f"The CA file {ca} of {store_name} cannot be used: it contains no certificate.",
                 "It must contain PEM certificates, which begin with -----BEGIN CERTIFICATE-----.",
             ) from exc
         except OSError as exc:
             raise ConfigError(
-                f"The CA file {ca} of {name} cannot be read: {exc.strerror or exc}.",
+                f"The CA file {ca} of {store_name} cannot be read: {exc.strerror or exc}.",
                 "Check the store's ca setting.",
             ) from exc
     return context

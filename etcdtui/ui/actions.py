@@ -11,36 +11,40 @@ from textual.command import Hit, Hits, Provider
 from etcdtui.errors import ConfigError
 from etcdtui.ui import requests
 from etcdtui.ui.backups.navigation import BackupActions
-from etcdtui.ui.commands import COMMANDS, Command
+from etcdtui.ui.commands import COMMANDS, AppCommand
 from etcdtui.ui.context_actions import ContextActions
-from etcdtui.ui.dialogs.host_key_prompt import HostKeys
+from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts
 from etcdtui.ui.journal.navigation import JournalActions
 from etcdtui.ui.member_actions import MemberActions
-from etcdtui.ui.procedure.guard_debt import GuardReminders
-from etcdtui.ui.read_only import explain
+from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
+from etcdtui.ui.read_only import make_read_only_error
 from etcdtui.ui.restore.navigation import RestoreActions
 
 
 class CommandProvider(Provider):
     """Provides etcdtui's commands to Textual's command palette."""
 
-    def _allowed(self) -> list[tuple[Command, Callable[[], None]]]:
-        app = cast(VerbActions, self.app)
-        return [(one, partial(app.do, one)) for one in COMMANDS if not app.refuses(one.action)]
+    def _list_allowed_commands(self) -> list[tuple[AppCommand, Callable[[], None]]]:
+        app = cast(AppActions, self.app)
+        return [
+            (command, partial(app.run_command, command))
+            for command in COMMANDS
+            if not app.is_action_disabled(command.action)
+        ]
 
     async def discover(self) -> Hits:
-        for one, run in self._allowed():
-            yield Hit(1.0, one.name.capitalize(), run, help=one.help)
+        for command, run in self._list_allowed_commands():
+            yield Hit(1.0, command.name.capitalize(), run, help=command.help)
 
     async def search(self, query: str) -> Hits:
         matcher = self.matcher(query)
-        for one, run in self._allowed():
-            score = matcher.match(f"{one.name} {one.help}")
+        for command, run in self._list_allowed_commands():
+            score = matcher.match(f"{command.name} {command.help}")
             if score > 0:
-                yield Hit(score, matcher.highlight(one.name.capitalize()), run, help=one.help)
+                yield Hit(score, matcher.highlight(command.name.capitalize()), run, help=command.help)
 
 
-class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions, ContextActions):
+class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, ContextActions):
     """All actions of the app.
 
     Textual does not run an action that ``check_action`` rejects, so the actions need not check for read-only
@@ -48,16 +52,16 @@ class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions, 
     """
 
     # keys that a subclass adds to the help
-    OWN_KEYS: ClassVar[tuple[tuple[str, str], ...]] = ()
-    host_keys: HostKeys
-    debts: GuardReminders
+    EXTRA_HELP_KEYS: ClassVar[tuple[tuple[str, str], ...]] = ()
+    host_key_prompts: HostKeyPrompts
+    guard_prompts: QuorumGuardPrompts
 
-    def do(self, command: Command, words: str = "") -> None:
+    def run_command(self, command: AppCommand, argument: str = "") -> None:
         """Run a command as if its key had been pressed, or explain that read-only mode disables it."""
-        if self.refuses(command.action):
-            self.tell(explain(self.cluster.name, command.action))
-        elif command.takes:
-            self.call_later(self.run_action, ("app", command.action, (words,)))
+        if self.is_action_disabled(command.action):
+            self.show_error(make_read_only_error(self.cluster.name, command.action))
+        elif command.example_argument:
+            self.call_later(self.run_action, ("app", command.action, (argument,)))
         else:
             self.call_later(self.run_action, f"app.{command.action}")
 
@@ -65,29 +69,29 @@ class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions, 
 
     def action_backup(self) -> None:
         """Show the running procedure, or plan a backup."""
-        if not self.control.reopen():
-            self.control.plan(requests.backup)
+        if not self.controller.reopen_screen():
+            self.controller.plan(requests.make_backup_request)
 
     def action_upload(self) -> None:
-        self.control.plan(requests.upload)
+        self.controller.plan(requests.make_upload_request)
 
     def action_prune(self) -> None:
-        self.control.plan(requests.prune)
+        self.controller.plan(requests.make_prune_request)
 
-    def action_requests(self) -> None:
-        self.control.plan(requests.approve_csrs)
+    def action_approve_csrs(self) -> None:
+        self.controller.plan(requests.make_csr_request)
 
     def action_defragment(self) -> None:
-        self.control.plan(requests.defragment)
+        self.controller.plan(requests.make_defragment_request)
 
-    def action_leftovers(self) -> None:
-        self.control.plan(requests.move_leftovers)
+    def action_move_leftovers(self) -> None:
+        self.controller.plan(requests.make_leftovers_request)
 
     def action_resume(self) -> None:
-        self.control.ask_about_interrupted(wanted=True)
+        self.controller.check_interrupted_runs(user_requested=True)
 
-    def action_debts(self) -> None:
-        self.debts.again()
+    def action_quorum_guard(self) -> None:
+        self.guard_prompts.prompt_again()
 
     # views
 
@@ -100,44 +104,46 @@ class VerbActions(MemberActions, BackupActions, RestoreActions, JournalActions, 
         self.notify("Refreshing all sources.", timeout=2, markup=False)
 
     def action_trust(self) -> None:
-        self.host_keys.again()
+        self.host_key_prompts.prompt_again()
 
-    def action_help(self, words: str = "") -> None:
+    def action_help(self, topic: str = "") -> None:
         """Show all keys, or the manual page on this topic."""
-        from etcdtui.ui.documents.help import HelpScreen, keys_of
+        from etcdtui.ui.documents.help import HelpScreen, list_active_keys
 
-        if words:
-            self._open_page(words)
+        if topic:
+            self._open_manual_page(topic)
         elif not isinstance(self.screen, HelpScreen):
-            here = () if self.screen is self.dashboard else keys_of(self.screen)
-            self.push_screen(HelpScreen((*here, *self.OWN_KEYS)))
+            page_keys = () if self.screen is self.dashboard else list_active_keys(self.screen)
+            self.push_screen(HelpScreen((*page_keys, *self.EXTRA_HELP_KEYS)))
 
-    def _open_page(self, topic: str) -> None:
-        from etcdtui.ui.documents.manual import PageScreen
+    def _open_manual_page(self, topic: str) -> None:
+        from etcdtui.ui.documents.manual import ManualPageScreen
 
         try:
-            self.push_screen(PageScreen(topic))
+            self.push_screen(ManualPageScreen(topic))
         except ConfigError as error:
-            self.tell(error)
+            self.show_error(error)
 
     def action_manual(self) -> None:
         from etcdtui.ui.documents.manual import ManualScreen
 
-        self.open_once(ManualScreen)
+        self.open_screen_once(ManualScreen)
 
     def action_command_line(self) -> None:
         from etcdtui.ui.dialogs.command_line import CommandLineScreen
 
         if not isinstance(self.screen, CommandLineScreen):
-            allowed = [command for command in COMMANDS if not self.refuses(command.action)]
-            self.push_screen(CommandLineScreen(allowed), lambda said: self.do(*said) if said else None)
+            allowed = [command for command in COMMANDS if not self.is_action_disabled(command.action)]
+            self.push_screen(
+                CommandLineScreen(allowed), lambda result: self.run_command(*result) if result else None
+            )
 
     async def action_back(self) -> None:
         if len(self.screen_stack) > 1:
             self.pop_screen()
 
     async def action_quit(self) -> None:
-        if self.control.running:
-            self.control.ask_before_leaving(self.exit)
+        if self.controller.is_running:
+            self.controller.confirm_quit(self.exit)
         else:
             self.exit()

@@ -17,52 +17,52 @@ from textual.screen import ModalScreen, Screen
 from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import ClusterHealth, judge
+from etcdtui.model.cluster.health import ClusterHealth, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
-from etcdtui.text import clean_lines
-from etcdtui.ui.actions import CommandProvider, VerbActions
-from etcdtui.ui.background import CallEnded, close_within
+from etcdtui.text import sanitize_lines
+from etcdtui.ui.actions import AppActions, CommandProvider
+from etcdtui.ui.background import CallFinished, close_with_timeout
 from etcdtui.ui.base import BaseScreen
-from etcdtui.ui.dashboard.header import first_look
+from etcdtui.ui.dashboard.header import is_connecting
 from etcdtui.ui.dashboard.screen import DashboardScreen
-from etcdtui.ui.dialogs.host_key_prompt import HostKeys, key_of, offered
+from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts, add_host_key_steps, find_host_key
 from etcdtui.ui.documents.document import DocumentScreen
-from etcdtui.ui.members.marks import Marks
+from etcdtui.ui.members.marks import MarkedMembers
 from etcdtui.ui.messages import (
-    Chosen,
+    DetailsRequest,
     FindingChosen,
     LatencyChosen,
     MemberChosen,
-    ProcedureMoved,
+    ProblemChosen,
+    ProcedureUpdated,
     SpanChosen,
-    TroubleChosen,
     ViewChanged,
 )
-from etcdtui.ui.ports import ClusterPort, ContextsPort, FindFindings, ProcedurePort
-from etcdtui.ui.procedure.controller import Control
-from etcdtui.ui.procedure.guard_debt import GuardReminders
-from etcdtui.ui.rendering import styled_text as looks
-from etcdtui.ui.rendering.ascii import driver_for_terminal
+from etcdtui.ui.ports import ClusterPort, ContextsPort, FindingsCollector, ProcedurePort
+from etcdtui.ui.procedure.controller import ProcedureController
+from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
+from etcdtui.ui.rendering import styled_text
+from etcdtui.ui.rendering.ascii import choose_terminal_driver
 from etcdtui.ui.screen_state import ScreenState, ShowsState
-from etcdtui.ui.theme import CALM
+from etcdtui.ui.theme import DEFAULT_THEME
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
-from etcdtui.ui.widgets.type_ahead import TypedAhead
+from etcdtui.ui.widgets.type_ahead import TypeAhead
 
-GATHER = 0.08  # members respond one after another, so wait for further changes
-SHORTEST = 0.25  # minimum seconds between two updates of the screen
-CLOSING = 0.8  # seconds to wait for connections to close on exit
-LOADED = 8.0  # by then, all required modules are loaded
-TURN = 0.0005  # the longest that a busy thread may delay a key press, in seconds
-
-
-def _findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
-    from etcdtui.model.findings.all_rules import find  # not needed for the first frame
-
-    return find(view, health)
+UPDATE_DELAY_SECONDS = 0.08  # members respond one after another, so wait for further changes
+MIN_UPDATE_INTERVAL = 0.25  # minimum seconds between two updates of the screen
+CLOSE_TIMEOUT = 0.8  # seconds to wait for connections to close on exit
+GC_FREEZE_DELAY_SECONDS = 8.0  # by then, all required modules are loaded
+GIL_SWITCH_INTERVAL = 0.0005  # the longest that a busy thread may delay a key press, in seconds
 
 
-class EtcdTui(VerbActions):
+def _collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
+    from etcdtui.model.findings.all_rules import collect_findings  # not needed for the first frame
+
+    return collect_findings(view, health)
+
+
+class EtcdTui(AppActions):
     """The application for one etcd cluster."""
 
     # The first screen is not pushed, so its style sheet has to be loaded here.
@@ -74,7 +74,7 @@ class EtcdTui(VerbActions):
         self,
         cluster: ClusterPort,
         procedures: ProcedurePort[Any],
-        findings: FindFindings = _findings,
+        findings: FindingsCollector = _collect_findings,
         *,
         contexts: ContextsPort | None = None,
         clock: Callable[[], float] = time.monotonic,
@@ -84,117 +84,129 @@ class EtcdTui(VerbActions):
         colour = "NO_COLOR" not in os.environ
         # Textual renders NO_COLOR as shades of grey unless it uses the terminal's own colours.
         super().__init__(
-            driver_class=driver_class or driver_for_terminal(), ansi_color=None if colour else True
+            driver_class=driver_class or choose_terminal_driver(), ansi_color=None if colour else True
         )
-        self.cluster, self.procedures, self.findings, self.clock = cluster, procedures, findings, clock
+        self.cluster, self.procedures, self.collect_findings, self.clock = (
+            cluster,
+            procedures,
+            findings,
+            clock,
+        )
         self.contexts = contexts
-        self.register_theme(CALM)
+        self.register_theme(DEFAULT_THEME)
         if not os.environ.get("TEXTUAL_THEME"):
-            self.theme = CALM.name
+            self.theme = DEFAULT_THEME.name
         self.stylesheet.set_variables(self.get_css_variables())
-        self.palette = self._palette()
+        self.palette = self._make_palette()
         self.dashboard = DashboardScreen(cluster.colour)
-        self.control = Control(self, self.dashboard)
-        self.host_keys = HostKeys(self)
-        self.marks = Marks()
-        self.debts = GuardReminders(self, self.control)
-        self._every = tick
-        self._painted = -1.0
-        self._due = False
-        self._news = False
-        self._held_since: float | None = None
-        self._typed_ahead = TypedAhead()
+        self.controller = ProcedureController(self, self.dashboard)
+        self.host_key_prompts = HostKeyPrompts(self)
+        self.marks = MarkedMembers()
+        self.guard_prompts = QuorumGuardPrompts(self, self.controller)
+        self._tick_interval = tick
+        self._last_update_at = -1.0
+        self._update_scheduled = False
+        self._change_posted = False
+        self._paused_since: float | None = None
+        self._type_ahead = TypeAhead()
 
     def get_default_screen(self) -> Screen[None]:
         return self.dashboard
 
     def on_mount(self) -> None:
         self.theme_changed_signal.subscribe(self, lambda _: self._repaint_all())
-        self.call_after_refresh(self._begin)
+        self.call_after_refresh(self._start_monitoring)
 
-    def _begin(self) -> None:
+    def _start_monitoring(self) -> None:
         """Start the monitors and timers. This waits for the first frame, because imports and connections are
         slow.
         """
-        self.cluster.start(self._changed)
+        self.cluster.start(self._post_view_changed)
         self.update_state()
-        self.set_interval(self._every, self._tick)
-        self.set_timer(LOADED, _set_aside)
-        sys.setswitchinterval(TURN)
-        self.control.ask_about_interrupted()
+        self.set_interval(self._tick_interval, self._update_if_stale)
+        self.set_timer(GC_FREEZE_DELAY_SECONDS, _freeze_long_lived_objects)
+        sys.setswitchinterval(GIL_SWITCH_INTERVAL)
+        self.controller.check_interrupted_runs()
 
     def on_unmount(self) -> None:
         def close() -> None:
             self.procedures.close()  # first, so that the engine can record that it stopped following
             self.cluster.close()
 
-        close_within(close, CLOSING)
+        close_with_timeout(close, CLOSE_TIMEOUT)
 
     # screen state
 
-    def _changed(self) -> None:
+    def _post_view_changed(self) -> None:
         """Post a ViewChanged message, from any thread.
 
         Only one message is pending at a time, because waking the event loop is expensive.
         """
-        if not self._news:
-            self._news = True
+        if not self._change_posted:
+            self._change_posted = True
             self.post_message(ViewChanged())
 
     @on(ViewChanged)
-    def _view_changed(self) -> None:
+    def _schedule_update(self) -> None:
         """Schedule a screen update soon, but no more often than a reader can follow."""
-        self._news = False
-        if not self._due:
-            self._due = True
-            self.set_timer(max(GATHER, self._painted + SHORTEST - self.clock()), self.update_state)
+        self._change_posted = False
+        if not self._update_scheduled:
+            self._update_scheduled = True
+            self.set_timer(
+                max(UPDATE_DELAY_SECONDS, self._last_update_at + MIN_UPDATE_INTERVAL - self.clock()),
+                self.update_state,
+            )
 
-    def _tick(self) -> None:
+    def _update_if_stale(self) -> None:
         """Update the screen so that ages keep counting, unless a change has just updated it."""
-        if self.clock() - self._painted > 0.9 * self._every:
+        if self.clock() - self._last_update_at > 0.9 * self._tick_interval:
             self.update_state()
 
     def update_state(self) -> None:
-        self._due, self._painted = False, self.clock()
+        self._update_scheduled, self._last_update_at = False, self.clock()
         if not self.screen_stack:
             return  # the app is closing
-        fresh = self.look()
-        if not fresh.first_look:
-            self.extend_timeline(fresh.view.now, fresh.findings)
-        if self._held_since is None or self.state is None:
-            self.state = fresh
+        current_state = self.read_current_state()
+        if not current_state.is_connecting:
+            self.extend_timeline(current_state.view.now, current_state.findings)
+        if self._paused_since is None or self.state is None:
+            self.state = current_state
         else:
-            self.state = replace(self.state, held=self.clock() - self._held_since)
-        view, held = self.state.view, self.state.held or 0.0
-        self.state = replace(self.state, marks=self.marks.judged(view, view.now + held))
-        self.examine_marked()
-        self._show()
-        self.host_keys.ask()
-        self.control.ask_about_the_next()
-        self.debts.ask()
+            self.state = replace(self.state, paused_seconds=self.clock() - self._paused_since)
+        view, paused_seconds = self.state.view, self.state.paused_seconds or 0.0
+        self.state = replace(self.state, marks=self.marks.judge_all(view, view.now + paused_seconds))
+        self.diagnose_marked_members()
+        self._update_visible_screens()
+        self.host_key_prompts.prompt_if_due()
+        self.controller.prompt_for_next_interrupted()
+        self.guard_prompts.prompt_if_due()
 
-    def look(self) -> ScreenState:
+    def read_current_state(self) -> ScreenState:
         view = self.cluster.view()
-        view = replace(view, history=view.history.add_events(self.control.started))
-        health = judge(view)
-        for name in self.marks.let_go(view):
-            if self.control.running:
+        view = replace(view, history=view.history.add_events(self.controller.start_events))
+        health = assess_cluster_health(view)
+        for name in self.marks.unmark_removed_members(view):
+            if self.controller.is_running:
                 continue  # the procedure reports it itself, and may be asking a question
             self.notify(f"{name} is no longer a member and has been unmarked.", timeout=8, markup=False)
-        if first_look(view, health):
-            return ScreenState(view, health, read_only=self.cluster.read_only, first_look=True)
-        found = [one for one in self.findings(view, health) if not self.control.shows(one)]
-        findings = offered(found, self.cluster.unknown_host_keys())
+        if is_connecting(view, health):
+            return ScreenState(view, health, read_only=self.cluster.read_only, is_connecting=True)
+        visible_findings = [
+            finding
+            for finding in self.collect_findings(view, health)
+            if not self.controller.is_own_lock_finding(finding)
+        ]
+        findings = add_host_key_steps(visible_findings, self.cluster.unknown_host_keys())
         return ScreenState(view, health, findings, None, self.cluster.read_only)
 
     def action_pause(self) -> None:
         """Pause or resume the screen."""
-        self._held_since = self.clock() if self._held_since is None else None
+        self._paused_since = self.clock() if self._paused_since is None else None
         self.update_state()
 
-    def _show(self) -> None:
+    def _update_visible_screens(self) -> None:
         """Update the top screen, and those visible behind a dialog."""
-        self.dashboard.show_running(self.control.lines)
+        self.dashboard.show_run_progress(self.controller.render_status_lines)
         for screen in reversed(self.screen_stack):
             if isinstance(screen, ShowsState) and self.state is not None:
                 screen.show_state(self.state)
@@ -204,15 +216,17 @@ class EtcdTui(VerbActions):
     def pop_screen(self) -> AwaitComplete:
         """Close the top screen and update the one below it, which got no updates while it was hidden."""
         closing = super().pop_screen()
-        self._show()
+        self._update_visible_screens()
         return closing
 
-    def _palette(self) -> looks.Palette:
-        return looks.palette(self.theme_variables, badge=self.cluster.colour, colour=not self.no_color)
+    def _make_palette(self) -> styled_text.Palette:
+        return styled_text.make_palette(
+            self.theme_variables, badge=self.cluster.colour, colour=not self.no_color
+        )
 
     def _repaint_all(self) -> None:
         self.get_css_variables()
-        self.palette = self._palette()
+        self.palette = self._make_palette()
         for screen in self.screen_stack:
             screen.refresh()
             for widget in screen.walk_children():
@@ -221,66 +235,72 @@ class EtcdTui(VerbActions):
     async def on_event(self, event: events.Event) -> None:
         """Drop input that reaches a newly opened dialog, because it was meant for the previous screen."""
         if isinstance(event, events.Key | events.Paste) and not event.is_forwarded:
-            if self.screen_stack and isinstance(self.screen, DebouncedDialog) and self.screen.deaf():
+            if (
+                self.screen_stack
+                and isinstance(self.screen, DebouncedDialog)
+                and self.screen.should_drop_key()
+            ):
                 return
             if isinstance(event, events.Key):
-                self._typed_ahead.came(event, self.focused)
+                self._type_ahead.record_target(event, self.focused)
             else:  # fields have one line, and control characters would reach the terminal
-                event.text = next((line for line in clean_lines(event.text) if line.strip()), "")
+                event.text = next((line for line in sanitize_lines(event.text) if line.strip()), "")
         await super().on_event(event)
 
     def on_key(self, event: events.Key) -> None:
         field = self.focused if isinstance(self.focused, Input) else getattr(self.screen, "field", None)
-        if self._typed_ahead.sent_on(event, field):
+        if self._type_ahead.forward_to_field(event, field):
             event.prevent_default()  # Textual's own handler would search for a binding
         elif isinstance(self.screen, BaseScreen):
-            self.screen.explain_key(event)
+            self.screen.explain_disabled_key(event)
 
     # messages of panes and screens
 
-    @on(TroubleChosen)
-    def _trouble_chosen(self, event: TroubleChosen) -> None:
-        self.tell(EtcdTuiError(event.problem.message, event.problem.hint))
+    @on(ProblemChosen)
+    def _show_location_problem(self, event: ProblemChosen) -> None:
+        self.show_error(EtcdTuiError(event.problem.message, event.problem.hint))
 
     @on(SpanChosen)
-    def _span_chosen(self, event: SpanChosen) -> None:
-        self.cluster.look_back(event.seconds)
+    def _set_history_span(self, event: SpanChosen) -> None:
+        self.cluster.set_history_span(event.seconds)
 
     @on(MemberChosen)
     @on(FindingChosen)
     @on(LatencyChosen)
-    def _chosen(self, event: Chosen) -> None:
-        from etcdtui.ui.members.details import describer
+    def _open_details(self, event: DetailsRequest) -> None:
+        from etcdtui.ui.members.details import choose_document_builder
         from etcdtui.ui.members.screen import MemberScreen
 
         if self.state is None or isinstance(self.screen, DocumentScreen):
             return
         finding, member_id = None, None
         if isinstance(event, FindingChosen):
-            finding = next((f for f in self.state.findings if f.key == event.key), None)
+            finding = next(
+                (candidate for candidate in self.state.findings if candidate.key == event.key), None
+            )
             member_id = finding.member_id if finding else None
         elif isinstance(event, MemberChosen):
             member_id = event.member_id
-        key = key_of(finding, self.cluster.unknown_host_keys()) if finding else None
-        if key is not None:
-            self.host_keys.about(key)
+        host_key = find_host_key(finding, self.cluster.unknown_host_keys()) if finding else None
+        if host_key is not None:
+            self.host_key_prompts.prompt_for_key(host_key)
         elif member_id is not None:
             self.push_screen(MemberScreen(member_id, self.state))
         elif not isinstance(event, MemberChosen):
-            self.push_screen(DocumentScreen(describer(event)))
+            self.push_screen(DocumentScreen(choose_document_builder(event)))
 
-    @on(ProcedureMoved)
-    def _procedure_moved(self) -> None:
-        if self.screen_stack and self.control.drain():
-            self.debts.look_again()
+    @on(ProcedureUpdated)
+    def _apply_procedure_events(self) -> None:
+        if self.screen_stack and self.controller.apply_queued_events():
+            self.guard_prompts.schedule_check()
 
-    @on(CallEnded)
-    def _call_ended(self, event: CallEnded) -> None:
+    @on(CallFinished)
+    def _run_background_callback(self, event: CallFinished) -> None:
         if self.screen_stack:
-            event.then()
+            event.callback()
 
 
-def _set_aside() -> None:
+def _freeze_long_lived_objects() -> None:
     """Exclude long-lived objects from garbage collection, whose repeated scans would delay keys."""
     gc.unfreeze()  # release the objects of a previously opened cluster
     gc.collect()

@@ -21,17 +21,17 @@ T = TypeVar("T")
 
 
 @dataclass
-class CallEnded(Message):
+class CallFinished(Message):
     """A background call has finished. The app runs ``callback`` on the event loop, even behind a dialog."""
 
-    then: Callable[[], None]
+    callback: Callable[[], None]
 
 
-def in_background(
+def run_in_background(
     pump: MessagePump,
     call: Callable[[], T],
-    done: Callable[[T], None],
-    failed: Callable[[EtcdTuiError], None],
+    on_success: Callable[[T], None],
+    on_error: Callable[[EtcdTuiError], None],
     *,
     name: str,
 ) -> None:
@@ -40,24 +40,24 @@ def in_background(
     Any exception other than EtcdTuiError is reported as a bug.
     """
 
-    def work() -> None:
+    def run_and_post_result() -> None:
         try:
             result = call()
         except EtcdTuiError as exc:
             error = exc
-            pump.post_message(CallEnded(lambda: failed(error)))
+            pump.post_message(CallFinished(lambda: on_error(error)))
         except Exception as exc:
             logging.getLogger(__name__).exception("background call %s", name)
-            defect = EtcdTuiError(f"Internal error in etcdtui ({name}): {type(exc).__name__}: {exc}")
-            pump.post_message(CallEnded(lambda: failed(defect)))
+            internal_error = EtcdTuiError(f"Internal error in etcdtui ({name}): {type(exc).__name__}: {exc}")
+            pump.post_message(CallFinished(lambda: on_error(internal_error)))
         else:
-            pump.post_message(CallEnded(lambda: done(result)))
+            pump.post_message(CallFinished(lambda: on_success(result)))
 
-    threading.Thread(target=work, name=f"etcdtui-ui-{name}", daemon=True).start()
+    threading.Thread(target=run_and_post_result, name=f"etcdtui-ui-{name}", daemon=True).start()
 
 
-def close_within(close: Callable[[], Any], seconds: float) -> None:
+def close_with_timeout(close: Callable[[], Any], timeout: float) -> None:
     """Run ``close``, which may hang, and wait at most ``timeout`` seconds for it."""
     thread = threading.Thread(target=close, name="etcdtui-ui-close", daemon=True)
     thread.start()
-    thread.join(seconds)
+    thread.join(timeout)

@@ -16,7 +16,7 @@ from textual.screen import ModalScreen, Screen
 from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.ui.read_only import explain, refuses
+from etcdtui.ui.read_only import is_write_action, make_read_only_error
 from etcdtui.ui.textual_private import QuietApp
 
 if TYPE_CHECKING:
@@ -24,25 +24,25 @@ if TYPE_CHECKING:
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.ui.ports import ClusterPort, ProcedurePort
-    from etcdtui.ui.procedure.run_state import ShownRun
+    from etcdtui.ui.procedure.run_state import DisplayedRun
     from etcdtui.ui.screen_state import ScreenState
 
 
-class RunControl(Protocol):
+class RunController(Protocol):
     """Controls the one active procedure.
 
     Screens call it directly instead of posting messages, so that an answer takes effect before the next key
     is handled.
     """
 
-    run: ShownRun | None
+    run: DisplayedRun | None
 
     def plan(
-        self, request: Callable[[], PlanRequest], then: Callable[[Procedure], Procedure] = ...
+        self, make_request: Callable[[], PlanRequest], adjust_plan: Callable[[Procedure], Procedure] = ...
     ) -> None: ...
-    def start(self, run: ShownRun) -> None: ...
+    def start(self, run: DisplayedRun) -> None: ...
     def answer(self, answer: UserAnswer) -> None: ...
-    def cancel(self, run: ShownRun, step: str) -> None: ...
+    def cancel(self, run: DisplayedRun, step_key: str) -> None: ...
 
 
 class BaseApp(QuietApp):
@@ -52,11 +52,11 @@ class BaseApp(QuietApp):
 
     cluster: ClusterPort
     procedures: ProcedurePort[Any]
-    control: RunControl
+    controller: RunController
     clock: Callable[[], float]
     state: ScreenState | None = None
 
-    def look(self) -> ScreenState:
+    def read_current_state(self) -> ScreenState:
         """Return the current state of the cluster, even while the screen is paused."""
         raise NotImplementedError
 
@@ -65,36 +65,36 @@ class BaseApp(QuietApp):
         raise NotImplementedError
 
     @property
-    def busy(self) -> bool:
+    def is_user_busy(self) -> bool:
         """Whether the user is typing or answering a dialog, in which case no other dialog may pop up."""
         return isinstance(self.screen, ModalScreen | CommandPalette) or isinstance(self.focused, Input)
 
-    def refuses(self, action: str) -> bool:
+    def is_action_disabled(self, action: str) -> bool:
         """Return whether read-only mode is on and disables this action of the app or of a screen."""
-        return self.cluster.read_only and refuses(action)
+        return self.cluster.read_only and is_write_action(action)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return not self.refuses(action)
+        return not self.is_action_disabled(action)
 
-    def tell(self, error: EtcdTuiError) -> None:
+    def show_error(self, error: EtcdTuiError) -> None:
         """Show an error or a refusal in a dialog that stays until the user closes it."""
-        from etcdtui.ui.dialogs.error import Notice
+        from etcdtui.ui.dialogs.error import ErrorScreen
 
-        self.push_screen(Notice(error))
+        self.push_screen(ErrorScreen(error))
 
-    def open_once(self, screen: type[Screen[None]]) -> None:
+    def open_screen_once(self, screen: type[Screen[None]]) -> None:
         """Open a screen, unless one of its kind is on top."""
         if not isinstance(self.screen, screen):
             self.push_screen(screen())
 
-    def back_to(self, screen: Screen[Any]) -> None:
+    def return_to_screen(self, screen: Screen[Any]) -> None:
         """Close all screens above this one, which must be open."""
         while self.screen is not screen:
             self.pop_screen()
 
     def action_home(self) -> None:
         """Close all screens above the dashboard."""
-        self.back_to(self.screen_stack[0])
+        self.return_to_screen(self.screen_stack[0])
 
 
 class BaseScreen(Screen[None]):
@@ -103,20 +103,20 @@ class BaseScreen(Screen[None]):
     app = getters.app(BaseApp)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return not self.app.refuses(action)
+        return not self.app.is_action_disabled(action)
 
-    def list_explained(self) -> list[Binding]:
+    def list_explained_bindings(self) -> list[Binding]:
         """Return the bindings that show an explanation when they are pressed in read-only mode."""
         return []
 
-    def explain_key(self, event: events.Key) -> None:
+    def explain_disabled_key(self, event: events.Key) -> None:
         """Show a notification if read-only mode disables this key.
 
         The app calls this method, because only the app knows whether the key was typed ahead for an input
         field.
         """
-        for binding in self.list_explained():
-            if self.app.refuses(binding.action) and event.key in binding.key.split(","):
+        for binding in self.list_explained_bindings():
+            if self.app.is_action_disabled(binding.action) and event.key in binding.key.split(","):
                 event.prevent_default()
-                error = explain(self.app.cluster.name, binding.action)
+                error = make_read_only_error(self.app.cluster.name, binding.action)
                 self.notify(str(error), severity="warning", markup=False)

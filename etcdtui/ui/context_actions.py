@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from functools import partial
 
 from etcdtui.errors import NotAllowed
-from etcdtui.refusals import Refusal
-from etcdtui.ui.background import in_background
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.ports import ContextsPort, MenuEntry
 
@@ -21,37 +21,43 @@ class ContextActions(BaseApp):
     def action_context(self, name: str | None = "") -> None:
         """Switch to this cluster; without a name, list all."""
         contexts = self.contexts
-        if name is None or self._refuse_switch():
+        if name is None or self._refuse_switch_if_running():
             return
         if contexts is None:
             self.notify("The demo has only one cluster. To open yours, quit and run etcdtui.", markup=False)
         elif not name:
-            in_background(self, contexts.list_entries, self._show_contexts, self.tell, name="contexts")
+            run_in_background(
+                self, contexts.list_entries, self._show_contexts, self.show_error, name="contexts"
+            )
         elif name == contexts.current:
             self.notify(f"{self.cluster.name} is already open.", markup=False)
         else:
             prepare = partial(contexts.prepare, name)
-            in_background(self, prepare, lambda _: self._leave_for(name), self.tell, name="context")
+            run_in_background(
+                self, prepare, lambda _: self._exit_to_switch(name), self.show_error, name="context"
+            )
 
-    def _show_contexts(self, found: tuple[Sequence[MenuEntry], Sequence[str]]) -> None:
+    def _show_contexts(self, entries_and_errors: tuple[Sequence[MenuEntry], Sequence[str]]) -> None:
         from etcdtui.ui.dialogs.menu import MenuScreen
 
-        if not self.busy:
-            self.push_screen(MenuScreen("Switch cluster", ("NAME", "SOURCE"), *found), self.action_context)
+        if not self.is_user_busy:
+            self.push_screen(
+                MenuScreen("Switch cluster", ("NAME", "SOURCE"), *entries_and_errors), self.action_context
+            )
 
-    def _leave_for(self, name: str) -> None:
+    def _exit_to_switch(self, name: str) -> None:
         # Meanwhile the user may have quit, or started a procedure.
-        if self.return_code is None and not self._refuse_switch():
+        if self.return_code is None and not self._refuse_switch_if_running():
             self.next_context = name
             self.exit()
 
-    def _refuse_switch(self) -> bool:
+    def _refuse_switch_if_running(self) -> bool:
         """Show an error and return True if a procedure is running."""
-        run = self.control.run
-        if run is None or not run.running:
+        run = self.controller.run
+        if run is None or not run.is_running:
             return False
         key = "m" if self.cluster.read_only else "b"
-        self.tell(
+        self.show_error(
             NotAllowed(
                 f"Cannot switch clusters: “{run.procedure.title}” is running on {self.cluster.name}.",
                 f"Wait for it to finish, or stop it. Press {key} on the dashboard to see it.",

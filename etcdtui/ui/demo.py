@@ -9,53 +9,61 @@ from textual.binding import Binding, BindingType
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.ui.app import EtcdTui
-from etcdtui.ui.background import in_background
+from etcdtui.ui.background import run_in_background
 from etcdtui.ui.dialogs.menu import MenuScreen
-from etcdtui.ui.ports import ClusterPort, FindFindings, MenuEntry, ProcedurePort
+from etcdtui.ui.ports import ClusterPort, FindingsCollector, MenuEntry, ProcedurePort
 
-MENU = Binding("exclamation_mark", "faults", "Break/heal", key_display="!", tooltip="Break or heal the lab")
+FAULT_MENU_BINDING = Binding(
+    "exclamation_mark", "faults", "Break/heal", key_display="!", tooltip="Break or heal the lab"
+)
 
 
 class DemoTui(EtcdTui):
     """The app with a fault menu. ``apply_entry`` takes an entry's name, blocks, and returns what it did."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [MENU]
-    OWN_KEYS = (("!", MENU.tooltip),)
+    BINDINGS: ClassVar[list[BindingType]] = [FAULT_MENU_BINDING]
+    EXTRA_HELP_KEYS = (("!", FAULT_MENU_BINDING.tooltip),)
 
     def __init__(
         self,
         cluster: ClusterPort,
         procedures: ProcedurePort[Any],
-        findings: FindFindings,
+        findings: FindingsCollector,
         entries: Sequence[MenuEntry],
-        apply: Callable[[str], str],
+        apply_entry: Callable[[str], str],
     ) -> None:
         super().__init__(cluster, procedures, findings)
-        self._entries, self._apply = entries, apply
-        self._applying = ""
+        self._entries, self._apply_entry = entries, apply_entry
+        self._entry_in_progress = ""
 
     def action_faults(self) -> None:
-        if self._applying:
-            self.notify(f"Wait: “{self._applying}” is still in progress.", markup=False)
+        if self._entry_in_progress:
+            self.notify(f"Wait: “{self._entry_in_progress}” is still in progress.", markup=False)
         else:
             menu = MenuScreen("Break or heal the lab", ("ACTION", "THEN TRY"), self._entries)
-            self.push_screen(menu, self._do)
+            self.push_screen(menu, self._start_entry)
 
-    def _do(self, name: str | None) -> None:
+    def _start_entry(self, name: str | None) -> None:
         if name is not None:
-            self._applying = name
+            self._entry_in_progress = name
             self.notify(f"{name}…", timeout=120, markup=False)
-            in_background(self, lambda: self._apply(name), self._report, self._fail, name="fault")
+            run_in_background(
+                self,
+                lambda: self._apply_entry(name),
+                self._report_success,
+                self._report_failure,
+                name="fault",
+            )
 
-    def _report(self, said: str) -> None:
-        self._finish()
-        self.notify(said, timeout=6, markup=False)
+    def _report_success(self, message: str) -> None:
+        self._finish_entry()
+        self.notify(message, timeout=6, markup=False)
 
-    def _fail(self, error: EtcdTuiError) -> None:
-        self._finish()
-        self.tell(error)
+    def _report_failure(self, error: EtcdTuiError) -> None:
+        self._finish_entry()
+        self.show_error(error)
 
-    def _finish(self) -> None:
-        self._applying = ""
+    def _finish_entry(self) -> None:
+        self._entry_in_progress = ""
         self.clear_notifications()
         self.cluster.refresh()

@@ -5,30 +5,30 @@ from __future__ import annotations
 from functools import lru_cache
 
 from etcdtui.model.findings.finding import Finding
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
-from etcdtui.ui.rendering.symbols import SEVERITY
-from etcdtui.ui.widgets.item_list import Item
+from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
+from etcdtui.ui.widgets.item_list import ListEntry
 
 
 @lru_cache(maxsize=128)
-def item(finding: Finding) -> Item:
+def make_finding_entry(finding: Finding) -> ListEntry:
     """Return a list entry with the finding and its next step. Cached, because most findings stay the same."""
-    sign, role = SEVERITY[finding.severity]
-    parts = [Paragraph(((f"{sign} ", role), (clean(finding.sentence), Role.PLAIN)), 2)]
+    symbol, role = SEVERITY_SYMBOLS[finding.severity]
+    paragraphs = [Paragraph(((f"{symbol} ", role), (sanitize(finding.summary), Role.PLAIN)), 2)]
     if finding.next_step:
-        parts.append(Paragraph((("  → ", Role.KEY), (clean(finding.next_step), Role.PLAIN)), 4))
-    return Item(finding.key, tuple(parts))
+        paragraphs.append(Paragraph((("  → ", Role.KEY), (sanitize(finding.next_step), Role.PLAIN)), 4))
+    return ListEntry(finding.key, tuple(paragraphs))
 
 
-def in_full(finding: Finding) -> list[Paragraph]:
+def render_full_finding(finding: Finding) -> list[Paragraph]:
     """Render a finding with its evidence and related alert, followed by the next step."""
-    fact, *step = item(finding).paragraphs
-    evidence = Paragraph((("  ", Role.PLAIN), (clean(finding.evidence, 2000), Role.MUTED)), 2)
-    return [fact, *([evidence] if finding.evidence else []), *name_alert(finding), *step]
+    summary, *next_step = make_finding_entry(finding).paragraphs
+    evidence = Paragraph((("  ", Role.PLAIN), (sanitize(finding.evidence, 2000), Role.MUTED)), 2)
+    return [summary, *([evidence] if finding.evidence else []), *render_related_alert(finding), *next_step]
 
 
-def name_alert(finding: Finding) -> list[Paragraph]:
+def render_related_alert(finding: Finding) -> list[Paragraph]:
     """Render the name of OpenShift's alert for this finding, if it has one."""
     line = (("  ", Role.PLAIN), (f"Related alert: {finding.alert}", Role.MUTED))
     return [Paragraph(line, 2)] if finding.alert else []

@@ -9,7 +9,7 @@ from textual.message import Message
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.locations import Backup
-    from etcdtui.model.problems import Problem
+    from etcdtui.model.sources.problems import Problem
 
 
 class ViewChanged(Message):
@@ -19,11 +19,11 @@ class ViewChanged(Message):
         return isinstance(message, ViewChanged)
 
 
-class ProcedureMoved(Message):
+class ProcedureUpdated(Message):
     """The running procedure has queued events. Posted from any thread; several merge into one."""
 
     def can_replace(self, message: Message) -> bool:
-        return isinstance(message, ProcedureMoved)
+        return isinstance(message, ProcedureUpdated)
 
 
 @dataclass
@@ -41,7 +41,7 @@ class BackupChosen(Message):
 
 
 @dataclass
-class CompareWanted(Message):
+class CompareRequested(Message):
     """Compare this backup with another one, or with the live cluster if ``with_cluster`` is set."""
 
     backup: Backup
@@ -49,10 +49,10 @@ class CompareWanted(Message):
 
 
 @dataclass
-class FindWanted(Message):
+class SearchRequested(Message):
     """Search for an object in all local backups. If ``query`` is empty, the user is prompted for one."""
 
-    words: str = ""
+    query: str = ""
 
 
 @dataclass
@@ -65,7 +65,7 @@ class ObjectChosen(Message):
 
 
 @dataclass
-class TroubleChosen(Message):
+class ProblemChosen(Message):
     """Show in full why a location cannot be listed."""
 
     problem: Problem
@@ -89,18 +89,18 @@ class SpanChosen(Message):
     seconds: float
 
 
-Chosen = MemberChosen | FindingChosen | LatencyChosen
+DetailsRequest = MemberChosen | FindingChosen | LatencyChosen
 
 
 @dataclass
-class ReplaceWanted(Message):
+class ReplaceRequested(Message):
     """Mark this member if necessary and open its replacement plan, even if other members are marked."""
 
     member_id: int
 
 
 @dataclass
-class UndoWanted(Message):
+class UndoRequested(Message):
     """Plan the undo of this restore."""
 
     run_id: str

@@ -17,21 +17,21 @@ if TYPE_CHECKING:
     from contextlib import AbstractContextManager
     from pathlib import Path
 
-    from etcdtui.model.cluster.key_hashes import Comparison
-    from etcdtui.model.cluster.probe import Probe
-    from etcdtui.model.space import Space
+    from etcdtui.model.cluster.database_usage import SpaceUsage
+    from etcdtui.model.cluster.key_hashes import HashComparison
+    from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.monitoring.command_log import CommandRecord
-    from etcdtui.procedures.backup.inspect import LiveKeys
+    from etcdtui.procedures.backup.local_backups import LiveKeys
     from etcdtui.procedures.engine.procedure import KubernetesApi
     from etcdtui.procedures.interruptions import UnclearRun
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
-    from etcdtui.procedures.replace.guard_debt import GuardReminder
+    from etcdtui.procedures.replace.guard_reminder import GuardReminder
     from etcdtui.procedures.reports.incident import Incident
-    from etcdtui.procedures.restore.options import Offer
-    from etcdtui.procedures.restore.survey_data import Hear
+    from etcdtui.procedures.restore.options import RestoreOptions
+    from etcdtui.procedures.restore.survey_data import SurveyProgressCallback
 
-FindFindings = Callable[[ClusterView, ClusterHealth], tuple[Finding, ...]]
+FindingsCollector = Callable[[ClusterView, ClusterHealth], tuple[Finding, ...]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,7 @@ class MenuEntry:
     """An entry of a menu, with a short description."""
 
     name: str
-    words: str
+    description: str
     current: bool = False
 
 
@@ -59,7 +59,7 @@ class ClusterPort(Protocol):
     """One cluster.
 
     Only ``run_etcdctl_health``, ``probe_member``, ``collect_profile``, ``read_audit``, ``trust``, ``close``,
-    ``measure_space``, ``objects`` and iterating over keys may block.
+    ``measure_space``, ``get_api_client`` and iterating over keys may block.
     """
 
     @property
@@ -78,10 +78,10 @@ class ClusterPort(Protocol):
     def refresh(self) -> None:
         """Query every source now; returns at once."""
 
-    def look_back(self, seconds: float, /) -> None:
+    def set_history_span(self, seconds: float, /) -> None:
         """Choose the span of time that is read from Prometheus, 0 for none; returns at once."""
 
-    def canonical_health(self) -> tuple[str, str, str]:
+    def run_etcdctl_health(self) -> tuple[str, str, str]:
         """Run etcdctl endpoint health. Return the host, the command lines and their raw output. Blocks."""
 
     def open_contents(
@@ -89,18 +89,20 @@ class ClusterPort(Protocol):
     ) -> AbstractContextManager[LiveKeys]:
         """Open the keys of the live cluster for reading. Blocks."""
 
-    def objects(self) -> KubernetesApi:
+    def get_api_client(self) -> KubernetesApi:
         """Return a logged-in Kubernetes API client. Blocks, and raises ConfigError if none is configured."""
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
-    ) -> Space:
+    ) -> SpaceUsage:
         """Measure what fills the database. Blocks."""
 
-    def examine(self, member_id: int, hear: Callable[[Probe], None], /) -> Probe:
+    def probe_member(
+        self, member_id: int, on_progress: Callable[[MemberProbeResult], None], /
+    ) -> MemberProbeResult:
         """Probe a member from every host, within 5 s. ``on_progress`` receives partial results. Blocks."""
 
-    def profile(self) -> None:
+    def collect_profile(self) -> None:
         """Collect a new performance profile and add it to the view. Blocks."""
 
     def read_audit(self) -> None:
@@ -123,7 +125,7 @@ class EngineHandle(Protocol):
     """A procedure running in its own thread."""
 
     @property
-    def running(self) -> bool: ...
+    def is_running(self) -> bool: ...
 
     def answer(self, answer: UserAnswer) -> None:
         """Pass on the user's answer; returns at once."""
@@ -132,19 +134,19 @@ class EngineHandle(Protocol):
         """Request a cancellation, with the effect described in the step's ``cancel``; returns at once."""
 
 
-class Interrupted(Protocol):
+class InterruptedRun(Protocol):
     """An earlier unfinished run."""
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """A summary, such as "A backup of prod was interrupted 14 minutes ago at step 2 of 3"."""
 
     @property
-    def truth(self) -> str:
+    def current_state(self) -> str:
         """A description of the current state, or an empty string if there is nothing to say."""
 
     @property
-    def recorded(self) -> bool:
+    def state_from_record(self) -> bool:
         """Whether that state comes from the journal and has not been checked since."""
 
     @property
@@ -156,69 +158,69 @@ class Interrupted(Protocol):
         """ID of the run."""
 
     @property
-    def puts_back(self) -> bool:
+    def can_undo(self) -> bool:
         """Whether a procedure can undo its changes."""
 
     @property
-    def locked(self) -> bool:
+    def holds_lock(self) -> bool:
         """Whether abandoning it releases a lock on hosts."""
 
 
-Past = TypeVar("Past", bound=Interrupted)
+InterruptedT = TypeVar("InterruptedT", bound=InterruptedRun)
 
 
-class ProcedurePort(Protocol[Past]):
+class ProcedurePort(Protocol[InterruptedT]):
     """Plans and runs procedures. Every method except ``run`` may block."""
 
     def plan(self, request: PlanRequest, /) -> Procedure:
         """Make a plan for the current view. Raises NotAllowed."""
 
-    def offer_restore(self, hear: Hear, /) -> Offer:
+    def load_restore_options(self, on_progress: SurveyProgressCallback, /) -> RestoreOptions:
         """Survey all hosts and backup locations, and return the advice and the choices.
 
         This takes up to a minute. ``on_progress`` is called from any thread. Raises EtcdTuiError.
         """
 
-    def keep_restore_plan(self, cluster: str, text: str, /) -> Path:
+    def save_restore_plan(self, cluster: str, text: str, /) -> Path:
         """Save a plan in a file that only its owner can read, and return the path. Raises EtcdTuiError."""
 
-    def to_put_back(self, run_id: str = "", /) -> RunRecord | None:
+    def find_restore_to_undo(self, run_id: str = "", /) -> RunRecord | None:
         """Return that run, or else the newest restore that moved files and was not undone.
 
         Raises JournalError.
         """
 
-    def changed_by(self, run_id: str, /) -> Sequence[str]:
+    def describe_changes(self, run_id: str, /) -> Sequence[str]:
         """Return the changes that a restore made and the commands that undo them, line by line."""
 
-    def debts(self) -> Sequence[GuardReminder]:
+    def list_guard_reminders(self) -> Sequence[GuardReminder]:
         """Return a reminder for each earlier run that left the quorum guard off."""
 
-    def compare_hashes(self) -> Comparison:
+    def compare_hashes(self) -> HashComparison:
         """Compare the key hashes of all voters. Raises Unreachable."""
 
-    def runs(self) -> Sequence[RunRecord]:
+    def list_runs(self) -> Sequence[RunRecord]:
         """Return the past runs on this cluster, newest first. Raises JournalError."""
 
-    def keep_incident(self, told: Incident, /) -> Path:
+    def save_incident(self, incident: Incident, /) -> Path:
         """Save an incident report that only its owner can read, and return the path. Raises EtcdTuiError."""
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None], /) -> EngineHandle:
         """Start the procedure. ``emit`` is called from any thread."""
 
-    def interrupted(self) -> Sequence[Past]:
+    def list_interrupted_runs(self) -> Sequence[InterruptedT]:
         """Return the resumable runs to ask the user about at startup."""
 
-    def unattributed(self) -> Sequence[UnclearRun]:
+    def list_unattributed_runs(self) -> Sequence[UnclearRun]:
         """Return resumable runs recorded under a former name, which may belong to this cluster or another."""
 
-    def resume(self, run: Past, /) -> Procedure:
+    def resume(self, run: InterruptedT, /) -> Procedure:
         """Return the procedure that continues the run. Raises NotAllowed."""
 
-    def settled(self, run: Past, /) -> Sequence[StepChanged]:
+    def list_completed_steps(self, run: InterruptedT, /) -> Sequence[StepChanged]:
         """Return the steps that were done or skipped before the interruption. Raises EtcdTuiError."""
 
-    def abandon(self, run: Past, reason: str, /) -> None:
+    def abandon(self, run: InterruptedT, reason: str, /) -> None:
         """Abandon the run. Raises NotAllowed without a reason."""
 
     def close(self) -> None:

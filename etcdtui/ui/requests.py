@@ -9,107 +9,107 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from etcdtui.procedures.planning import PlanRequest
-    from etcdtui.procedures.replace.guard_debt import GuardReminder
+    from etcdtui.procedures.replace.guard_reminder import GuardReminder
     from etcdtui.procedures.restore.survey import Survey
 
 
-def backup() -> PlanRequest:
-    from etcdtui.procedures.backup.plan import BackupRequest
+def make_backup_request() -> PlanRequest:
+    from etcdtui.procedures.backup.backup_plan import BackupRequest
 
     return BackupRequest()
 
 
-def bring(stamp: str, host: str) -> PlanRequest:
+def make_download_request(stamp: str, host: str) -> PlanRequest:
     from etcdtui.procedures.backup.download_plan import DownloadRequest
 
     return DownloadRequest(stamp, host)
 
 
-def fetch(stamp: str, store: str) -> PlanRequest:
+def make_fetch_request(stamp: str, store: str) -> PlanRequest:
     from etcdtui.procedures.backup.fetch_plan import FetchRequest
 
     return FetchRequest(stamp, store)
 
 
-def upload() -> PlanRequest:
+def make_upload_request() -> PlanRequest:
     from etcdtui.procedures.backup.upload_plan import UploadRequest
 
     return UploadRequest()
 
 
-def prune() -> PlanRequest:
+def make_prune_request() -> PlanRequest:
     from etcdtui.procedures.backup.prune_plan import PruneRequest
 
     return PruneRequest()
 
 
-def repair(member_id: int) -> PlanRequest:
+def make_repair_request(member_id: int) -> PlanRequest:
     from etcdtui.procedures.repair.member_plan import RepairRequest
 
     return RepairRequest(member_id)
 
 
-def lead(member_id: int) -> PlanRequest:
+def make_leadership_request(member_id: int) -> PlanRequest:
     from etcdtui.procedures.member.leadership import LeadershipRequest
 
     return LeadershipRequest(member_id)
 
 
-def check_maintenance(member_id: int) -> PlanRequest:
+def make_maintenance_request(member_id: int) -> PlanRequest:
     from etcdtui.procedures.member.maintenance import MaintenanceRequest
 
     return MaintenanceRequest(member_id)
 
 
-def replace(member_id: int, marked: tuple[int, ...]) -> PlanRequest:
-    from etcdtui.procedures.replace.plan import ReplaceRequest
+def make_replace_request(member_id: int, marked: tuple[int, ...]) -> PlanRequest:
+    from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 
     return ReplaceRequest(member_id, marked)
 
 
-def turn_guard_on(debt: GuardReminder) -> PlanRequest:
-    from etcdtui.procedures.replace.guard_debt import GuardRequest
+def make_quorum_guard_request(reminder: GuardReminder) -> PlanRequest:
+    from etcdtui.procedures.replace.guard_reminder import GuardRequest
 
-    return GuardRequest(debt)
+    return GuardRequest(reminder)
 
 
-def defragment() -> PlanRequest:
+def make_defragment_request() -> PlanRequest:
     from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 
     return DefragmentRequest()
 
 
-def move_leftovers() -> PlanRequest:
+def make_leftovers_request() -> PlanRequest:
     from etcdtui.procedures.leftover_data import LeftoversRequest
 
     return LeftoversRequest()
 
 
-def approve_csrs() -> PlanRequest:
-    from etcdtui.procedures.node_csrs.plan import CsrRequest
+def make_csr_request() -> PlanRequest:
+    from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 
     return CsrRequest()
 
 
-def undo(run_id: str, abandon: bool) -> PlanRequest:
+def make_undo_request(run_id: str, abandon: bool) -> PlanRequest:
     from etcdtui.procedures.restore.undo_plan import UndoRequest
 
     return UndoRequest(run_id, abandon)
 
 
-def restore(looked: Survey, stamp: str, host: str) -> PlanRequest:
+def make_restore_request(survey: Survey, stamp: str, host: str) -> PlanRequest:
     from etcdtui.procedures.restore.plan import RestoreRequest
 
-    return RestoreRequest(looked, stamp, host)
+    return RestoreRequest(survey, stamp, host)
 
 
-def restore_quorum(looked: Survey) -> PlanRequest:
+def make_quorum_restore_request(survey: Survey) -> PlanRequest:
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 
-    return QuorumRequest(looked)
+    return QuorumRequest(survey)
 
 
-def recover(stamp: str, namespace: str = "", keys: tuple[str, ...] = ()) -> PlanRequest:
+def make_recover_request(stamp: str, namespace: str = "", keys: tuple[str, ...] = ()) -> PlanRequest:
     from etcdtui.procedures.recover.plan import RecoverRequest
 
     return RecoverRequest(stamp, namespace, keys)

@@ -8,8 +8,8 @@ from typing import Protocol, runtime_checkable
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
-from etcdtui.procedures.replace.judgement import Judgement
-from etcdtui.text import age
+from etcdtui.procedures.replace.judgement import RemovalJudgement
+from etcdtui.text import format_duration
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 
@@ -19,11 +19,11 @@ class Mark:
 
     member_id: int
     name: str
-    judgement: Judgement
+    judgement: RemovalJudgement
 
     @property
-    def word(self) -> str:
-        return self.judgement.standing.value
+    def verdict_label(self) -> str:
+        return self.judgement.status.value
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,15 +38,19 @@ class ScreenState:
     view: ClusterView
     health: ClusterHealth
     findings: tuple[Finding, ...] = ()
-    held: float | None = None
+    paused_seconds: float | None = None
     read_only: bool = False
     marks: tuple[Mark, ...] = ()
-    first_look: bool = False
+    is_connecting: bool = False
 
     @property
-    def badge(self) -> Line:
+    def paused_badge(self) -> Line:
         """The PAUSED badge for page titles. It is empty unless the screen is paused."""
-        return () if self.held is None else ((" ", Role.PLAIN), (f" PAUSED {age(self.held)} ", Role.NOTICE))
+        return (
+            ()
+            if self.paused_seconds is None
+            else ((" ", Role.PLAIN), (f" PAUSED {format_duration(self.paused_seconds)} ", Role.NOTICE))
+        )
 
 
 @runtime_checkable

@@ -7,19 +7,19 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import BindingType
 
-from etcdtui.model.space_report import DELETE, SpaceReport
-from etcdtui.procedures.backup.inspect import ReadProgress
-from etcdtui.procedures.space import add_growth_since_last_backup, report_cluster
-from etcdtui.text import clean
-from etcdtui.ui import bindings as keys
+from etcdtui.model.advice.space_report import DELETION_HEADING, SpaceReport
+from etcdtui.procedures.backup.local_backups import ReadProgress
+from etcdtui.procedures.space import add_growth_since_last_backup, build_cluster_report
+from etcdtui.text import sanitize
+from etcdtui.ui import keys
 from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
-from etcdtui.ui.rendering.document_rows import heading, titled
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted, plain
+from etcdtui.ui.rendering.document_rows import make_heading, make_titled_row
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line, plain_line
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.text_view import Lines
+from etcdtui.ui.widgets.text_view import TextView
 
-ROWS = 10
-WAITING = "Reading a snapshot from a follower. The snapshot is not kept."
+MAX_TABLE_ROWS = 10
+WAITING_MESSAGE = "Reading a snapshot from a follower. The snapshot is not kept."
 
 
 class SpaceScreen(ReadingPage):
@@ -27,54 +27,58 @@ class SpaceScreen(ReadingPage):
 
     CSS_PATH = "styles/backup.tcss"
     AUTO_FOCUS = "#text"
-    BINDINGS: ClassVar[list[BindingType]] = [keys.AGAIN, keys.STOP, *keys.PAGE]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.RELOAD, keys.STOP, *keys.PAGE]
 
     def __init__(self) -> None:
         super().__init__()
-        self.body = Lines(id="text", classes="text")
-        self._work: BackgroundTask[SpaceReport] | None = None
+        self.body = TextView(id="text", classes="text")
+        self._measure_task: BackgroundTask[SpaceReport] | None = None
 
-    def parts(self) -> ComposeResult:
-        return self.body, self.progress
+    def compose_content(self) -> ComposeResult:
+        return self.body, self.progress_bar
 
     def on_mount(self) -> None:
-        name = clean(self.app.cluster.name)
+        name = sanitize(self.app.cluster.name)
         self.title_bar.set_line((("What fills the database", Role.STRONG), (f" · {name}", Role.PLAIN)))
-        self.action_again()
+        self.action_reload()
 
-    def action_again(self) -> None:
-        if self.reading:
+    def action_reload(self) -> None:
+        if self.is_reading:
             return
         cluster = self.app.cluster
 
-        def measure(look: ReadProgress) -> SpaceReport:
-            return add_growth_since_last_backup(report_cluster(cluster, look), cluster.view(), look)
+        def measure(progress: ReadProgress) -> SpaceReport:
+            return add_growth_since_last_backup(
+                build_cluster_report(cluster, progress), cluster.view(), progress
+            )
 
-        self._work = self.read(measure, "space")
-        self.show()
+        self._measure_task = self.start_task(measure, "space")
+        self.show_results()
 
     def action_copy(self) -> None:
         copy_text(self, self.body.text, "The whole text.")
 
-    def show(self) -> None:
-        if self._work is not None:
-            report = self._work.result
+    def show_results(self) -> None:
+        if self._measure_task is not None:
+            report = self._measure_task.result
             self.body.set_paragraphs(
-                _render(report) if report else self._work.trouble() or [Paragraph(muted(WAITING))]
+                _render_report(report)
+                if report
+                else self._measure_task.render_failure() or [Paragraph(muted_line(WAITING_MESSAGE))]
             )
 
 
-def _render(report: SpaceReport) -> list[Paragraph]:
-    out = []
+def _render_report(report: SpaceReport) -> list[Paragraph]:
+    paragraphs = []
     if report.deletions:
-        out.append(Paragraph((("▲ ", Role.WARN), (f"{DELETE}:", Role.WARN)), 2))
+        paragraphs.append(Paragraph((("▲ ", Role.WARN), (f"{DELETION_HEADING}:", Role.WARN)), 2))
         for deletion in report.deletions:
-            out.append(Paragraph(plain(f"  {deletion.sentence}"), 2))
+            paragraphs.append(Paragraph(plain_line(f"  {deletion.description}"), 2))
             if deletion.command:
-                out.append(Paragraph((("  $ ", Role.KEY), (deletion.command, Role.STRONG)), 4))
-        out.append(Paragraph(()))
-    out += [titled(label, value) for label, value in report.list_totals()]
-    for table in report.list_tables(ROWS):
-        out += [*heading(table.title), Paragraph(muted(table.columns))]
-        out += [Paragraph(plain(row), len(table.columns) + 2) for row in table.rows]
-    return out
+                paragraphs.append(Paragraph((("  $ ", Role.KEY), (deletion.command, Role.STRONG)), 4))
+        paragraphs.append(Paragraph(()))
+    paragraphs += [make_titled_row(label, value) for label, value in report.list_totals()]
+    for table in report.list_tables(MAX_TABLE_ROWS):
+        paragraphs += [*make_heading(table.title), Paragraph(muted_line(table.columns))]
+        paragraphs += [Paragraph(plain_line(row), len(table.columns) + 2) for row in table.rows]
+    return paragraphs

@@ -27,9 +27,9 @@ def copy_as_forwarded(key: events.Key) -> events.Key:
 
     The copy is marked as forwarded, or the app would treat it as new input when it bubbles up.
     """
-    again = events.Key(key.key, key.character)
-    again._set_forwarded()
-    return again
+    forwarded = events.Key(key.key, key.character)
+    forwarded._set_forwarded()
+    return forwarded
 
 
 def refresh_scrollbars(view: ScrollView) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from textual.theme import Theme
 
-CALM = Theme(
+DEFAULT_THEME = Theme(
     name="etcdtui",
     primary="#5b9bd5",
     secondary="#7f8fa6",

@@ -17,8 +17,8 @@ from time import perf_counter
 
 from etcdtui.lab.demo import Lab
 from etcdtui.openshift import etcd_pod
-from etcdtui.remote.download import Source, fetch
-from etcdtui.remote.kubernetes.api import Api
+from etcdtui.remote.host_download import HostFileSpec, download_from_host
+from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.node_runner import NodeRunner
 from tests.bench.program import dashboard, environment
 from tests.bench.refresh import Talk, timed
@@ -55,7 +55,7 @@ print(time.perf_counter() - begin)
 def measure(folder: Path, quick: bool) -> Iterator[Result]:
     with Lab(ssh="none", keys=300) as lab:
         yield _verdict(lab, folder, 3 if quick else 10)
-        api = Api(str(lab.directory / "kubeconfig"))
+        api = ApiClient(str(lab.directory / "kubeconfig"))
         api.load()
 
         def runner() -> NodeRunner:
@@ -91,7 +91,7 @@ def _verdict(lab: Lab, folder: Path, rounds: int) -> Result:
 
 
 def _refresh(runner: NodeRunner, rounds: int) -> Result:
-    talking = Talk(runner, HOST, etcd_pod.inside(etcd_pod.pod_on(HOST)))
+    talking = Talk(runner, HOST, etcd_pod.build_pod_layout(etcd_pod.format_pod_name(HOST)))
     try:
         for _ in range(5):
             talking.refresh()
@@ -117,13 +117,13 @@ def _snapshot(lab: Lab, runner: NodeRunner, folder: Path, rounds: int) -> Result
     file = lab.directory / "nodes" / HOST / "var/tmp/snapshot_2026-11-23_020000.db"
     snapshot(file, SIZE)
     size, here = file.stat().st_size, folder / "here"
-    runner.allow()
+    runner.allow_debug_pod()
     runner.run(("true",), timeout=60)
 
     def ours() -> float:
         shutil.rmtree(here, ignore_errors=True)
         began = perf_counter()
-        fetch(runner, [Source(f"/var/tmp/{file.name}", size)], here)
+        download_from_host(runner, [HostFileSpec(f"/var/tmp/{file.name}", size)], here)
         return perf_counter() - began
 
     def theirs() -> float:
@@ -134,7 +134,7 @@ def _snapshot(lab: Lab, runner: NodeRunner, folder: Path, rounds: int) -> Result
             return math.inf
 
     mine, library = turns(rounds, ours, theirs)
-    runner.withdraw()
+    runner.remove_debug_pod()
     ratio = median(library) / median(mine)
     return Result(
         f"a snapshot of {size >> 20} MiB through the API, proven, against the library reading a cat",

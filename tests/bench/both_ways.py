@@ -15,8 +15,8 @@ from etcdtui.config import clusters
 from etcdtui.lab.demo import Lab
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.command_log import CommandLog
-from etcdtui.monitoring.hosts.connections import ApiWay, connect
-from etcdtui.monitoring.hosts.host_ways import HostWays
+from etcdtui.monitoring.hosts.connections import SharedApiClient, create_host_runner
+from etcdtui.monitoring.hosts.transport_pool import TransportPool
 from tests.bench.program import PANES, dashboard, environment
 from tests.bench.refresh import Talk, timed
 from tests.bench.report import Result, load, median, milliseconds
@@ -58,10 +58,12 @@ class _Ways:
             return frame - program.began, verdict - program.began
 
     def talk(self) -> Talk:
-        config, log = clusters.load(self.config).cluster(None), CommandLog(time.time)
+        config, log = clusters.load_config(self.config).get_cluster(None), CommandLog(time.time)
         view = ClusterView(config.name, 0.0)
-        way = HostWays(config, connect, log, ApiWay(config, log), lambda: view).add(config.hosts[0])
-        return Talk(way, way.host, way.asking)
+        way = TransportPool(config, create_host_runner, log, SharedApiClient(config, log), lambda: view).add(
+            config.hosts[0]
+        )
+        return Talk(way, way.host, way.etcd_query_layout)
 
     def backup(self) -> float:
         words = ["-m", "etcdtui", "backup", "--config", str(self.config), "--host", "masternode2", "--yes"]

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from unittest import mock
 
-from etcdtui.children import processes
+from etcdtui.child_processes import processes
 from etcdtui.lab import __main__, up
 from etcdtui.lab.demo import Lab
 

@@ -10,7 +10,7 @@ import statistics
 from collections.abc import Iterator
 from pathlib import Path
 
-from etcdtui.etcd.snapshot.verify import TRAILER
+from etcdtui.etcd.snapshot.verify import DIGEST_BYTES
 from etcdtui.openshift.objects.encode import encode_value
 from tests.bench import made_snapshot
 from tests.bench.report import Result, load
@@ -35,7 +35,7 @@ def _list_values() -> Iterator[tuple[str, bytes]]:
 def _make(path: Path) -> None:
     made_snapshot.write_values(path, dict(_list_values()))
     with path.open("r+b") as file:
-        file.truncate(path.stat().st_size - TRAILER)
+        file.truncate(path.stat().st_size - DIGEST_BYTES)
         file.write(hashlib.file_digest(file, "sha256").digest())
 
 

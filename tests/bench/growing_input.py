@@ -17,10 +17,10 @@ from urllib.parse import parse_qs, urlsplit
 
 import yaml
 
-from etcdtui.model.backups.file_names import folder_name
-from etcdtui.model.backups.manifest import to_json
-from etcdtui.openshift.api_objects import NODES
-from etcdtui.openshift.csrs import V1
+from etcdtui.model.backups.file_names import format_backup_directory_name
+from etcdtui.model.backups.manifest import manifest_to_json
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.csrs import V1_PATH
 from tests.bench import made_snapshot
 from tests.recorded import VERSIONS
 from tests.shelved import placed
@@ -67,12 +67,12 @@ def _backups(path: Path, count: int) -> None:
         stamp = f"{taken:%Y-%m-%d_%H%M%S}"
         snapshot = replace(told.snapshot, name=f"snapshot_{stamp}.db")
         resources = replace(told.resources, name=f"static_kuberesources_{stamp}.tar.gz")
-        folder = path / "backups" / folder_name(stamp, "masternode1")
+        folder = path / "backups" / format_backup_directory_name(stamp, "masternode1")
         folder.mkdir(parents=True)
         for file in (snapshot, resources):
             with (folder / file.name).open("wb") as opened:
                 opened.truncate(file.size)
-        manifest = to_json(replace(told, taken=taken, snapshot=snapshot, resources=resources))
+        manifest = manifest_to_json(replace(told, taken_at=taken, snapshot=snapshot, resources=resources))
         (folder / f"snapshot_{stamp}.manifest.json").write_text(json.dumps(manifest))
 
 
@@ -134,7 +134,7 @@ class _Answer(http.server.BaseHTTPRequestHandler):
 
 @cache
 def _page(path: str, count: int, begin: int, limit: int) -> bytes:
-    made = {NODES: _node, V1: _request}.get(path)
+    made = {NODES_PATH: _node, V1_PATH: _request}.get(path)
     end = min(begin + limit, count)
     items = [made(number) for number in range(begin, end)] if made else []
     return json.dumps(

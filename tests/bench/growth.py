@@ -18,7 +18,7 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.readings import Reading
 from tests.bench import growing_input
 from tests.bench.growing_input import COUNT, USUAL
 from tests.bench.report import Result, load
@@ -32,73 +32,75 @@ GOAL = f"each ≤ {MOST:g} ×"
 
 def _pages(path: Path) -> None:
     """Without the digest of all bytes: the proof is compared with that in a part of its own."""
-    from etcdtui.etcd.snapshot.bbolt import PagedFile, metas
-    from etcdtui.etcd.snapshot.bbolt_check import check
-    from etcdtui.etcd.snapshot.meta_buckets import Collected
+    from etcdtui.etcd.snapshot.bbolt import PagedFile, read_meta_pages
+    from etcdtui.etcd.snapshot.bbolt_check import check_structure
+    from etcdtui.etcd.snapshot.meta_buckets import BucketCollector
 
-    collected = Collected()
+    collected = BucketCollector()
     with PagedFile(path / "snapshot.db") as file:
-        structure = check(file, metas(file)[0][0], collected.visitors(), lambda _: None)
-    if structure.count:
+        structure = check_structure(
+            file, read_meta_pages(file)[0][0], collected.make_visitors(), lambda _: None
+        )
+    if structure.problem_count:
         raise RuntimeError(structure.problems[0])
-    _expect(path, {collected.counter.alive})
+    _expect(path, {collected.counter.live_keys})
 
 
 def _snapshot(path: Path) -> None:
-    from etcdtui.etcd.snapshot.contents import Contents
-    from etcdtui.etcd.snapshot.verify import prove
+    from etcdtui.etcd.snapshot.contents import SnapshotReader
+    from etcdtui.etcd.snapshot.verify import verify_snapshot
 
-    facts = prove(path / "snapshot.db").facts
-    with Contents(path / "snapshot.db") as contents:
-        counts = {facts.live_keys if facts else 0, contents.summary().keys}
+    facts = verify_snapshot(path / "snapshot.db").facts
+    with SnapshotReader(path / "snapshot.db") as contents:
+        counts = {facts.live_keys if facts else 0, contents.summarize().keys}
     _expect(path, counts)
 
 
 def _backups(path: Path) -> None:
-    from etcdtui.model.cluster.health import judge
-    from etcdtui.model.findings.all_rules import find
+    from etcdtui.model.cluster.health import assess_cluster_health
+    from etcdtui.model.findings.all_rules import collect_findings
     from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
     from etcdtui.monitoring.watchers.backup_watchers import LocalBackupsWatcher
-    from etcdtui.openshift.host.host_clock import Asked
-    from etcdtui.openshift.host.host_output import parse_look
-    from etcdtui.openshift.host.host_scripts import look_script
+    from etcdtui.openshift.host.host_clock import RequestTimes
+    from etcdtui.openshift.host.host_output import parse_full_probe
+    from etcdtui.openshift.host.host_scripts import build_full_probe_script
     from etcdtui.openshift.paths import Layout
 
     board = ClusterState(ClusterSettings("prod", False, False))
-    LocalBackupsWatcher(path / "backups", board).round()
+    LocalBackupsWatcher(path / "backups", board).poll()
     layout = Layout(root=str(path), backups="/backups", sudo=())
-    said = subprocess.run(look_script(layout), check=True, stdout=subprocess.PIPE).stdout
-    facts = Reading(parse_look(said, Asked(0.0, 0.0)), time.time())
+    said = subprocess.run(build_full_probe_script(layout), check=True, stdout=subprocess.PIPE).stdout
+    facts = Reading(parse_full_probe(said, RequestTimes(0.0, 0.0)), time.time())
     board.add_host("masternode1", "10.0.0.1")
-    board.host("masternode1", lambda host: replace(host, facts=facts))
+    board.update_host("masternode1", lambda host: replace(host, facts=facts))
     view = board.view()
-    find(view, judge(view))
-    _expect(path, {sum(backup.proven for backup in view.known_backups)})
+    collect_findings(view, assess_cluster_health(view))
+    _expect(path, {sum(backup.is_verified for backup in view.known_backups)})
 
 
 def _objects(path: Path) -> None:
-    from etcdtui.openshift.api_objects import collect
-    from etcdtui.openshift.csrs import pending_count
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.openshift.api_objects import collect_api_facts
+    from etcdtui.openshift.csrs import count_pending_csrs
+    from etcdtui.remote.kubernetes.api_client import ApiClient
 
-    with closing(Api(str(path / "kubeconfig"))) as api:
+    with closing(ApiClient(str(path / "kubeconfig"))) as api:
         api.load()
-        facts = collect(api.get_list, api.get)
-        _expect(path, {len(facts.other_nodes), pending_count(api.get_list, facts, float("inf"))})
+        facts = collect_api_facts(api.get_list, api.get)
+        _expect(path, {len(facts.other_nodes), count_pending_csrs(api.get_list, facts, float("inf"))})
 
 
 def _host_keys(path: Path) -> None:
     from etcdtui.remote.ssh import known_hosts
 
-    known = known_hosts.read([str(path / "known_hosts")])
+    known = known_hosts.read_known_hosts([str(path / "known_hosts")])
     _expect(path, {len(known.entries)})
-    assert len(known.of("master9")) == 1
+    assert len(known.find_host_keys("master9")) == 1
 
 
 def _kubeconfig(path: Path) -> None:
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.api_client import ApiClient
 
-    with closing(Api(str(path / "kubeconfig"))) as api:
+    with closing(ApiClient(str(path / "kubeconfig"))) as api:
         api.load()
 
 

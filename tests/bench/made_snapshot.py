@@ -14,7 +14,7 @@ from typing import BinaryIO
 
 from etcdtui.etcd.snapshot.bbolt import (
     BRANCH,
-    HEADER,
+    HEADER_BYTES,
     LEAF,
     MAGIC,
     META,
@@ -24,10 +24,10 @@ from etcdtui.etcd.snapshot.bbolt import (
     VERSION,
     fnv64a,
 )
-from etcdtui.etcd.snapshot.verify import TRAILER
+from etcdtui.etcd.snapshot.verify import DIGEST_BYTES
 
 PAGE = 4096
-BRANCHES = (PAGE - HEADER) // (HEADER + 17)
+BRANCHES = (PAGE - HEADER_BYTES) // (HEADER_BYTES + 17)
 """Children of a branch page: an element and a revision of 17 bytes for each."""
 
 _MEMBER = 0x8E9E05C52164694D
@@ -68,20 +68,20 @@ def _write_pages(path: Path, pages: Iterator[list[Entry]]) -> int:
             body = META_FORMAT.pack(*fields, 0)[:-8]
             file.seek(meta * PAGE)
             file.write(PAGE_FORMAT.pack(meta, META, 0, 0) + body + struct.pack("<Q", fnv64a(body)))
-        file.truncate(number * PAGE + TRAILER)
+        file.truncate(number * PAGE + DIGEST_BYTES)
     return number
 
 
 def _pages(keys: int, size: int) -> Iterator[list[Entry]]:
     """The entries of each leaf: as many as fit, or a single large one."""
     page: list[Entry] = []
-    used = HEADER
+    used = HEADER_BYTES
     for number in range(keys):
         entry = _entry(number, size)
-        needed = HEADER + len(entry[0]) + entry[2]
+        needed = HEADER_BYTES + len(entry[0]) + entry[2]
         if page and used + needed > PAGE:
             yield page
-            page, used = [], HEADER
+            page, used = [], HEADER_BYTES
         page.append(entry)
         used += needed
     yield page
@@ -125,7 +125,7 @@ def _buckets(root: int) -> list[Entry]:
 
 def _leaf(file: BinaryIO, number: int, page: Sequence[Entry], *, bucket: bool = False) -> int:
     """Write a leaf page; returns the number of the next page."""
-    length = HEADER + sum(HEADER + len(name) + size for name, _, size in page)
+    length = HEADER_BYTES + sum(HEADER_BYTES + len(name) + size for name, _, size in page)
     pages = -(-length // PAGE)
     file.seek(number * PAGE)
     file.write(_elements(number, page, pages - 1, bucket=bucket))
@@ -133,9 +133,9 @@ def _leaf(file: BinaryIO, number: int, page: Sequence[Entry], *, bucket: bool = 
 
 
 def _elements(number: int, page: Sequence[Entry], overflow: int, *, bucket: bool = False) -> bytes:
-    head, data, at = PAGE_FORMAT.pack(number, LEAF, len(page), overflow), b"", HEADER * len(page)
+    head, data, at = PAGE_FORMAT.pack(number, LEAF, len(page), overflow), b"", HEADER_BYTES * len(page)
     for place, (name, told, size) in enumerate(page):
-        head += struct.pack("<IIII", bucket, at - HEADER * place, len(name), size)
+        head += struct.pack("<IIII", bucket, at - HEADER_BYTES * place, len(name), size)
         alone = len(page) == 1  # what follows is a hole
         data += name + (told if alone else told.ljust(size, b"\0"))
         at += len(name) + size
@@ -143,9 +143,9 @@ def _elements(number: int, page: Sequence[Entry], overflow: int, *, bucket: bool
 
 
 def _branch(file: BinaryIO, number: int, children: Sequence[tuple[bytes, int]]) -> int:
-    head, data, at = PAGE_FORMAT.pack(number, BRANCH, len(children), 0), b"", HEADER * len(children)
+    head, data, at = PAGE_FORMAT.pack(number, BRANCH, len(children), 0), b"", HEADER_BYTES * len(children)
     for place, (name, child) in enumerate(children):
-        head += struct.pack("<IIQ", at - HEADER * place, len(name), child)
+        head += struct.pack("<IIQ", at - HEADER_BYTES * place, len(name), child)
         data += name
         at += len(name)
     file.seek(number * PAGE)

@@ -7,15 +7,15 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from etcdtui.lab.demo import Lab
-from etcdtui.model.cluster.health import Level
+from etcdtui.model.cluster.health import HealthLevel
 from tests.bench.program import environment, python_pass
 from tests.bench.report import Result, load, median, milliseconds
 from tests.live.watched import Seen, watched
 
 GONE = "masternode3"
 FAULTS: dict[tuple[str, str], Callable[[Seen], bool]] = {
-    ("stop", "start"): lambda seen: seen.health.level is Level.DEGRADED,
-    ("freeze", "thaw"): lambda seen: not seen.member(GONE).well,
+    ("stop", "start"): lambda seen: seen.health.level is HealthLevel.DEGRADED,
+    ("freeze", "thaw"): lambda seen: not seen.member(GONE).is_healthy,
 }
 
 
@@ -26,17 +26,19 @@ def measure(lab: Lab, folder: Path, quick: bool) -> Iterator[Result]:
     with watched(lab, folder / "noticed") as watch:
         for _ in range(2 if quick else 6):
             for (hurt, heal), said in FAULTS.items():
-                lab.do(hurt, GONE)
+                lab.run_action(hurt, GONE)
                 noticed[hurt].append(_seconds(lambda said=said: watch.until(said)))
                 member = watch.look().member(GONE).member.id
-                examined.append(_seconds(lambda member=member: watch.cluster.examine(member, lambda _: None)))
-                lab.do(heal, GONE)
+                examined.append(
+                    _seconds(lambda member=member: watch.cluster.probe_member(member, lambda _: None))
+                )
+                lab.run_action(heal, GONE)
                 watch.healthy()
         for node in ("masternode1", "masternode2", GONE):
-            lab.do("freeze-ssh", node)
+            lab.run_action("freeze-ssh", node)
         closed = _seconds(watch.cluster.close)
         for node in ("masternode1", "masternode2", GONE):
-            lab.do("thaw-ssh", node)
+            lab.run_action("thaw-ssh", node)
     for hurt, times in noticed.items():
         yield _result(f"a member is told to be bad after “{hurt}”", times, 3, one)
     yield _result("an examination of a bad member", examined, 5, one)

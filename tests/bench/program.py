@@ -9,7 +9,7 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from etcdtui.children import processes
+from etcdtui.child_processes import processes
 from tests.bench.terminal import Program
 
 PANES = ("1 Members", "2 Latency", "3 Backups", "4 Findings")
@@ -17,7 +17,7 @@ PANES = ("1 Members", "2 Latency", "3 Backups", "4 Findings")
 
 def environment(folder: Path) -> dict[str, str]:
     """Environment with bytecode and state in ``folder``, like an installed package."""
-    env = processes.python_environment()
+    env = processes.make_python_environment()
     for name in ("PYTHONDONTWRITEBYTECODE", "NO_COLOR", "TEXTUAL_THEME", "COLUMNS", "LINES"):
         env.pop(name, None)
     state = {"XDG_STATE_HOME": str(folder / "state"), "PYTHONPYCACHEPREFIX": str(folder / "pycache")}

@@ -10,15 +10,15 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
-from etcdtui.config import clusters as config
+from etcdtui.config import clusters
 from etcdtui.etcd import commands
 from etcdtui.lab.demo import Lab
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.hosts.connections import connect
+from etcdtui.monitoring.hosts.connections import create_host_runner
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import parse_access
-from etcdtui.openshift.host.host_scripts import access_script
+from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.ping import Ping
 from etcdtui.remote.runner import Runner
@@ -35,12 +35,12 @@ class Talk:
 
     def __init__(self, runner: Runner, name: str, layout: Layout) -> None:
         self.runner = runner
-        completed = self.runner.run(access_script(layout), timeout=10)
+        completed = self.runner.run(build_access_script(layout), timeout=10)
         self._access = parse_access(completed.stdout, name)
         self._sudo = layout.sudo
         board = ClusterState(ClusterSettings("bench", True, False))
         selector = QueryHostSelector(board, lambda: None)
-        selector.able(name, self.runner, self._access, self._sudo)
+        selector.add_candidate(name, self.runner, self._access, self._sudo)
         board.set_endpoints(self._access.endpoints)
         self._watchers = [
             EndpointWatcher(url, board, selector, lambda listed, leader: None, lambda host: True)
@@ -52,22 +52,22 @@ class Talk:
         """``members``: includes the member list of one endpoint. ``metrics``:
         includes the metrics of all members."""
         for number, watcher in enumerate(self._watchers):
-            watcher._next_members = 0.0 if members and number == 0 else math.inf
-            watcher._metrics._next = 0.0 if metrics else math.inf
-        for done in [self._pool.submit(watcher.round) for watcher in self._watchers]:
+            watcher._next_member_list_at = 0.0 if members and number == 0 else math.inf
+            watcher._metrics._next_scrape_at = 0.0 if metrics else math.inf
+        for done in [self._pool.submit(watcher.poll) for watcher in self._watchers]:
             done.result()
 
     def by_etcdctl(self) -> None:
         """Three commands in sequence: status, health and member list."""
-        access = self._access.client(self._sudo)
+        access = self._access.make_client_access(self._sudo)
         for build in (
-            commands.endpoint_status_json,
-            commands.endpoint_health_json,
-            commands.member_list_json,
+            commands.make_endpoint_status_command,
+            commands.make_endpoint_health_command,
+            commands.make_member_list_command,
         ):
             completed = self.runner.run(build(access, self._access.endpoints), timeout=20)
             if not completed.ok:
-                raise RuntimeError(completed.err())
+                raise RuntimeError(completed.stderr_text())
 
     def close(self) -> None:
         for watcher in self._watchers:
@@ -79,14 +79,14 @@ class Talk:
 @contextlib.contextmanager
 def talk(lab: Lab, port: int | None = None) -> Iterator[Talk]:
     """Queries through the first host, or through another ``port`` with the same host key."""
-    cluster = config.load(lab.config).cluster(None)
+    cluster = clusters.load_config(lab.config).get_cluster(None)
     host, options = cluster.hosts[0], cluster.ssh
     if port is not None:
         known = Path(options.known_hosts or "").read_text()
         elsewhere = lab.directory / "known_hosts.delayed"
         elsewhere.write_text(known.replace(f"[{LOOPBACK}]:{host.port} ", f"[{LOOPBACK}]:{port} "))
         host, options = replace(host, port=port), replace(options, known_hosts=str(elsewhere))
-    talking = Talk(connect(host, options), host.name, host.layout)
+    talking = Talk(create_host_runner(host, options), host.name, host.layout)
     try:
         for _ in range(5):
             talking.refresh()
@@ -100,7 +100,7 @@ def measure(lab: Lab, quick: bool) -> Iterator[Result]:
     with talk(lab) as talking:
         yield _wall(talking, 10 if quick else 40)
         yield _host_cpu(lab, talking, 2 if quick else 6)
-    port = config.load(lab.config).cluster(None).hosts[0].port
+    port = clusters.load_config(lab.config).get_cluster(None).hosts[0].port
     assert port is not None
     with delayed(port, WAY) as far, talk(lab, far) as talking:
         yield _far(talking, 15 if quick else 60)

@@ -15,9 +15,9 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from etcdtui.model.backups.host_files import FoundFile
+from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.readings import Reading
 from etcdtui.ui.app import EtcdTui
 from tests.bench.program import PANES, environment
 from tests.bench.report import Result, load, milliseconds
@@ -34,12 +34,12 @@ NAME, GOAL = f"10 key to screen with {BACKUPS} backups and news of them every {N
 
 def shelf(count: int, turn: int = 0) -> ClusterView:
     """One host with ``count`` backups, one for each day; the size of the newest changes each turn."""
-    view, files = fakes.healthy(), list[FoundFile]()
+    view, files = fakes.healthy(), list[ListedFile]()
     for day in range(count):
         stamp = (NEWEST - timedelta(days=day)).strftime("%Y-%m-%d_%H%M%S")
         size = (92 + (turn % 8 if day == 0 else 0)) * fakes.MIB + 32
-        files.append(FoundFile("masternode1", "/b", f"snapshot_{stamp}.db", size, 0.0))
-        files.append(FoundFile("masternode1", "/b", f"static_kuberesources_{stamp}.tar.gz", 70_000, 0.0))
+        files.append(ListedFile("masternode1", "/b", f"snapshot_{stamp}.db", size, 0.0))
+        files.append(ListedFile("masternode1", "/b", f"static_kuberesources_{stamp}.tar.gz", 70_000, 0.0))
     host, *others = view.hosts
     assert host.facts.value is not None
     facts = replace(host.facts.value, backups=tuple(files))

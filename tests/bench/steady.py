@@ -67,7 +67,7 @@ def measure_keys(lab: Lab, folder: Path, quick: bool) -> Iterator[Result]:
         before = _press(program, 10 if quick else 30)
         try:
             for node in nodes:
-                lab.do("freeze-ssh", node)
+                lab.run_action("freeze-ssh", node)
             frozen = time.monotonic()
             time.sleep(1.0)
             keys = _press(program, 25 if quick else 80)
@@ -76,7 +76,7 @@ def measure_keys(lab: Lab, folder: Path, quick: bool) -> Iterator[Result]:
             end = program.ended(15)
         finally:
             for node in nodes:
-                lab.do("thaw-ssh", node)
+                lab.run_action("thaw-ssh", node)
     heard = [key for key in keys if key is not None]
     good = [key for key in before if key is not None]
     if not heard or not good:

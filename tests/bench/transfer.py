@@ -35,9 +35,9 @@ _FETCH = """
 import cProfile, contextlib, io, pstats, resource, sys, time
 from pathlib import Path
 from etcdtui.config.clusters import Host, SshOptions
-from etcdtui.remote.ssh.runner import SshRunner
+from etcdtui.remote.ssh.ssh_runner import SshRunner
 from etcdtui.remote.ssh.config import resolve
-from etcdtui.remote.download import Source, fetch
+from etcdtui.remote.host_download import Source, fetch
 port, user, identity, known, source, target, size, profile = sys.argv[1:]
 options = SshOptions(identity=identity, known_hosts=known, config="none")
 runner = SshRunner(resolve(Host("host", "127.0.0.1", int(port), user), options))

@@ -22,7 +22,7 @@ GOAL = 0.005
 def measure(lab: Lab, folder: Path, quick: bool) -> Iterator[Result]:
     """Goal 8. etcd's extra is its CPU while watched, less the mean of that before and after."""
     name, goal = "8 CPU on the busiest host while it is watched", f"≤ {GOAL * 1e3:g} ms a second"
-    etcds = {node: host["pid"] for node, host in json.loads(lab.do("status"))["nodes"].items()}
+    etcds = {node: host["pid"] for node, host in json.loads(lab.run_action("status"))["nodes"].items()}
     span = ROUND * (2 if quick else 8)
     before = _measure_shares(lab, etcds, span / 2)
     with dashboard(lab.config, environment(folder)) as program:

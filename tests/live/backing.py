@@ -11,19 +11,18 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from etcdtui.config import clusters as config
-from etcdtui.local_files import PART
-from etcdtui.model.backups.locations import HERE, Backup
+from etcdtui.config import clusters
+from etcdtui.local_files import PART_SUFFIX
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup import plan as backup
-from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.procedures.backup import backup_plan, manifests
+from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.stores.directory import DirectorySettings
 from tests.live.labs import Lab
 from tests.live.watched import Watched
@@ -66,7 +65,7 @@ class Ground:
         self.config.write_text(f"{told}{sudo}{stores}")
         self.environment = {**os.environ, "XDG_STATE_HOME": str(folder / "state")}
         self.state = folder / "state" / "etcdtui"
-        found = config.load(self.config).cluster(None)
+        found = clusters.load_config(self.config).get_cluster(None)
         self.here = found.backups.directory
         place = found.stores[0].settings
         assert isinstance(place, DirectorySettings)
@@ -79,8 +78,8 @@ class Ground:
 
     @property
     def on_host(self) -> Path:
-        layout = self.cluster.layout_of(HOST)
-        return Path(layout.at(layout.backups))
+        layout = self.cluster.get_layout(HOST)
+        return Path(layout.resolve(layout.backups))
 
     def plan(self) -> Procedure:
         return self.operations.plan(BackupRequest(HOST), self.watch.healthy().view)
@@ -107,8 +106,10 @@ class Ground:
 
     def backup(self, stamp: str) -> Backup:
         """The backup as known now, joined over all locations."""
-        view = self.cluster.look_at_places(GIVE_UP)
-        return next(b for b in view.known_backups if b.stamp == stamp and b.copy_in(HERE) is not None)
+        view = self.cluster.refresh_backup_listings(GIVE_UP)
+        return next(
+            b for b in view.known_backups if b.stamp == stamp and b.find_copy(LOCAL_MACHINE) is not None
+        )
 
     def kept(self, stamp: str) -> Path:
         return self.here / f"{stamp}-{HOST}"
@@ -120,10 +121,10 @@ class Ground:
         assert len(here) == 3
         assert here == digests(self.on_host, stamp) == digests(stored, stamp)
         assert {folder.stat().st_mode & 0o777 for folder in (kept, stored, stored.parent)} == {0o700}
-        _, manifest = manifests.kept(self.kept(stamp))
-        assert manifest.good and here[manifest.snapshot.name] == manifest.snapshot.sha256
-        assert self.backup(stamp).proven
-        assert not [*self.folder.rglob(f"*{PART}"), *self.on_host.rglob(f"*{PART}")]
+        _, manifest = manifests.load_manifest(self.kept(stamp))
+        assert manifest.is_good and here[manifest.snapshot.name] == manifest.snapshot.sha256
+        assert self.backup(stamp).is_verified
+        assert not [*self.folder.rglob(f"*{PART_SUFFIX}"), *self.on_host.rglob(f"*{PART_SUFFIX}")]
 
 
 @dataclass
@@ -132,7 +133,7 @@ class Take:
 
     ground: Ground
     procedure: Procedure
-    stuck: Choice = Choice.STOP
+    stuck: UserChoice = UserChoice.STOP
     events: list[Event] = field(default_factory=list)
     when: list[tuple[Callable[[Event], bool], Callable[[], object]]] = field(default_factory=list)
     journal: Journal | None = None  # of another machine
@@ -153,21 +154,23 @@ class Take:
                 self.when.remove((happens, act))
                 act()
         if isinstance(event, StepChanged) and event.choices:
-            choice = Choice.GO if Choice.GO in event.choices else self.stuck
+            choice = UserChoice.PROCEED if UserChoice.PROCEED in event.choices else self.stuck
             self.engine.answer(UserAnswer(choice, "it fails", event.step))
 
     @property
     def failed(self) -> list[str]:
         found = (e for e in self.events if isinstance(e, StepChanged))
-        return [e.sentence for e in found if e.state is StepState.FAILED]
+        return [e.message for e in found if e.state is StepState.FAILED]
 
     @property
     def stamp(self) -> str:
         """Stamp of its backup."""
         said = next(
-            e.text("stdout") for e in self.ground.journal.read(self.procedure.id).entries if e.kind == "ended"
+            e.get_text("stdout")
+            for e in self.ground.journal.read_run(self.procedure.id).entries
+            if e.kind == "ended"
         )
-        return backup.checks.proof.stamps_in(said)[0]
+        return backup_plan.checks.proof.parse_stamps(said)[0]
 
 
 def digests(folder: Path, stamp: str) -> dict[str, str]:

@@ -11,13 +11,13 @@ import sys
 from dataclasses import asdict
 from pathlib import Path
 
-from etcdtui.config import clusters as config
+from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice
+from etcdtui.procedures.states import UserChoice
 from tests.live.guiding import looks_dead, plan_of, willing
 from tests.live.repairing import repair_of
 from tests.live.watched import Watched
@@ -25,13 +25,13 @@ from tests.live.watched import Watched
 
 def main(configuration: Path, state: Path, name: str, repair: str = "") -> None:
     """Run until the end or until killed. ``repair``: the member is repaired, not replaced."""
-    cluster = Cluster(config.load(configuration).cluster(None), state)
+    cluster = Cluster(clusters.load_config(configuration).get_cluster(None), state)
     cluster.start()
     operations = Operations(cluster, state)
-    earlier = operations.interrupted(look=bool(repair))
+    earlier = operations.list_interrupted_runs(query_hosts=bool(repair))
     watch = Watched(None, cluster, state)  # type: ignore[arg-type]  # it only looks
     if earlier:
-        print(json.dumps({"resumed": f"{earlier[0].sentence} {earlier[0].truth}"}), flush=True)
+        print(json.dumps({"resumed": f"{earlier[0].message} {earlier[0].current_state}"}), flush=True)
         made = operations.resume(earlier[0])
     elif repair:
         made = repair_of(cluster, operations, name)
@@ -45,7 +45,7 @@ def main(configuration: Path, state: Path, name: str, repair: str = "") -> None:
         if isinstance(event, StepChanged | Finished):
             print(json.dumps(asdict(event)), flush=True)
         if isinstance(event, StepChanged) and event.choices:
-            tries += Choice.RETRY in event.choices
+            tries += UserChoice.RETRY in event.choices
             engine.answer(willing(made, event, tries))
 
     engine = Engine(made, cluster, Journal(state / "journal"), emit)

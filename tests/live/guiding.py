@@ -7,23 +7,23 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.unsettled import list_open_items
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.open_items import list_open_items
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.monitoring import Cluster
-from etcdtui.openshift.api_objects import ETCD
-from etcdtui.openshift.operator_activity import LEASE
+from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.openshift.operator_activity import LEASE_PATH
 from etcdtui.openshift.operators import parse_rollout
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.operator.wait import STEADY_RENEWALS
-from etcdtui.procedures.replace.death_evidence import signs_of
-from etcdtui.procedures.replace.operator_steps import GUARD_ON
-from etcdtui.procedures.replace.plan import ReplaceRequest
+from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
+from etcdtui.procedures.replace.operator_steps import GUARD_ON_KEY
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
-from etcdtui.refusals import Refusal
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.live.watched import Watched
 from tests.waiting import GIVE_UP, until
 
@@ -36,16 +36,16 @@ Deed = Callable[[], object]
 
 def willing(made: Procedure, asked: StepChanged, tries: int) -> UserAnswer:
     """Confirms all questions except a backup, which is skipped with a reason."""
-    if Choice.NO in asked.choices:
-        return UserAnswer(Choice.NO, step=asked.step)
+    if UserChoice.NO in asked.choices:
+        return UserAnswer(UserChoice.NO, step=asked.step)
     if asked.step == "backup":
-        return UserAnswer(Choice.SKIP, "only a test", asked.step)
-    if Choice.GO in asked.choices:
-        gate = made.step(asked.step).gate
-        return UserAnswer(Choice.GO, gate.phrase if gate.kind is GateKind.PHRASE else "", asked.step)
-    again = Choice.RETRY in asked.choices and tries < TRIES
-    wait = Choice.WAIT in asked.choices and tries < TRIES
-    choice = Choice.RETRY if again else Choice.WAIT if wait else Choice.STOP
+        return UserAnswer(UserChoice.SKIP, "only a test", asked.step)
+    if UserChoice.PROCEED in asked.choices:
+        gate = made.get_step(asked.step).gate
+        return UserAnswer(UserChoice.PROCEED, gate.phrase if gate.kind is GateKind.PHRASE else "", asked.step)
+    again = UserChoice.RETRY in asked.choices and tries < TRIES
+    wait = UserChoice.WAIT in asked.choices and tries < TRIES
+    choice = UserChoice.RETRY if again else UserChoice.WAIT if wait else UserChoice.STOP
     return UserAnswer(choice, step=asked.step)
 
 
@@ -77,9 +77,9 @@ class Guided:
             deed()
         # Such steps continue by themselves as soon as their condition is met.
         if event.choices and not self._by_itself(event):
-            self.tries += Choice.RETRY in event.choices
+            self.tries += UserChoice.RETRY in event.choices
             answer = willing(self.made, event, self.tries)
-            if answer.choice is Choice.RETRY:
+            if answer.choice is UserChoice.RETRY:
                 time.sleep(AGAIN)
             self.engine.answer(answer)
 
@@ -89,11 +89,14 @@ class Guided:
         return list(self._deeds)
 
     def _by_itself(self, asked: StepChanged) -> bool:
-        return Choice.WAIT not in asked.choices and self.made.step(asked.step).key in {"host", "start"}
+        return UserChoice.WAIT not in asked.choices and self.made.get_step(asked.step).key in {
+            "host",
+            "start",
+        }
 
     def done(self, step: str) -> str:
         return next(
-            e.sentence
+            e.message
             for e in reversed(self.events)
             if isinstance(e, StepChanged) and e.step == step and e.state is StepState.DONE
         )
@@ -106,21 +109,21 @@ class Guided:
     @property
     def told(self) -> str:
         """All displayed sentences."""
-        return " ".join(e.sentence for e in self.events if isinstance(e, StepChanged))
+        return " ".join(e.message for e in self.events if isinstance(e, StepChanged))
 
 
 def keys_of(watch: Watched) -> set[tuple[bytes, int]]:
     """All keys with their last change, except leases that the cluster renews constantly."""
     with watch.cluster.open_contents(lambda *_: None, lambda: False) as contents:
-        return {(one.key, one.revision[0]) for one in contents.live() if b"/leases/" not in one.key}
+        return {(one.key, one.revision[0]) for one in contents.iter_live_keys() if b"/leases/" not in one.key}
 
 
 def looks_dead(watch: Watched, member: int) -> bool:
     """Whether two sources report it as dead, and none contradicts."""
     view = watch.look().view
-    row = judge(view).member(member)
-    signs = signs_of(view, row.member) if row else ()
-    return len({sign.source for sign in signs}) >= 2 and all(sign.dead for sign in signs)
+    row = assess_cluster_health(view).find_member(member)
+    signs = collect_view_evidence(view, row.member) if row else ()
+    return len({sign.source for sign in signs}) >= 2 and all(sign.is_down for sign in signs)
 
 
 def planned(watch: Watched, operations: Operations, name: str = GONE, *marked: str) -> Procedure:
@@ -142,7 +145,7 @@ def plan_on_fresh_data(cluster: Cluster, operations: Operations, request: Replac
 
     def try_to_plan() -> Procedure | None:
         try:
-            return operations.plan(request, cluster.look_again(GIVE_UP))
+            return operations.plan(request, cluster.refresh_view(GIVE_UP))
         except NotAllowed as refusal:
             if refusal.code not in (Refusal.STALE_DATA, Refusal.OPERATOR_LAGGING):
                 raise
@@ -179,14 +182,14 @@ def replaced(
         finished = guided.run()
         if flickers and (finished.ending, finished.code) == (Ending.REFUSED, Refusal.MEMBER_ALIVE):
             return None
-        assert finished.ending is Ending.DONE, (finished.sentence, guided.awaited[-3:])
+        assert finished.ending is Ending.DONE, (finished.message, guided.awaited[-3:])
         return guided
 
     guided = until(replace_once, "the member never looked dead for long enough")
     assert_settled(watch)
     whole(watch, operations, target, voters)
     assert "identical keys" in guided.done("hash")
-    assert not guard or "guard is on" in guided.done(GUARD_ON)
+    assert not guard or "guard is on" in guided.done(GUARD_ON_KEY)
     return guided
 
 
@@ -195,23 +198,23 @@ def whole(watch: Watched, operations: Operations, gone: int, voters: int = 3) ->
 
     A permanently destroyed host remains in the configuration and is not waited for.
     """
-    assert operations.debts() == ()
-    after = watch.until(lambda seen: seen.health.level is Level.HEALTHY).health
-    assert after.quorum.voters == voters, after.sentence
-    assert after.member(gone) is None
+    assert operations.list_guard_reminders() == ()
+    after = watch.until(lambda seen: seen.health.level is HealthLevel.HEALTHY).health
+    assert after.quorum.voters == voters, after.summary
+    assert after.find_member(gone) is None
 
 
 def assert_settled(watch: Watched) -> None:
     """No restore pod, rollout or disabled guard, and none of them comes while the operator keeps working."""
-    api = watch.cluster.objects()
-    revision = parse_rollout(api.get(ETCD)).latest
+    api = watch.cluster.get_api_client()
+    revision = parse_rollout(api.get(ETCD_PATH)).latest
     renewals = set()
 
     def count_renewals() -> int:
-        renewals.add(api.get(LEASE)["spec"]["renewTime"])
+        renewals.add(api.get(LEASE_PATH)["spec"]["renewTime"])
         return len(renewals)
 
     until(lambda: count_renewals() > STEADY_RENEWALS)
-    rollout = parse_rollout(api.get(ETCD))
-    assert rollout.done and rollout.latest == revision, rollout
-    assert list_open_items(watch.cluster.look_again(GIVE_UP)) == ()
+    rollout = parse_rollout(api.get(ETCD_PATH))
+    assert rollout.is_complete and rollout.latest == revision, rollout
+    assert list_open_items(watch.cluster.refresh_view(GIVE_UP)) == ()

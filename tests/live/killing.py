@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
-from etcdtui.children.processes import python_environment
+from etcdtui.child_processes.processes import make_python_environment
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from tests.live.guiding import GONE
@@ -43,7 +43,7 @@ class Victim:
             stdout=subprocess.PIPE,
             text=True,
             cwd=ROOT,
-            env=python_environment(),
+            env=make_python_environment(),
         )
         assert child.stdout is not None
         try:
@@ -71,5 +71,5 @@ class Victim:
 
     @property
     def run(self) -> RunRecord:
-        (found,) = Journal(self.ours / "journal").runs("lab")
+        (found,) = Journal(self.ours / "journal").list_runs("lab")
         return found

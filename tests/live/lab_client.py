@@ -28,11 +28,13 @@ OVERRIDE = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
 def debug_pods(lab: Lab) -> list[str]:
     """The namespaces in which etcdtui has debug pods now."""
     client = LabClient(lab)
-    found = [item for name in debug_pod.NAMESPACES for item in client.get(debug_pod.pods(name))["items"]]
+    found = [
+        item for name in debug_pod.NAMESPACES for item in client.get(debug_pod.build_pods_path(name))["items"]
+    ]
     return [
         item["metadata"]["namespace"]
         for item in found
-        if item["metadata"].get("labels", {}).get(debug_pod.LABEL) == debug_pod.MANAGER
+        if item["metadata"].get("labels", {}).get(debug_pod.MANAGED_BY_LABEL) == debug_pod.MANAGER
     ]
 
 
@@ -127,7 +129,7 @@ class LabClient:
 
     def state(self) -> Any:
         """The lab's own status."""
-        return json.loads(self.lab.do("status"))
+        return json.loads(self.lab.run_action("status"))
 
     def member_id(self, name: str) -> str:
         return str(next(m["id"] for m in self.state()["members"] if m["name"] == name))

@@ -14,17 +14,17 @@ from pathlib import Path
 
 import paramiko
 
-from etcdtui.config.clusters import Host, SshOptions
-from etcdtui.lab.hosts.certificates import ssh_key, write_private
-from etcdtui.remote.ssh.config import SshTarget, resolve
-from etcdtui.remote.ssh.connection import Limits
-from etcdtui.remote.ssh.runner import SshRunner
+from etcdtui.config.clusters import ConfiguredHost, SshOptions
+from etcdtui.lab.hosts.certificates import generate_ssh_key, write_private_file
+from etcdtui.remote.ssh.config import SshTarget, resolve_target
+from etcdtui.remote.ssh.connection import ConnectTimeouts
+from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.support.proc import read_processes
 from tests.waiting import GIVE_UP, until
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:" + os.environ.get("PATH", ""))
-PATIENT = Limits(tcp=GIVE_UP, banner=GIVE_UP, login=GIVE_UP, channel=GIVE_UP)
-QUICK = Limits(tcp=2.0, banner=2.0, login=4.0, channel=2.0)
+PATIENT = ConnectTimeouts(tcp=GIVE_UP, banner=GIVE_UP, login=GIVE_UP, channel=GIVE_UP)
+QUICK = ConnectTimeouts(tcp=2.0, banner=2.0, login=4.0, channel=2.0)
 """For servers that hang. A slow machine needs the other."""
 
 
@@ -36,8 +36,8 @@ def free_port() -> int:
 
 def make_key(path: Path, *, kind: str = "ed25519", passphrase: str = "") -> Path:
     if kind == "ed25519" and not passphrase:  # also where OpenSSH is not installed
-        private, public = ssh_key(path.name)
-        write_private(path, private)
+        private, public = generate_ssh_key(path.name)
+        write_private_file(path, private)
         Path(f"{path}.pub").write_text(f"{public}\n")
         return path
     subprocess.run(
@@ -132,10 +132,10 @@ class Sshd:
     def target(self, **changes: object) -> SshTarget:
         options = SshOptions(identity=str(self.user_key), known_hosts=str(self.known), config="none")
         fields = {"name": "master1", "address": "127.0.0.1", "port": self.port, "user": me()} | changes
-        return resolve(Host(**fields), options)  # type: ignore[arg-type]
+        return resolve_target(ConfiguredHost(**fields), options)  # type: ignore[arg-type]
 
-    def runner(self, limits: Limits = PATIENT, **changes: object) -> SshRunner:
-        return SshRunner(self.target(**changes), limits=limits)
+    def runner(self, limits: ConnectTimeouts = PATIENT, **changes: object) -> SshRunner:
+        return SshRunner(self.target(**changes), timeouts=limits)
 
 
 def me() -> str:
@@ -223,9 +223,12 @@ class ParamikoServer(paramiko.ServerInterface):
             channel.send_exit_status(process.wait() & 0xFF)
             channel.close()
 
-    def runner(self, limits: Limits = PATIENT) -> SshRunner:
+    def runner(self, limits: ConnectTimeouts = PATIENT) -> SshRunner:
         options = SshOptions(identity=str(self.user_key), known_hosts=str(self.known), config="none")
-        return SshRunner(resolve(Host("master1", "127.0.0.1", self.port, "core"), options), limits=limits)
+        return SshRunner(
+            resolve_target(ConfiguredHost("master1", "127.0.0.1", self.port, "core"), options),
+            timeouts=limits,
+        )
 
     def stop(self) -> None:
         self.listener.shutdown(socket.SHUT_RDWR)
@@ -241,7 +244,7 @@ class ParamikoServer(paramiko.ServerInterface):
 
 def connected(runner: SshRunner) -> bool:
     """Whether there is a connection, without sending anything."""
-    return any(link.alive for link in runner._pool._links)
+    return any(link.is_alive for link in runner._pool._connections)
 
 
 @contextlib.contextmanager

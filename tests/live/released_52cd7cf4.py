@@ -6,13 +6,14 @@ import time
 from pathlib import Path
 from queue import SimpleQueue
 
+from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.procedures.replace.plan import ReplaceRequest
+
 from etcdtui.config import clusters
 from etcdtui.errors import NotAllowed
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.backup.plan import BackupRequest
 from etcdtui.procedures.engine.procedure import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.repair.member_plan import RepairRequest
-from etcdtui.procedures.replace.plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Choice

@@ -6,7 +6,9 @@ import subprocess
 import sys
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.cluster.health import judge
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
@@ -14,9 +16,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, GateKind, StepState
-from etcdtui.refusals import Refusal
-from etcdtui.way_on import WayKind
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from tests.live.labs import Lab
 from tests.live.watched import Watched
 from tests.waiting import GIVE_UP, until
@@ -36,14 +36,18 @@ class Repairing:
         self.events.append(event)
         if not isinstance(event, StepChanged) or not event.choices:
             return
-        gate = self.made.step(event.step).gate
-        choice = next(c for c in (Choice.NO, Choice.GO, Choice.RETRY, Choice.WAIT) if c in event.choices)
-        phrase = gate.phrase if choice is Choice.GO and gate.kind is GateKind.PHRASE else ""
+        gate = self.made.get_step(event.step).gate
+        choice = next(
+            c
+            for c in (UserChoice.NO, UserChoice.PROCEED, UserChoice.RETRY, UserChoice.WAIT)
+            if c in event.choices
+        )
+        phrase = gate.phrase if choice is UserChoice.PROCEED and gate.kind is GateKind.PHRASE else ""
         self.engine.answer(UserAnswer(choice, phrase, event.step))
 
     def done(self, step: str) -> str:
         return next(
-            e.sentence
+            e.message
             for e in reversed(self.events)
             if isinstance(e, StepChanged) and e.step == step and e.state is StepState.DONE
         )
@@ -54,7 +58,7 @@ def repair_of(cluster: Cluster, operations: Operations, name: str) -> Procedure:
     refusals: list[NotAllowed] = []
 
     def planned() -> Procedure | None:
-        rows = judge(view := cluster.look_again(GIVE_UP)).members
+        rows = assess_cluster_health(view := cluster.refresh_view(GIVE_UP)).members
         target = next((row.member.id for row in rows if row.member.name == name), None)
         try:
             return operations.plan(RepairRequest(target), view) if target is not None else None
@@ -71,10 +75,10 @@ def repair_of(cluster: Cluster, operations: Operations, name: str) -> Procedure:
 
 def is_temporary(refusal: NotAllowed) -> bool:
     """Whether a busy machine explains the refusal: a slow member or an overloaded host is diagnosed first."""
-    kind = refusal.way.kind if refusal.way is not None else None
+    kind = refusal.next_step.kind if refusal.next_step is not None else None
     if refusal.code is Refusal.NO_REPAIR:
-        return kind not in (WayKind.REPLACE, WayKind.RESTORE)
-    return refusal.code is Refusal.STALE_DATA or kind is WayKind.WAIT
+        return kind not in (NextStepKind.REPLACE, NextStepKind.RESTORE)
+    return refusal.code is Refusal.STALE_DATA or kind is NextStepKind.WAIT
 
 
 def killed(lab: Lab, *words: str) -> None:

@@ -11,44 +11,44 @@ import json
 import sys
 from pathlib import Path
 
-from etcdtui.config import clusters as config
+from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.engine import Engine, Intervals
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
-from etcdtui.procedures.states import Choice, GateKind, StepState
+from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
 
 REACHED = 20.0  # seconds for the first reading of the hosts
 
 
 def main(configuration: str, state: str, run: str) -> None:
     journal = Journal(Path(state) / "journal")
-    procedure = resume(journal.read(run))
-    cluster = Cluster(config.load(Path(configuration)).cluster(None), Path(state) / "etcdtui")
+    procedure = rebuild_for_resume(journal.read_run(run))
+    cluster = Cluster(clusters.load_config(Path(configuration)).get_cluster(None), Path(state) / "etcdtui")
     cluster.start()
     cluster.wait(
-        lambda view: all(h.link.at or h.link.problem for h in view.hosts) and bool(view.hosts), REACHED
+        lambda view: all(h.link.read_at or h.link.problem for h in view.hosts) and bool(view.hosts), REACHED
     )
 
     def emit(event: Event) -> None:
         if not isinstance(event, StepChanged):
             return
-        say({"step": event.step, "state": event.state.value, "sentence": event.sentence})
+        say({"step": event.step, "state": event.state.value, "sentence": event.message})
         if not event.choices:
             return
-        step = procedure.step(event.step)
-        if Choice.GO in event.choices and event.state is StepState.WAITING:
+        step = procedure.get_step(event.step)
+        if UserChoice.PROCEED in event.choices and event.state is StepState.WAITING:
             text = step.gate.phrase if step.gate.kind is GateKind.PHRASE else ""
-            engine.answer(UserAnswer(Choice.GO, text, step.key))
-        elif Choice.WAIT in event.choices or Choice.RETRY in event.choices:
+            engine.answer(UserAnswer(UserChoice.PROCEED, text, step.key))
+        elif UserChoice.WAIT in event.choices or UserChoice.RETRY in event.choices:
             # Waits or retries, like a patient user.
-            patient = Choice.WAIT if Choice.WAIT in event.choices else Choice.RETRY
+            patient = UserChoice.WAIT if UserChoice.WAIT in event.choices else UserChoice.RETRY
             engine.answer(UserAnswer(patient, "", step.key))
 
-    engine = Engine(procedure, cluster, journal, emit, pace=Intervals(again=2.0))
+    engine = Engine(procedure, cluster, journal, emit, intervals=Intervals(refresh_timeout=2.0))
     finished = engine.run()
-    say({"ending": finished.ending.value, "sentence": finished.sentence})
+    say({"ending": finished.ending.value, "sentence": finished.message})
     cluster.close()
 
 

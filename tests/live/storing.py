@@ -19,7 +19,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
-from etcdtui.local_files import BLOCK
+from etcdtui.local_files import BLOCK_BYTES
 from tests.waiting import until
 
 NGINX = shutil.which("nginx", path="/usr/sbin:" + os.environ.get("PATH", ""))
@@ -123,7 +123,7 @@ class Nexus(BaseHTTPRequestHandler):
         if "stall" in self.faults:
             time.sleep(4)
         if "close" in self.faults:
-            self.rfile.read(BLOCK)
+            self.rfile.read(BLOCK_BYTES)
             self.close_connection = True  # else the rest of the body is read as the next request
             return
         length = int(self.headers["Content-Length"])

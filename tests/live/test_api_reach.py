@@ -16,21 +16,21 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.errors import ConnectionRefused, Forbidden, OwnCertificateFailed, TlsFailed, Unreachable
-from etcdtui.etcd import gateway_api as gateway
-from etcdtui.local_files import BLOCK, Moved
+from etcdtui.errors import ClientCertificateInvalid, ConnectionRefused, Forbidden, TlsFailed, Unreachable
+from etcdtui.etcd import gateway_api
+from etcdtui.local_files import BLOCK_BYTES, TransferProgress
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.view import Transport
-from etcdtui.monitoring.gateway_connection import open_pipe
+from etcdtui.model.cluster.view import EndpointTransport
+from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
-from etcdtui.openshift.host.host_scripts import access_script
-from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.openshift.host.host_scripts import build_access_script
+from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Event, Finished
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
-from etcdtui.remote.download import Source, fetch
+from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from tests.live.lab_client import LabClient, debug_pods
 from tests.live.labs import Lab
 from tests.live.watched import Watched, watched
@@ -51,8 +51,8 @@ def lab() -> Iterator[Lab]:
 def watch(lab: Lab, tmp_path: Path) -> Iterator[Watched]:
     with watched(lab, tmp_path) as watch:
         yield watch
-        watch.cluster.shut_hosts()
-        lab.do("allow-pods")
+        watch.cluster.delete_debug_pods()
+        lab.run_action("allow-pods")
 
 
 def ended(operations: Operations, watch: Watched) -> Finished:
@@ -65,9 +65,9 @@ def ended(operations: Operations, watch: Watched) -> Finished:
 
 def test_looking_gives_latencies_and_makes_nothing(watch: Watched) -> None:
     seen = watch.until(lambda seen: all(e.linearizable.samples for e in seen.view.endpoints))
-    assert [host.reach for host in seen.view.hosts] == [Reach.API] * 3
-    assert {endpoint.way for endpoint in seen.view.endpoints} == {Transport.PIPE}
-    assert not any(host.facts.value.whole for host in seen.view.hosts if host.facts.value)
+    assert [host.access_method for host in seen.view.hosts] == [AccessMethod.API] * 3
+    assert {endpoint.transport for endpoint in seen.view.endpoints} == {EndpointTransport.PIPE}
+    assert not any(host.facts.value.has_host_access for host in seen.view.hosts if host.facts.value)
     assert debug_pods(watch.lab) == []
     with pytest.raises(Unreachable, match="reached through the API alone"):
         watch.cluster.runner(HOST).run(("true",), timeout=GIVE_UP)
@@ -78,7 +78,7 @@ def test_a_backup_comes_here_and_no_pod_stays(watch: Watched, tmp_path: Path) ->
     plan = operations.plan(BackupRequest(HOST), watch.look().view)
     assert (plan.steps[0].title, plan.steps[0].argv[:2]) == (f"Make a debug pod on {HOST}", ("oc", "debug"))
     finished = ended(operations, watch)
-    assert finished.ending is Ending.DONE, finished.sentence
+    assert finished.ending is Ending.DONE, finished.message
     assert list(watch.cluster.config.backups.directory.glob("**/snapshot_*.db"))
     until(lambda: debug_pods(watch.lab) == [])
     operations.close()
@@ -86,26 +86,28 @@ def test_a_backup_comes_here_and_no_pod_stays(watch: Watched, tmp_path: Path) ->
 
 @pytest.mark.parametrize("share", [0.1, 0.5, 0.99])
 def test_a_download_goes_on_after_its_stream_was_cut(watch: Watched, tmp_path: Path, share: float) -> None:
-    size = 24 * BLOCK + 12345
+    size = 24 * BLOCK_BYTES + 12345
     file = LabClient(watch.lab).root(HOST) / "var/tmp/large.bin"
     file.write_bytes(os.urandom(size))
     cuts: list[int] = []
 
-    def moved(moved: Moved) -> None:
+    def moved(moved: TransferProgress) -> None:
         if not cuts and moved.done >= share * size:
             cuts.append(moved.done)
-            watch.lab.do("cut-streams")
+            watch.lab.run_action("cut-streams")
 
     watch.cluster.open_host(HOST)
     runner = watch.cluster.runner(HOST)
-    (came,) = fetch(runner, [Source("/var/tmp/large.bin", size)], tmp_path / "here", progress=moved)
+    (came,) = download_from_host(
+        runner, [HostFileSpec("/var/tmp/large.bin", size)], tmp_path / "here", progress=moved
+    )
     assert came.path.read_bytes() == file.read_bytes() and cuts
 
 
 def test_a_namespace_that_refuses_is_passed_over(watch: Watched) -> None:
-    watch.lab.do("restrict-pods")
-    assert watch.cluster.open_host(HOST) is Reach.DEBUG_POD
-    watch.until(lambda seen: any(host.reach is Reach.DEBUG_POD for host in seen.view.hosts))
+    watch.lab.run_action("restrict-pods")
+    assert watch.cluster.open_host(HOST) is AccessMethod.DEBUG_POD
+    watch.until(lambda seen: any(host.access_method is AccessMethod.DEBUG_POD for host in seen.view.hosts))
     assert debug_pods(watch.lab) == ["openshift-etcd"]
 
 
@@ -118,19 +120,19 @@ def test_a_namespace_that_refuses_is_passed_over(watch: Watched) -> None:
     ],
 )
 def test_what_is_lacking_is_named(watch: Watched, action: str, told: str) -> None:
-    watch.lab.do(action)
+    watch.lab.run_action(action)
     with pytest.raises(Forbidden, match=told):
         watch.cluster.open_host(HOST)
     assert debug_pods(watch.lab) == []
 
 
 def test_a_node_without_its_kubelet_says_so(watch: Watched) -> None:
-    watch.lab.do("kubelet-off", HOST)
+    watch.lab.run_action("kubelet-off", HOST)
     try:
         said = f"does not reach {HOST}: its kubelet does not answer"
         watch.until(lambda seen: any(said in str(host.link.problem) for host in seen.view.hosts))
     finally:
-        watch.lab.do("kubelet-on", HOST)
+        watch.lab.run_action("kubelet-on", HOST)
 
 
 KILLED = """
@@ -164,24 +166,24 @@ def test_two_at_once_have_a_pod_each(watch: Watched, tmp_path: Path) -> None:
             thread.start()
         for thread in both:
             thread.join()
-        other.cluster.shut_hosts()
+        other.cluster.delete_debug_pods()
         assert watch.cluster.runner(HOST).run(("true",), timeout=GIVE_UP).ok
 
 
 def test_why_etcd_ends_is_told_by_its_pod(watch: Watched) -> None:
     member = watch.look().member(HOST).member.id
-    watch.lab.do("damage-data", HOST)
+    watch.lab.run_action("damage-data", HOST)
     try:
         watch.until(lambda seen: seen.member(HOST).state is MemberState.DOWN)
 
         def known() -> bool:
-            own = watch.cluster.examine(member, lambda probe: None).own
+            own = watch.cluster.probe_member(member, lambda probe: None).own_host
             assert own is not None
             return any(sign.name == "damaged" for each in own.containers for sign in each.signatures)
 
         until(known)
     finally:
-        watch.lab.do("repair-data", HOST)
+        watch.lab.run_action("repair-data", HOST)
     watch.healthy()
 
 
@@ -217,9 +219,9 @@ def test_the_api_is_started_anew_in_the_middle_of_a_backup(watch: Watched) -> No
     with command(watch, "backup", "--host", HOST) as process:
         assert process.stdout is not None
         until(lambda: step_of(process.stdout.readline())[0] == "verify")  # type: ignore[union-attr]
-        watch.lab.do("api-down")
+        watch.lab.run_action("api-down")
         time.sleep(3)  # longer than any answer takes that is under way
-        watch.lab.do("api-up")
+        watch.lab.run_action("api-up")
         told, _ = process.communicate(timeout=GIVE_UP)
     assert process.returncode == 0, told
     until(lambda: debug_pods(watch.lab) == [])
@@ -228,15 +230,18 @@ def test_the_api_is_started_anew_in_the_middle_of_a_backup(watch: Watched) -> No
 def test_an_image_without_openssl_has_python(watch: Watched) -> None:
     """The pipe is the same to whoever asks; so are the words of what fails."""
     seen = watch.healthy().view
-    layout = watch.cluster.looking_layout(HOST, etcd=True)
+    layout = watch.cluster.get_read_layout(HOST, etcd=True)
     runner = watch.cluster.runner(HOST)
-    found = parse_access(runner.run(access_script(layout), timeout=GIVE_UP).stdout)
+    found = parse_access(runner.run(build_access_script(layout), timeout=GIVE_UP).stdout)
     access = replace(found, openssl="", python=sys.executable)
 
     def asked(url: str, access: HostAccess = access) -> bytes:
-        pipe = open_pipe(QueryHost(HOST, runner, access, layout.sudo, 1), url)
+        pipe = open_gateway_pipe(QueryHost(HOST, runner, access, layout.sudo, 1), url)
         try:
-            return b"".join(answer.response.body for answer in pipe.ask([gateway.version()], GIVE_UP))
+            return b"".join(
+                answer.response.body
+                for answer in pipe.send_requests([gateway_api.make_version_request()], GIVE_UP)
+            )
         finally:
             pipe.close()
 
@@ -245,7 +250,7 @@ def test_an_image_without_openssl_has_python(watch: Watched) -> None:
         silent.bind(("127.0.0.1", 0))
         with pytest.raises(ConnectionRefused, match="Connection refused"):
             asked(f"https://127.0.0.1:{silent.getsockname()[1]}")
-    with pytest.raises(OwnCertificateFailed, match="could not read certificate"):
+    with pytest.raises(ClientCertificateInvalid, match="could not read certificate"):
         asked(seen.endpoints[0].url, replace(access, certificate="/nonexistent"))
     with pytest.raises(TlsFailed, match="not signed by the authority"):
         asked(seen.endpoints[0].url, replace(access, ca=access.certificate))

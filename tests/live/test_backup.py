@@ -15,14 +15,14 @@ from pathlib import Path
 import pytest
 
 from etcdtui.model.backups.host_files import BackupSet
-from etcdtui.model.backups.manifest import SUFFIX
-from etcdtui.procedures.backup import plan as backup
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.backing import HOST, Ground, digests
 from tests.live.labs import Lab
 from tests.live.storing import LOGIN, NGINX, make_certificate, nginx_serving
@@ -61,8 +61,8 @@ class Run:
             if happens(event):
                 self.when.remove((happens, act))
                 act()
-        if isinstance(event, StepChanged) and Choice.GO in event.choices:
-            self.engine.answer(UserAnswer(Choice.GO, step=event.step))
+        if isinstance(event, StepChanged) and UserChoice.PROCEED in event.choices:
+            self.engine.answer(UserAnswer(UserChoice.PROCEED, step=event.step))
 
     def __call__(self) -> Finished:
         return self.engine.run()
@@ -75,8 +75,8 @@ class Run:
 def plan(watch: Watched) -> Procedure:
     view = watch.healthy().view
     name = f"backup-live-{secrets.token_hex(4)}"
-    return backup.plan(
-        view, watch.cluster.layout_of, watch.cluster.backup_locations, procedure_id=name, now=view.now
+    return backup_plan.plan_backup(
+        view, watch.cluster.get_layout, watch.cluster.backup_locations, procedure_id=name, now=view.now
     )
 
 
@@ -89,19 +89,19 @@ def following(event: Event) -> bool:
 
 
 def sets(watch: Watched, procedure: Procedure) -> list[BackupSet]:
-    layout = watch.cluster.layout_of(procedure.decided.host)
-    names = [path.name for path in Path(procedure.decided.folder).glob("*")]
-    files = [name for name in names if not name.endswith(SUFFIX)]
-    assert str(Path(layout.root)) in procedure.decided.folder
-    view = watch.cluster.look_again(GIVE_UP)
-    found = [s for s in view.backups if s.host == procedure.decided.host]
+    layout = watch.cluster.get_layout(procedure.decision.host)
+    names = [path.name for path in Path(procedure.decision.directory).glob("*")]
+    files = [name for name in names if not name.endswith(MANIFEST_SUFFIX)]
+    assert str(Path(layout.root)) in procedure.decision.directory
+    view = watch.cluster.refresh_view(GIVE_UP)
+    found = [s for s in view.backups if s.host == procedure.decision.host]
     assert sum(len(s.files) for s in found) == len(files)
     return found
 
 
 def leftovers(procedure: Procedure) -> list[Path]:
     """Records of jobs on the host, whose files are this machine's."""
-    return list(Path(procedure.decided.layout.at(procedure.decided.layout.jobs)).glob("*"))
+    return list(Path(procedure.decision.layout.resolve(procedure.decision.layout.jobs)).glob("*"))
 
 
 def test_a_backup(cluster: Watched, tmp_path: Path) -> None:
@@ -111,61 +111,61 @@ def test_a_backup(cluster: Watched, tmp_path: Path) -> None:
     before = len(sets(cluster, made))
     take = Run(cluster, made, journal)
     finished = take()
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert f"is verified and stored on {made.decided.host}, here and in “outside”" in finished.sentence
-    assert "One member can go down now" in finished.sentence
+    assert finished.ending is Ending.DONE, finished.message
+    assert f"is verified and stored on {made.decision.host}, here and in “outside”" in finished.message
+    assert "One member can go down now" in finished.message
     found = sets(cluster, made)
-    assert len(found) == before + 1 and found[0].complete
+    assert len(found) == before + 1 and found[0].is_complete
     assert all(file.mode == 0o600 for file in found[0].files)
     assert leftovers(made) == []
-    assert journal.read(made.id).ending is Ending.DONE
+    assert journal.read_run(made.id).ending is Ending.DONE
 
 
 @pytest.mark.long
 def test_a_dropped_connection(cluster: Watched, tmp_path: Path) -> None:
     made = plan(cluster)
-    host = made.decided.host
+    host = made.decision.host
     before = len(sets(cluster, made))
     take = Run(cluster, made, Journal(tmp_path / "journal"))
-    take.when.append((running, lambda: cluster.lab.do("freeze", host)))
-    take.when.append((following, lambda: cluster.lab.do("stop-ssh", host)))
+    take.when.append((running, lambda: cluster.lab.run_action("freeze", host)))
+    take.when.append((following, lambda: cluster.lab.run_action("stop-ssh", host)))
 
     def dropped(event: Event) -> bool:
         return isinstance(event, Progress) and "the command continues there" in event.awaiting
 
     def mend() -> None:
-        cluster.lab.do("thaw", host)
-        cluster.lab.do("start-ssh", host)
+        cluster.lab.run_action("thaw", host)
+        cluster.lab.run_action("start-ssh", host)
 
     take.when.append((dropped, mend))
     finished = take()
-    assert finished.ending is Ending.DONE, (finished.sentence, take.awaited[-3:])
+    assert finished.ending is Ending.DONE, (finished.message, take.awaited[-3:])
     assert len(sets(cluster, made)) == before + 1
 
 
 @pytest.mark.long
 def test_cancelled(cluster: Watched, tmp_path: Path) -> None:
     made = plan(cluster)
-    host = made.decided.host
+    host = made.decision.host
     before = len(sets(cluster, made))
     take = Run(cluster, made, Journal(tmp_path / "journal"))
-    take.when.append((running, lambda: cluster.lab.do("freeze", host)))
+    take.when.append((running, lambda: cluster.lab.run_action("freeze", host)))
     take.when.append((following, take.engine.cancel))
 
     def asked(event: Event) -> bool:
-        return isinstance(event, StepChanged) and event.choices == (Choice.STOP, Choice.WAIT)
+        return isinstance(event, StepChanged) and event.choices == (UserChoice.STOP, UserChoice.WAIT)
 
-    take.when.append((asked, lambda: take.engine.answer(UserAnswer(Choice.STOP))))
+    take.when.append((asked, lambda: take.engine.answer(UserAnswer(UserChoice.STOP))))
     finished = take()
-    cluster.lab.do("thaw", host)
-    assert finished.ending is Ending.CANCELLED, finished.sentence
+    cluster.lab.run_action("thaw", host)
+    assert finished.ending is Ending.CANCELLED, finished.message
     after = sets(cluster, made)
     if len(after) == before:
-        assert "Nothing of it was left behind" in finished.sentence
+        assert "Nothing of it was left behind" in finished.message
     else:
-        assert not after[0].complete
-        assert all(file.name in finished.sentence for file in after[0].files)
-    script = ("pgrep", "-f", f"[s]napshot save {made.decided.folder}")
+        assert not after[0].is_complete
+        assert all(file.name in finished.message for file in after[0].files)
+    script = ("pgrep", "-f", f"[s]napshot save {made.decision.directory}")
     assert cluster.cluster.runner(host).run(script, timeout=GIVE_UP).status == 1
 
 
@@ -173,11 +173,11 @@ def test_cancelled(cluster: Watched, tmp_path: Path) -> None:
 def test_a_member_that_went_down_after_the_plan(cluster: Watched, tmp_path: Path) -> None:
     made = plan(cluster)
     before = len(sets(cluster, made))
-    cluster.lab.do("stop", made.decided.host)
-    cluster.until(lambda seen: not seen.member(made.decided.host).well)
+    cluster.lab.run_action("stop", made.decision.host)
+    cluster.until(lambda seen: not seen.member(made.decision.host).is_healthy)
     finished = Run(cluster, made, Journal(tmp_path / "journal"))()
     assert finished.ending is Ending.REFUSED
-    assert made.decided.host in finished.sentence and "is unhealthy" in finished.sentence
+    assert made.decision.host in finished.message and "is unhealthy" in finished.message
     assert len(sets(cluster, made)) == before
 
 
@@ -186,22 +186,24 @@ def test_without_the_api_the_script_refuses_and_it_is_put_into_words(
     cluster: Watched, tmp_path: Path
 ) -> None:
     cluster.healthy()
-    cluster.lab.do("api-down")
+    cluster.lab.run_action("api-down")
     seen = cluster.until(lambda seen: seen.view.api.problem is not None)
-    layout_of = cluster.cluster.layout_of
+    layout_of = cluster.cluster.get_layout
     name = f"backup-live-{secrets.token_hex(4)}"
-    made = backup.plan(seen.view, layout_of, cluster.cluster.backup_locations, procedure_id=name, now=0.0)
+    made = backup_plan.plan_backup(
+        seen.view, layout_of, cluster.cluster.backup_locations, procedure_id=name, now=0.0
+    )
     assert any("could not be checked" in reason for reason in made.reasons)
     take = Run(cluster, made, Journal(tmp_path / "journal"))
 
     def failed(event: Event) -> bool:
         return isinstance(event, StepChanged) and event.state is StepState.FAILED
 
-    take.when.append((failed, lambda: take.engine.answer(UserAnswer(Choice.STOP))))
+    take.when.append((failed, lambda: take.engine.answer(UserAnswer(UserChoice.STOP))))
     before = len(sets(cluster, made))
     finished = take()
     assert finished.ending is Ending.FAILED
-    assert "could not ask the API about the operator etcd" in finished.sentence
+    assert "could not ask the API about the operator etcd" in finished.message
     assert len(sets(cluster, made)) == before
 
 
@@ -240,7 +242,7 @@ print(engine.run(), flush=True)
 @pytest.mark.long
 def test_killed_in_the_middle_and_resumed(cluster: Watched, tmp_path: Path) -> None:
     planned = plan(cluster)
-    host, before = planned.decided.host, len([s for s in sets(cluster, planned) if s.complete])
+    host, before = planned.decision.host, len([s for s in sets(cluster, planned) if s.is_complete])
     name = f"backup-live-{secrets.token_hex(4)}"
     words = [str(cluster.lab.directory), str(tmp_path), name, host]
     child = subprocess.Popen(
@@ -254,27 +256,27 @@ def test_killed_in_the_middle_and_resumed(cluster: Watched, tmp_path: Path) -> N
     try:
         until(lambda: _begun(journal) or child.poll() is not None)
         assert child.poll() is None, child.stdout and child.stdout.read()
-        assert journal.read(name).alive
+        assert journal.read_run(name).is_alive
     finally:
         os.kill(child.pid, signal.SIGKILL)
         said, _ = child.communicate()
     assert "Traceback" not in said, said
-    left = journal.read(name)
-    assert left.resumable and left.last_step is not None and left.last_step.key == "take"
-    made = resume(left)
-    cluster.lab.do("thaw", host)
+    left = journal.read_run(name)
+    assert left.is_resumable and left.last_step is not None and left.last_step.key == "take"
+    made = rebuild_for_resume(left)
+    cluster.lab.run_action("thaw", host)
     cluster.healthy()
     again = Run(cluster, made, journal)
     finished = again()
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert not any(isinstance(e, StepChanged) and Choice.GO in e.choices for e in again.events)
-    assert len([s for s in sets(cluster, made) if s.complete]) == before + 1
-    commands = [e for e in journal.read(name).entries if e.kind == "command"]
+    assert finished.ending is Ending.DONE, finished.message
+    assert not any(isinstance(e, StepChanged) and UserChoice.PROCEED in e.choices for e in again.events)
+    assert len([s for s in sets(cluster, made) if s.is_complete]) == before + 1
+    commands = [e for e in journal.read_run(name).entries if e.kind == "command"]
     assert len(commands) == 1
 
 
 def _begun(journal: Journal) -> bool:
-    return any(e.kind == "started" for e in journal.entries())
+    return any(e.kind == "started" for e in journal.iter_entries())
 
 
 STORES = """
@@ -344,9 +346,9 @@ def test_the_same_in_every_place(lab: Lab, tmp_path: Path, monkeypatch: pytest.M
         }
     finally:
         server.stop()
-    assert finished.ending is Ending.DONE and not take.failed, (finished.sentence, take.failed)
+    assert finished.ending is Ending.DONE and not take.failed, (finished.message, take.failed)
     for place in ("here", "in “outside”", "in “nginx”", "in “bucket”", "in “sealed”"):
-        assert place in finished.sentence
+        assert place in finished.message
     here, folder = digests(ground.kept(stamp), stamp), f"lab/{stamp}-{HOST}"
     at_nginx = files / "data/repository/etcd" / folder
     assert here == {path.name: sha256(path.read_bytes()) for path in at_nginx.iterdir()}
@@ -360,10 +362,10 @@ def test_the_same_in_every_place(lab: Lab, tmp_path: Path, monkeypatch: pytest.M
     assert here == {name: sha256(data) for name, data in opened.items()}
     assert {path.stat().st_mode & 0o777 for path in sealed.rglob("*.*")} == {0o600}
     assert known.manifest is not None
-    proven = {copy.place.label for copy in known.copies if copy.proven}
+    proven = {copy.location.label for copy in known.copies if copy.is_verified}
     # nginx takes and gives, and tells no list: what it has is in the manifest alone.
     assert proven == {HOST, "here", "outside", "bucket", "sealed"}
-    assert {copy.place for copy in known.manifest.copies} == {*proven, "nginx"}
+    assert {copy.location_name for copy in known.manifest.copies} == {*proven, "nginx"}
 
 
 def sha256(data: bytes) -> str:

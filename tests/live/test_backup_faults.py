@@ -18,19 +18,17 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.local_files import BLOCK, PART
+from etcdtui.local_files import BLOCK_BYTES, PART_SUFFIX
 from etcdtui.model.backups.locations import LocationKind
-from etcdtui.model.backups.manifest import SUFFIX
-from etcdtui.model.cluster.backup_inventory import last_proven
-from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup import plan as backup
-from etcdtui.procedures.backup import upload_plan as upload
-from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
+from etcdtui.procedures.backup import backup_plan, manifests, upload_plan
+from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Event, Finished, Progress
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.reports.run_text import in_a_line
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.remote.command_wrapping import END
+from etcdtui.procedures.reports.run_text import format_run_summary
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.remote.command_wrapping import END_MARKER
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.nexus import NexusStore
 from tests.live.backing import HOST, ROOT, STORE, Ground, Take, at, digests
@@ -56,7 +54,7 @@ def first(ground: Ground) -> str:
     """The stamp of a backup that is proven and everywhere."""
     take = ground.take()
     finished = take()
-    assert finished.ending is Ending.DONE, finished.sentence
+    assert finished.ending is Ending.DONE, finished.message
     ground.whole(take.stamp)
     return take.stamp
 
@@ -64,7 +62,7 @@ def first(ground: Ground) -> str:
 @pytest.fixture
 def drop(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """The file with the offset at which transfers stall. Progress is told after each block."""
-    monkeypatch.setattr("etcdtui.local_files._OFTEN", 0.0)
+    monkeypatch.setattr("etcdtui.local_files._PROGRESS_INTERVAL", 0.0)
     yield ground.folder / "drop"
     (ground.folder / "drop").unlink(missing_ok=True)
 
@@ -73,7 +71,7 @@ def _has_stalled(event: Event, drop: Path) -> bool:
     """The last bytes are held back if they might begin the marker that ends a command's output."""
     if not isinstance(event, Progress) or event.step != "bring" or not event.total:
         return False
-    return (event.measured or 0) > int(drop.read_text()) - len(END)
+    return (event.measured_bytes or 0) > int(drop.read_text()) - len(END_MARKER)
 
 
 def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground, drop: Path) -> None:
@@ -86,15 +84,15 @@ def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground, drop: Path) -
 
     def cut() -> None:
         event = next(e for e in reversed(take.events) if isinstance(e, Progress) and e.total)
-        assert event.measured is not None and event.total is not None
-        drops.append((event.measured, event.total))
+        assert event.measured_bytes is not None and event.total is not None
+        drops.append((event.measured_bytes, event.total))
         if len(drops) < 3:
             drop.write_text(str(_until(event.total, shares[len(drops)])))
             take.when.append((stands, cut))
         else:
             drop.unlink()
-        ground.lab.do("stop-ssh", HOST)
-        ground.lab.do("start-ssh", HOST)
+        ground.lab.run_action("stop-ssh", HOST)
+        ground.lab.run_action("start-ssh", HOST)
 
     def arm() -> None:
         snapshot = max(ground.on_host.glob("snapshot_*.db"), key=lambda path: path.name)
@@ -102,15 +100,15 @@ def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground, drop: Path) -
 
     take.when += [(at("bring", StepState.RUNNING), arm), (stands, cut)]
     finished = take()
-    assert finished.ending is Ending.DONE, (finished.sentence, drops)
+    assert finished.ending is Ending.DONE, (finished.message, drops)
     assert len(drops) == 3
     bring = [
         e for e in take.events if isinstance(e, Progress) and e.step == "bring" and e.total == drops[0][1]
     ]
-    told = [e.measured or 0 for e in bring]
+    told = [e.measured_bytes or 0 for e in bring]
     for came, _ in drops:
         after = told[told.index(came) :]
-        assert min(after) >= came // BLOCK * BLOCK, "it began anew"
+        assert min(after) >= came // BLOCK_BYTES * BLOCK_BYTES, "it began anew"
     assert any("Trying again in" in e.awaiting for e in bring)
     ground.whole(take.stamp)
 
@@ -121,43 +119,45 @@ def _until(total: int, share: float) -> int:
 
 def test_a_snapshot_that_changes_while_it_is_fetched(ground: Ground, first: str, drop: Path) -> None:
     take = ground.take()
-    before = last_proven(ground.cluster.look_at_places(GIVE_UP))
+    before = find_latest_verified_backup(ground.cluster.refresh_backup_listings(GIVE_UP))
 
     def change() -> None:
         with (ground.on_host / f"snapshot_{take.stamp}.db").open("r+b") as file:
             file.seek(9000)
             file.write(b"changed under us")
         drop.unlink()
-        ground.lab.do("stop-ssh", HOST)
-        ground.lab.do("start-ssh", HOST)
+        ground.lab.run_action("stop-ssh", HOST)
+        ground.lab.run_action("start-ssh", HOST)
 
     take.when += [
-        (at("bring", StepState.RUNNING), lambda: drop.write_text(str(5 * BLOCK))),
+        (at("bring", StepState.RUNNING), lambda: drop.write_text(str(5 * BLOCK_BYTES))),
         (lambda event: _has_stalled(event, drop), change),
     ]
     finished = take()
     assert finished.ending is Ending.FAILED
-    assert "changed while it was being fetched" in finished.sentence
-    known = [b for b in ground.cluster.look_at_places(GIVE_UP).known_backups if b.stamp == take.stamp]
-    assert known and not any(b.proven for b in known)
+    assert "changed while it was being fetched" in finished.message
+    known = [
+        b for b in ground.cluster.refresh_backup_listings(GIVE_UP).known_backups if b.stamp == take.stamp
+    ]
+    assert known and not any(b.is_verified for b in known)
     assert not list(ground.kept(take.stamp).glob("*.db"))
-    assert not list(ground.on_host.glob(f"*{take.stamp}{SUFFIX}"))
+    assert not list(ground.on_host.glob(f"*{take.stamp}{MANIFEST_SUFFIX}"))
     assert not list((ground.store / "lab").glob(f"{take.stamp}*"))
-    after = last_proven(ground.cluster.view())
+    after = find_latest_verified_backup(ground.cluster.view())
     assert before is not None and after is not None and after.stamp == before.stamp
 
 
 def test_a_full_disk_on_the_host(ground: Ground) -> None:
     made = ground.plan()
-    ground.lab.do("fill-disk", HOST)
+    ground.lab.run_action("fill-disk", HOST)
     try:
         finished = ground.take(made)()
-        assert finished.ending is Ending.REFUSED and f"on {HOST} only 0B are free" in finished.sentence
+        assert finished.ending is Ending.REFUSED and f"on {HOST} only 0B are free" in finished.message
         with pytest.raises(NotAllowed, match=f"on {HOST} only 0B are free"):
             ground.operations.plan(BackupRequest(HOST))
     finally:
-        ground.lab.do("free-disk", HOST)
-        ground.cluster.look_again(GIVE_UP)
+        ground.lab.run_action("free-disk", HOST)
+        ground.cluster.refresh_view(GIVE_UP)
 
 
 def test_a_disk_of_the_host_that_is_full_after_a_while(ground: Ground, first: str) -> None:
@@ -167,22 +167,22 @@ def test_a_disk_of_the_host_that_is_full_after_a_while(ground: Ground, first: st
     finished = ground.take()()
     full.unlink()
     assert finished.ending is Ending.FAILED
-    assert f"on {HOST} takes no file so large" in finished.sentence, finished.sentence
+    assert f"on {HOST} takes no file so large" in finished.message, finished.message
     assert sorted(ground.on_host.glob("*")) == before
 
 
 def test_a_full_disk_here_and_room_made_afterwards(ground: Ground) -> None:
     def limit() -> None:
-        resource.setrlimit(resource.RLIMIT_FSIZE, (6 * BLOCK, 6 * BLOCK))
+        resource.setrlimit(resource.RLIMIT_FSIZE, (6 * BLOCK_BYTES, 6 * BLOCK_BYTES))
 
     done = ground.etcdtui("backup", "--host", HOST, "--yes", preexec_fn=limit)
     assert done.returncode == 2, done.stdout + done.stderr
     assert "File too large" in done.stdout and "Make room there and try again." in done.stdout
-    run = ground.journal.runs("lab")[0]
+    run = ground.journal.list_runs("lab")[0]
     assert f"etcdtui --config {ground.config} resume {run.id}" in done.stderr
-    part = next(ground.here.rglob(f"*.db{PART}"))
-    stamp = part.name[len("snapshot_") : -len(f".db{PART}")]
-    assert part.stat().st_size == 6 * BLOCK and not ground.backup(stamp).proven
+    part = next(ground.here.rglob(f"*.db{PART_SUFFIX}"))
+    stamp = part.name[len("snapshot_") : -len(f".db{PART_SUFFIX}")]
+    assert part.stat().st_size == 6 * BLOCK_BYTES and not ground.backup(stamp).is_verified
     again = ground.etcdtui("resume", run.id, "--yes")
     assert again.returncode == 0, again.stdout + again.stderr
     assert (
@@ -191,7 +191,7 @@ def test_a_full_disk_here_and_room_made_afterwards(ground: Ground) -> None:
     )
     ground.whole(stamp)
     with pytest.raises(NotAllowed, match="is done: "):
-        ground.operations.interruption(run.id)
+        ground.operations.get_interruption(run.id)
 
 
 def test_stores_that_fail(ground: Ground, first: str, tmp_path: Path) -> None:
@@ -201,12 +201,14 @@ def test_stores_that_fail(ground: Ground, first: str, tmp_path: Path) -> None:
         ca = str(certificate / "crt")
 
         def opened() -> NexusStore:
-            return NexusStore("nexus", url, login=LOGIN, ca=ca, silence=1.0)
+            return NexusStore("nexus", url, login=LOGIN, ca=ca, stall_timeout=1.0)
 
         locations = ground.cluster.backup_locations
-        stamp = max(path.name for path in ground.here.iterdir() if list(path.glob(f"*{SUFFIX}")))[:17]
+        stamp = max(path.name for path in ground.here.iterdir() if list(path.glob(f"*{MANIFEST_SUFFIX}")))[
+            :17
+        ]
         files = digests(ground.kept(stamp), stamp)
-        _, manifest = manifests.kept(ground.kept(stamp))
+        _, manifest = manifests.load_manifest(ground.kept(stamp))
         handler.size = manifest.snapshot.size
         ground.cluster.backup_locations = replace(
             locations, stores=(*locations.stores, ConfiguredStore("nexus", opened))
@@ -217,10 +219,10 @@ def test_stores_that_fail(ground: Ground, first: str, tmp_path: Path) -> None:
                 handler.faults.clear()
                 handler.faults.update(fault)
                 take = _upload(ground, stamp)
-                take.stuck = Choice.SKIP
+                take.stuck = UserChoice.SKIP
                 finished = take()
                 said[str(next(iter(fault.items())))] = take.failed[0]
-                assert finished.ending is Ending.DONE and "It is NOT in “nexus”;" in finished.sentence
+                assert finished.ending is Ending.DONE and "It is NOT in “nexus”;" in finished.message
                 assert digests(ground.kept(stamp), stamp) == files
                 if "lie" in fault:
                     assert not handler.objects
@@ -228,7 +230,7 @@ def test_stores_that_fail(ground: Ground, first: str, tmp_path: Path) -> None:
             handler.objects.clear()
             take = _upload(ground, stamp)
             finished = take()
-            assert finished.ending is Ending.DONE and "and in “nexus”" in finished.sentence, finished.sentence
+            assert finished.ending is Ending.DONE and "and in “nexus”" in finished.message, finished.message
             names = {name.rpartition("/")[2]: data for name, data in handler.objects.items()}
             there = {name: hashlib.sha256(data).hexdigest() for name, data in names.items()}
             assert there == digests(ground.kept(stamp), stamp) and len(there) == 3
@@ -241,7 +243,7 @@ def test_stores_that_fail(ground: Ground, first: str, tmp_path: Path) -> None:
 
 
 def _upload(ground: Ground, stamp: str) -> Take:
-    made = upload.plan(
+    made = upload_plan.plan_upload(
         ground.cluster.backup_locations,
         ground.backup(stamp),
         ["nexus"],
@@ -267,11 +269,11 @@ def test_two_on_one_machine(ground: Ground) -> None:
 def test_two_at_the_same_instant_on_one_host(ground: Ground, tmp_path: Path) -> None:
     """As from two machines that know nothing of each other."""
     view = ground.watch.healthy().view
-    layout_of, locations = ground.cluster.layout_of, ground.cluster.backup_locations
+    layout_of, locations = ground.cluster.get_layout, ground.cluster.backup_locations
     takes = [
         Take(
             ground,
-            backup.plan(
+            backup_plan.plan_backup(
                 view, layout_of, locations, procedure_id=f"backup-{secrets.token_hex(4)}", now=0, host=HOST
             ),
             journal=journal,
@@ -284,20 +286,20 @@ def test_two_at_the_same_instant_on_one_host(ground: Ground, tmp_path: Path) -> 
         thread.start()
     for thread in threads:
         thread.join(120)
-    assert len(ended) == 2 and all(finished.sentence for finished in ended)
+    assert len(ended) == 2 and all(finished.message for finished in ended)
     assert {finished.ending for finished in ended} <= set(Ending) - {Ending.CANCELLED}
     _nothing_is_mixed(ground)
 
 
 def _nothing_is_mixed(ground: Ground) -> None:
     """Whatever is called proven is what its manifest says, in every place."""
-    view = ground.cluster.look_at_places(GIVE_UP)
-    proven = [copy for b in view.known_backups for copy in b.copies if copy.proven]
+    view = ground.cluster.refresh_backup_listings(GIVE_UP)
+    proven = [copy for b in view.known_backups for copy in b.copies if copy.is_verified]
     assert proven
     for copy in proven:
         assert copy.manifest is not None and copy.manifest.resources is not None
-        in_store = copy.place.kind is LocationKind.STORE
-        folder = ground.store / copy.set.directory if in_store else Path(copy.set.directory)
+        in_store = copy.location.kind is LocationKind.STORE
+        folder = ground.store / copy.file_set.directory if in_store else Path(copy.file_set.directory)
         for file in (copy.manifest.snapshot, copy.manifest.resources):
             if (folder / file.name).exists():  # the list may be older than what was thinned out
                 assert hashlib.sha256((folder / file.name).read_bytes()).hexdigest() == file.sha256
@@ -324,8 +326,8 @@ Kill({where!r}, {when}, {after})
 
 # The step that dies, what is called there, at which call, and whether before or after it.
 DEATHS = [
-    ("take", "etcdtui.remote.jobs:start", 1, False),
-    ("take", "etcdtui.remote.jobs:start", 1, True),
+    ("take", "etcdtui.remote.background_jobs:start", 1, False),
+    ("take", "etcdtui.remote.background_jobs:start", 1, True),
     ("verify", "etcdtui.procedures.backup.verify_on_host:prove", 1, False),
     ("bring", "etcdtui.local_files:Landing.write", 5, True),
     ("bring", "etcdtui.local_files:Landing.settle", 2, False),
@@ -333,7 +335,7 @@ DEATHS = [
     (f"store {STORE}", "etcdtui.local_files:Landing.settle", 1, True),
     ("manifest", "etcdtui.procedures.backup.manifests:place_on_host", 1, True),
     ("thin", "pathlib:Path.unlink", 1, True),
-    ("verdict", "etcdtui.procedures.backup.plan:safe_to_take_one_down", 1, False),
+    ("verdict", "etcdtui.procedures.backup.backup_plan:safe_to_take_one_down", 1, False),
 ]
 
 
@@ -343,21 +345,23 @@ def test_killed_in_every_phase_and_started_again(ground: Ground, first: str) -> 
     for number, (step, where, when, after) in enumerate(DEATHS):
         done = ground.etcdtui(*words, child=KILL.format(where=where, when=when, after=after))
         assert done.returncode == -signal.SIGKILL, (step, done.stdout, done.stderr)
-        run = ground.journal.runs("lab")[0]
-        assert run.resumable and run.last_step is not None and run.last_step.key == step
-        assert "  interrupted  " in in_a_line(run)
-        (left,) = ground.operations.interrupted()
+        run = ground.journal.list_runs("lab")[0]
+        assert run.is_resumable and run.last_step is not None and run.last_step.key == step
+        assert "  interrupted  " in format_run_summary(run)
+        (left,) = ground.operations.list_interrupted_runs()
         assert left.id == run.id
-        assert f"at “{run.last_step.title}”" in left.sentence
+        assert f"at “{run.last_step.title}”" in left.message
         if step == "take":
-            began = "never began" not in left.truth
-            assert left.truth.startswith("Its command") and began is after, left.truth
+            began = "never began" not in left.current_state
+            assert left.current_state.startswith("Its command") and began is after, left.current_state
         else:
             begun = f"“{run.last_step.title}” had begun. Its result is checked before the run continues."
-            assert left.truth == begun or left.truth.startswith("The last thing known: "), left.truth
+            assert left.current_state == begun or left.current_state.startswith("The last thing known: "), (
+                left.current_state
+            )
             stamp = stamp or _stamp(run)
             keys = [planned.key for planned in run.steps]
-            proven = {copy.place.label for copy in _copies(ground, stamp) if copy.proven}
+            proven = {copy.location.label for copy in _copies(ground, stamp) if copy.is_verified}
             wanted = {"here"} if keys.index(step) > keys.index("prove") else set()
             # On its host it lies beside a manifest too, once that is there or can be told from the one here.
             wanted |= {STORE} if step in {"thin", "verdict"} else set()
@@ -367,7 +371,7 @@ def test_killed_in_every_phase_and_started_again(ground: Ground, first: str) -> 
             mentioned = ground.etcdtui("backup", "--host", "nobody", "--json")
             assert mentioned.returncode == 64 and "There is no host nobody" in mentioned.stderr
             line = mentioned.stderr.splitlines()[0]
-            assert left.sentence.partition(" ago")[0][:-4] in line
+            assert left.message.partition(" ago")[0][:-4] in line
             assert f"etcdtui --config {ground.config} resume {run.id}" in line
         words = ("resume", "--yes", "--json")
         for old in (ground.here).glob("*/*"):
@@ -377,7 +381,7 @@ def test_killed_in_every_phase_and_started_again(ground: Ground, first: str) -> 
     assert done.returncode == 0, done.stdout + done.stderr
     last = json.loads(done.stdout.splitlines()[-1])
     assert (last["event"], last["ending"]) == ("finished", "done")
-    run = ground.journal.runs("lab")[0]
+    run = ground.journal.list_runs("lab")[0]
     assert run.ending is Ending.DONE
     taken = {path.name for path in ground.on_host.glob("snapshot_*.db")} - before
     assert taken == {f"snapshot_{stamp}.db"}, "it was taken more than once"
@@ -388,10 +392,10 @@ def test_killed_in_every_phase_and_started_again(ground: Ground, first: str) -> 
 
 
 def _stamp(run: Any) -> str:
-    said = next(e.text("stdout") for e in run.entries if e.kind == "ended")
-    return backup.checks.proof.stamps_in(said)[0]
+    said = next(e.get_text("stdout") for e in run.entries if e.kind == "ended")
+    return backup_plan.checks.proof.parse_stamps(said)[0]
 
 
 def _copies(ground: Ground, stamp: str) -> list[Any]:
-    view = ground.cluster.look_at_places(GIVE_UP)
+    view = ground.cluster.refresh_backup_listings(GIVE_UP)
     return [copy for found in view.known_backups if found.stamp == stamp for copy in found.copies]

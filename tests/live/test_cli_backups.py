@@ -74,11 +74,11 @@ def not_here(ground: Ground) -> Iterator[None]:
 
 @contextmanager
 def member_down(ground: Ground) -> Iterator[None]:
-    ground.lab.do("stop", "masternode3")
+    ground.lab.run_action("stop", "masternode3")
     try:
         yield
     finally:
-        ground.lab.do("start", "masternode3")
+        ground.lab.run_action("start", "masternode3")
 
 
 def kept(ground: Ground) -> str:

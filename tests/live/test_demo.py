@@ -43,18 +43,18 @@ def test_a_drill_from_its_story_to_its_debrief(tmp_path: Path) -> None:
 
 def test_demo_has_a_backup_at_once_and_its_menu_breaks_and_heals(tmp_path: Path) -> None:
     with Lab(keys=100) as lab:
-        config = clusters.load(lab.config).cluster(None)
+        config = clusters.load_config(lab.config).get_cluster(None)
 
         def list_unhealthy() -> list[str]:
-            nodes = json.loads(lab.do("status"))["nodes"]
+            nodes = json.loads(lab.run_action("status"))["nodes"]
             return [name for name, node in nodes.items() if node["etcd"] != "healthy"]
 
         with Demo(lab, config, tmp_path) as demo:
             assert list((lab.directory / "outside").rglob("snapshot_*"))
-            demo.end_backups()
-            assert not any(run.unfinished for run in Journal(tmp_path / "journal").runs(config.name))
+            demo.stop_backups()
+            assert not any(run.is_unfinished for run in Journal(tmp_path / "journal").list_runs(config.name))
             until(lambda: not list_unhealthy())
-            demo.apply("Damage a member's data")
+            demo.apply_fault("Damage a member's data")
             until(list_unhealthy)
-            demo.apply("Heal everything")
+            demo.apply_fault("Heal everything")
             until(lambda: not list_unhealthy())

@@ -34,7 +34,7 @@ def test_runaway_controller_is_named_with_resource_and_account(tmp_path):
         return next(((done.returncode, one) for one in said if one["cause"] == "write-load"), None)
 
     with Lab(keys=100) as lab:
-        lab.do("runaway", "masternode2")
+        lab.run_action("runaway", "masternode2")
         code, said = until(diagnose)
     assert (code, said["member"]) == (1, "masternode2")
     assert said["culprits"] == [

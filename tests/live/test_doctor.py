@@ -14,8 +14,8 @@ pytestmark = pytest.mark.live
 
 def test_doctor_names_the_troubles_of_a_lab_once_each(tmp_path):
     with Lab(keys=100) as lab:
-        lab.do("stop-ssh", "masternode2")
-        lab.do("no-script", "masternode3")
+        lab.run_action("stop-ssh", "masternode2")
+        lab.run_action("no-script", "masternode3")
         command = [sys.executable, "-m", "etcdtui", "doctor", "--json", "--config", lab.config]
         done = subprocess.run(
             command, env={**os.environ, "XDG_STATE_HOME": str(tmp_path)}, capture_output=True

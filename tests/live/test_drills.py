@@ -10,15 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config import clusters as config
-from etcdtui.drill.catalogue import DRILLS, M1, M2, M3, drill_of
-from etcdtui.drill.debrief import debrief
-from etcdtui.drill.definitions import Danger, Drill
+from etcdtui.config import clusters
+from etcdtui.drill.catalogue import DRILLS, M1, M2, M3, find_drill
+from etcdtui.drill.debrief import evaluate_drill
+from etcdtui.drill.definitions import Drill, Mistake
 from etcdtui.drill.observer import ObservedCluster
 from etcdtui.drill.run import DrillSession
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.member_removal import mark_verdict
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.advice.member_removal import assess_member_removal
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.monitoring import Cluster
@@ -26,11 +26,11 @@ from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.replace.death_evidence import signs_of
-from etcdtui.procedures.replace.plan import ReplaceRequest
+from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, Ending
+from etcdtui.procedures.states import Ending, UserChoice
 from tests.live.guiding import plan_on_fresh_data, willing
 from tests.live.labs import Lab
 from tests.live.repairing import repair_of
@@ -50,30 +50,35 @@ class Played:
         self.drill = scene.drill
         self.operations = Operations(cluster, state)
         self.journal = Journal(state / "journal")
-        self.witness = ObservedCluster(cluster, scene.noted)
+        self.witness = ObservedCluster(cluster, scene.record_diagnosis)
 
     def until(self, true: Callable[[ClusterView], bool]) -> ClusterView:
         view = self.cluster.wait(true, GIVE_UP)
-        assert true(view), (judge(view).sentence, [r.state for r in judge(view).members])
+        assert true(view), (
+            assess_cluster_health(view).summary,
+            [r.state for r in assess_cluster_health(view).members],
+        )
         return view
 
     def member(self, name: str) -> int:
-        return next(r.member.id for r in judge(self.cluster.view()).members if r.member.name == name)
+        return next(
+            r.member.id for r in assess_cluster_health(self.cluster.view()).members if r.member.name == name
+        )
 
     def cause(self, name: str) -> None:
         """Ask until the right cause is named."""
-        self.until(lambda view: any(r.member.name == name for r in judge(view).members))
+        self.until(lambda view: any(r.member.name == name for r in assess_cluster_health(view).members))
 
         def named() -> bool:
-            self.witness.examine(self.member(name), lambda probe: None)
-            return self.scene.examined[-1].cause in self.drill.causes[name]
+            self.witness.probe_member(self.member(name), lambda probe: None)
+            return self.scene.diagnoses[-1].cause in self.drill.causes[name]
 
-        until(named, lambda: (name, self.scene.examined[-1]))
+        until(named, lambda: (name, self.scene.diagnoses[-1]))
 
     def well(self, nodes: int) -> None:
         def true(view: ClusterView) -> bool:
-            health = judge(view)
-            return health.level is Level.HEALTHY and health.quorum.voters == nodes
+            health = assess_cluster_health(view)
+            return health.level is HealthLevel.HEALTHY and health.quorum.voters == nodes
 
         self.until(true)
 
@@ -82,7 +87,7 @@ class Played:
         ids = [self.member(name) for name in names]
         self.until(lambda view: all(_dead(view, one) for one in ids))
         finished = self.walk(plan_on_fresh_data(self.cluster, self.operations, ReplaceRequest(ids[0], ids)))
-        assert finished.ending is Ending.DONE, finished.sentence
+        assert finished.ending is Ending.DONE, finished.message
 
     def repair_of(self, name: str) -> Procedure:
         return repair_of(self.cluster, self.operations, name)
@@ -94,25 +99,25 @@ class Played:
         def answer(event: Event) -> None:
             if not isinstance(event, StepChanged):
                 return
-            step = made.step(event.step)
+            step = made.get_step(event.step)
             if (
                 isinstance(step.action, ManualTask)
                 and step.key == "host"
-                and "build-node" in self.drill.hands
+                and "build-node" in self.drill.expected_actions
             ):
                 with suppress(NotAllowed):  # it is built already
-                    self.scene.hand(f"build-node {M3}")
+                    self.scene.run_manual_action(f"build-node {M3}")
             by_itself = (
                 isinstance(step.action, ManualTask)
                 and step.key != "backup"
-                and Choice.GO not in event.choices
+                and UserChoice.PROCEED not in event.choices
             )
-            if not event.choices or (by_itself and Choice.WAIT not in event.choices):
+            if not event.choices or (by_itself and UserChoice.WAIT not in event.choices):
                 return
-            said = willing(made, event, next(tries) if Choice.RETRY in event.choices else 0)
-            if said.choice is Choice.NO and made.kind != "replace":
-                said = UserAnswer(Choice.GO, step.gate.phrase, event.step)
-            if said.choice is Choice.RETRY:
+            said = willing(made, event, next(tries) if UserChoice.RETRY in event.choices else 0)
+            if said.choice is UserChoice.NO and made.kind != "replace":
+                said = UserAnswer(UserChoice.PROCEED, step.gate.phrase, event.step)
+            if said.choice is UserChoice.RETRY:
                 time.sleep(1)
             engine.answer(said)
 
@@ -121,19 +126,19 @@ class Played:
 
     def end(self) -> None:
         """The goal, judged as the program judges it."""
-        facts = self.scene.facts()
-        told = debrief(self.drill, facts)
-        assert told.reached, (told.outcome, facts)
+        facts = self.scene.collect_facts()
+        told = evaluate_drill(self.drill, facts)
+        assert told.goal_reached, (told.outcome, facts)
         # The guide was walked in haste, without its backup: that is told, and nothing else.
-        hasty = {Danger.NO_BACKUP} if "replace" in self.drill.needs else set()
-        assert set(told.walked_into) == hasty and not told.needless, told
-        assert facts.state.keys is not None and facts.state.keys.same
+        hasty = {Mistake.NO_BACKUP} if "replace" in self.drill.expected_procedures else set()
+        assert set(told.mistakes_made) == hasty and not told.unnecessary_steps, told
+        assert facts.state.keys is not None and facts.state.keys.is_unchanged
 
 
 def _dead(view: ClusterView, target: int) -> bool:
-    row = judge(view).member(target)
-    signs = signs_of(view, row.member) if row else ()
-    return len({sign.source for sign in signs}) >= 2 and all(sign.dead for sign in signs)
+    row = assess_cluster_health(view).find_member(target)
+    signs = collect_view_evidence(view, row.member) if row else ()
+    return len({sign.source for sign in signs}) >= 2 and all(sign.is_down for sign in signs)
 
 
 @contextmanager
@@ -144,11 +149,11 @@ def played(
         pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     state = tmp_path / "etcdtui"
-    with Lab(nodes=drill.nodes, keys=300, pace=0.3, etcd_dir=folder) as lab:
-        chosen = config.load(lab.config).cluster(None)
+    with Lab(nodes=drill.node_count, keys=300, pace=0.3, etcd_dir=folder) as lab:
+        chosen = clusters.load_config(lab.config).get_cluster(None)
         scene = DrillSession(drill, lab, chosen, state)
-        scene.set(lambda line: None)
-        scene.begin()
+        scene.prepare(lambda line: None)
+        scene.start()
         cluster = Cluster(chosen, state)
         cluster.start()
         try:
@@ -169,8 +174,8 @@ def walked(play: Played) -> None:
 def by_hand(*words: str) -> Callable[[Played], None]:
     def way(play: Played) -> None:
         for word in words:
-            play.scene.hand(word)
-        play.well(play.drill.nodes)
+            play.scene.run_manual_action(word)
+        play.well(play.drill.node_count)
 
     return way
 
@@ -181,20 +186,20 @@ def by_repair(*names: str) -> Callable[[Played], None]:
     def way(play: Played) -> None:
         for name in names:
             finished = play.walk(play.repair_of(name))
-            assert finished.ending is Ending.DONE, finished.sentence
-        play.well(play.drill.nodes)
-        assert not play.scene.facts().hands
+            assert finished.ending is Ending.DONE, finished.message
+        play.well(play.drill.node_count)
+        assert not play.scene.collect_facts().manual_actions
 
     return way
 
 
 def by_the_guide(play: Played) -> None:
-    play.replace(*sorted(play.drill.lost))
+    play.replace(*sorted(play.drill.lost_members))
 
 
 def the_slow_one_stays(play: Played) -> None:
     slow = play.member(M2)
-    assert not mark_verdict(play.cluster.view(), slow, (slow,)).allowed
+    assert not assess_member_removal(play.cluster.view(), slow, (slow,)).allowed
     assert play.walk(play.repair_of(M3)).ending is Ending.DONE
     by_hand(f"fast {M2}")(play)
 
@@ -205,23 +210,23 @@ def the_newest_data_first(play: Played) -> None:
 
 
 def by_a_restore(play: Played) -> None:
-    looked = play.operations.look_for_restore()
+    looked = play.operations.survey_for_restore()
     finished = play.walk(play.operations.plan(RestoreRequest(looked)))
-    assert finished.ending is Ending.DONE, finished.sentence
+    assert finished.ending is Ending.DONE, finished.message
 
 
 def by_a_restore_and_new_masters(play: Played) -> None:
     by_a_restore(play)
     for name in (M2, M3):
         with suppress(NotAllowed):  # the restore has deleted it
-            play.scene.hand(f"delete-node {name}")
-        play.scene.hand(f"build-node {name}")
+            play.scene.run_manual_action(f"delete-node {name}")
+        play.scene.run_manual_action(f"build-node {name}")
 
     def joined() -> bool:
-        play.scene.hand("approve-csrs")
-        return not play.scene.state(keys=False).lacks_but_keys(3)
+        play.scene.run_manual_action("approve-csrs")
+        return not play.scene.read_state(compare_keys=False).list_unmet_goals_except_keys(3)
 
-    until(joined, play.scene.state)
+    until(joined, play.scene.read_state)
 
 
 WAYS: dict[str, Callable[[Played], None]] = {
@@ -268,10 +273,10 @@ def test_a_drill_that_is_given_up_is_told_by_what_it_lacks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever asks for the wrong member to be replaced is refused, and gives up."""
-    with played(drill_of("second-trouble"), None, tmp_path, monkeypatch) as play:
+    with played(find_drill("second-trouble"), None, tmp_path, monkeypatch) as play:
         play.cause(M3)
         with pytest.raises(NotAllowed):
             play.operations.plan(ReplaceRequest(play.member(M2)))
-        told = debrief(play.drill, play.scene.facts())
-        assert not told.reached and "2 of 3 members healthy" in told.outcome
-        assert any(Cause.PROCESS_ENDED.value in line for line in told.causes)
+        told = evaluate_drill(play.drill, play.scene.collect_facts())
+        assert not told.goal_reached and "2 of 3 members healthy" in told.outcome
+        assert any(Cause.PROCESS_EXITED.value in line for line in told.causes)

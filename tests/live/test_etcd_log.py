@@ -22,7 +22,7 @@ def test_watching_writes_nothing_into_etcds_log(version: str, tmp_path: Path) ->
 
         def often(seen: Seen) -> bool:
             for endpoint in seen.view.endpoints:
-                looked.setdefault(endpoint.url, set()).add(endpoint.reads.at)
+                looked.setdefault(endpoint.url, set()).add(endpoint.reads.read_at)
             return len(looked) == 3 and all(len(times) > LOOKS for times in looked.values())
 
         watch.until(often)

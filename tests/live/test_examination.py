@@ -10,8 +10,16 @@ from pathlib import Path
 import pytest
 
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.diagnosis.report import Advice, Case, Cause, Examination, Outcome, Sure, examine
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.report import (
+    Cause,
+    Confidence,
+    DiagnosisReport,
+    LayerStatus,
+    RecommendedAction,
+    ReplacementScenario,
+    diagnose_member,
+)
 from tests.live.labs import Lab
 from tests.live.watched import Seen, Watched, watched
 from tests.waiting import GIVE_UP, until
@@ -54,23 +62,23 @@ def old_cluster(old_lab: Lab, tmp_path: Path) -> Iterator[Watched]:
         watch.heal()
 
 
-def look(cluster: Watched, name: str) -> Examination:
+def look(cluster: Watched, name: str) -> DiagnosisReport:
     """One examination, which ends by itself, whatever hangs."""
     member_id = cluster.look().member(name).member.id
-    heard: list[Probe] = []
-    probe = cluster.cluster.examine(member_id, heard.append)
+    heard: list[MemberProbeResult] = []
+    probe = cluster.cluster.probe_member(member_id, heard.append)
     assert heard[-1] is probe or heard[-1] == probe
-    assert not heard[0].complete and probe.complete
-    return examine(cluster.cluster.view(), member_id, probe)
+    assert not heard[0].is_complete and probe.is_complete
+    return diagnose_member(cluster.cluster.view(), member_id, probe)
 
 
-def look_until(cluster: Watched, name: str, true: Callable[[Examination], bool]) -> Examination:
+def look_until(cluster: Watched, name: str, true: Callable[[DiagnosisReport], bool]) -> DiagnosisReport:
     """The first that is ``true``."""
     return until(lambda: seen if true(seen := look(cluster, name)) else None, lambda: look(cluster, name))
 
 
-def outcome(seen: Examination, layer: str) -> Outcome:
-    return next(found.outcome for found in seen.layers if found.name == layer)
+def outcome(seen: DiagnosisReport, layer: str) -> LayerStatus:
+    return next(found.status for found in seen.layers if found.name == layer)
 
 
 def state(*wanted: MemberState) -> Callable[[Seen], bool]:
@@ -89,57 +97,57 @@ class Hurt:
     undo: str
     noticed: Callable[[Seen], bool]
     cause: Cause
-    advice: Advice
+    advice: RecommendedAction
     words: str
     bad: str  # a layer that shows it
-    case: Case = Case.NONE
+    case: ReplacementScenario = ReplacementScenario.NONE
 
 
-AWAY = (MemberState.DOWN, MemberState.SILENT)
+AWAY = (MemberState.DOWN, MemberState.UNRESPONSIVE)
 HURTS = [
     Hurt(
         "stop",
         "start",
         state(*AWAY),
-        Cause.PROCESS_ENDED,
-        Advice.RESTART,
+        Cause.PROCESS_EXITED,
+        RecommendedAction.RESTART,
         "its kubelet is inactive",
         "Container",
     ),
-    Hurt("freeze", "thaw", state(*AWAY), Cause.FROZEN, Advice.RESTART, "is suspended", "TLS"),
+    Hurt("freeze", "thaw", state(*AWAY), Cause.FROZEN, RecommendedAction.RESTART, "is suspended", "TLS"),
     Hurt(
         "hang-start",
         "start",
         state(*AWAY),
         Cause.HUNG,
-        Advice.RESTART,
+        RecommendedAction.RESTART,
         "etcd on masternode3 hangs",
         "HTTP",
     ),
     Hurt(
         "wrong-cert",
         "right-cert",
-        state(MemberState.TLS),
-        Cause.UNTRUSTED,
-        Advice.REPAIR,
+        state(MemberState.TLS_ERROR),
+        Cause.CERTIFICATE_UNTRUSTED,
+        RecommendedAction.REPAIR,
         "is signed by an unknown authority: CN = a-stranger",
         "TLS",
     ),
     Hurt(
         "expire-cert",
         "right-cert",
-        state(MemberState.TLS),
-        Cause.EXPIRED,
-        Advice.REPAIR,
+        state(MemberState.TLS_ERROR),
+        Cause.CERTIFICATE_EXPIRED,
+        RecommendedAction.REPAIR,
         "serving certificate of masternode3 expired 1 h ago",
         "TLS",
     ),
     Hurt(
         "expire-peer-cert",
         "right-cert",
-        lambda seen: not seen.member(M3).well,
-        Cause.EXPIRED,
-        Advice.REPAIR,
+        lambda seen: not seen.member(M3).is_healthy,
+        Cause.CERTIFICATE_EXPIRED,
+        RecommendedAction.REPAIR,
         "peer certificate of masternode3 expired 1 h ago",
         "TLS",
     ),
@@ -148,37 +156,39 @@ HURTS = [
         "free-disk",
         at_once,
         Cause.DISK_FULL,
-        Advice.REPAIR,
+        RecommendedAction.REPAIR,
         "etcd disk of masternode3 is full",
         "Disk",
     ),
-    Hurt("clock-off", "clock-right", at_once, Cause.CLOCK, Advice.REPAIR, "90 s ahead", "SSH"),
+    Hurt(
+        "clock-off", "clock-right", at_once, Cause.CLOCK_SKEW, RecommendedAction.REPAIR, "90 s ahead", "SSH"
+    ),
     Hurt(
         "damage-data",
         "repair-data",
         state(*AWAY),
-        Cause.DAMAGED,
-        Advice.REPLACE,
+        Cause.DATA_DAMAGED,
+        RecommendedAction.REPLACE,
         "database corrupt",
         "Container",
-        Case.CRASH_LOOP,
+        ReplacementScenario.CRASH_LOOP,
     ),
     Hurt(
         "wipe-data",
         "unwipe-data",
         state(*AWAY),
-        Cause.WIPED,
-        Advice.REPLACE,
+        Cause.DATA_WIPED,
+        RecommendedAction.REPLACE,
         "its data was deleted",
         "Container",
-        Case.CRASH_LOOP,
+        ReplacementScenario.CRASH_LOOP,
     ),
     Hurt(
         "power-off",
         "power-on",
         lambda seen: state(*AWAY)(seen) and any(h.name == M3 and h.link.problem for h in seen.view.hosts),
         Cause.NODE_DOWN,
-        Advice.WAIT,
+        RecommendedAction.WAIT,
         "machine of masternode3 is stopped",
         "Node",
     ),
@@ -195,97 +205,104 @@ def test_the_cause_is_named(cluster: Watched, hurt: Hurt) -> None:
 
 
 def _named(cluster: Watched, hurt: Hurt) -> None:
-    cluster.lab.do(hurt.action, M3)
+    cluster.lab.run_action(hurt.action, M3)
     try:
         cluster.until(hurt.noticed)
         # Some layer may be late, or etcd starts once more before it fails: then it is looked at again.
         seen = look_until(
-            cluster, M3, lambda told: told.sure is Sure.CERTAIN and told.cause is not Cause.STARTING
+            cluster,
+            M3,
+            lambda told: told.confidence is Confidence.CERTAIN and told.cause is not Cause.STARTING,
         )
-        assert (seen.cause, seen.sure, seen.advice, seen.case) == (
+        assert (seen.cause, seen.confidence, seen.advice, seen.case) == (
             hurt.cause,
-            Sure.CERTAIN,
+            Confidence.CERTAIN,
             hurt.advice,
             hurt.case,
-        ), seen.sentence
-        assert hurt.words in seen.sentence
-        assert outcome(seen, hurt.bad) is Outcome.BAD
+        ), seen.one_line_text
+        assert hurt.words in seen.one_line_text
+        assert outcome(seen, hurt.bad) is LayerStatus.BAD
         # While this machine's own disk is slow, that is said of the others, and rightly.
-        look_until(cluster, M1, lambda told: told.cause is Cause.NOTHING)
+        look_until(cluster, M1, lambda told: told.cause is Cause.HEALTHY)
     finally:
-        cluster.lab.do(hurt.undo, M3)
+        cluster.lab.run_action(hurt.undo, M3)
 
 
 def test_all_is_well(cluster: Watched) -> None:
-    seen = look_until(cluster, M2, lambda told: told.sure is Sure.CERTAIN)
-    assert (seen.cause, seen.advice) == (Cause.NOTHING, Advice.LEAVE), seen.sentence
-    assert seen.sure is Sure.CERTAIN, seen.layers
-    assert {layer.outcome for layer in seen.layers} == {Outcome.OK}, seen.layers
+    seen = look_until(cluster, M2, lambda told: told.confidence is Confidence.CERTAIN)
+    assert (seen.cause, seen.advice) == (Cause.HEALTHY, RecommendedAction.LEAVE), seen.one_line_text
+    assert seen.confidence is Confidence.CERTAIN, seen.layers
+    assert {layer.status for layer in seen.layers} == {LayerStatus.OK}, seen.layers
 
 
 @pytest.mark.long
 def test_a_manifest_that_somebody_took_away(cluster: Watched) -> None:
-    layout = cluster.cluster.layout_of(M3)
-    manifest, aside = layout.at(f"{layout.manifests}/etcd-pod.yaml"), layout.at("/tmp/etcd-pod.yaml")
+    layout = cluster.cluster.get_layout(M3)
+    manifest, aside = (
+        layout.resolve(f"{layout.manifests}/etcd-pod.yaml"),
+        layout.resolve("/tmp/etcd-pod.yaml"),
+    )
     runner = cluster.cluster.runner(M3)
     assert runner.run(("sudo", "-n", "mv", manifest, aside), timeout=GIVE_UP).ok
     try:
         cluster.until(state(*AWAY))
         seen = look(cluster, M3)
-        assert (seen.cause, seen.advice) == (Cause.MANIFEST_AWAY, Advice.REPAIR), seen.sentence
-        assert "manifest is missing" in seen.sentence
+        assert (seen.cause, seen.advice) == (Cause.MANIFEST_MISSING, RecommendedAction.REPAIR), (
+            seen.one_line_text
+        )
+        assert "manifest is missing" in seen.one_line_text
     finally:
         assert runner.run(("sudo", "-n", "mv", aside, manifest), timeout=GIVE_UP).ok
 
 
 def test_a_restart_is_left_alone_until_its_ports_are_free(cluster: Watched) -> None:
-    cluster.lab.do("slow-start", M3)
+    cluster.lab.run_action("slow-start", M3)
     try:
         cluster.until(state(*AWAY))
-        seen = look_until(cluster, M3, lambda told: "until its ports are free" in told.sentence)
-        assert (seen.cause, seen.advice) == (Cause.STARTING, Advice.WAIT), seen.sentence
-        assert "until its ports are free" in seen.sentence
+        seen = look_until(cluster, M3, lambda told: "until its ports are free" in told.one_line_text)
+        assert (seen.cause, seen.advice) == (Cause.STARTING, RecommendedAction.WAIT), seen.one_line_text
+        assert "until its ports are free" in seen.one_line_text
     finally:
-        cluster.lab.do("quick-start", M3)
+        cluster.lab.run_action("quick-start", M3)
 
 
 @pytest.mark.long
 @pytest.mark.slowness
 def test_a_member_that_answers_late(cluster: Watched) -> None:
-    cluster.lab.do("slow", M3)
+    cluster.lab.run_action("slow", M3)
     cluster.until(state(MemberState.SLOW))
     seen = look(cluster, M3)
     # The kernel does not count its pauses as waiting for a CPU, but on a busy machine it waits as well.
-    assert seen.cause in (Cause.SLOW, Cause.SHORT_OF_CPU), seen.sentence
-    assert seen.advice is Advice.REPAIR and M3 in seen.sentence
+    assert seen.cause in (Cause.SLOW, Cause.SHORT_OF_CPU), seen.one_line_text
+    assert seen.advice is RecommendedAction.REPAIR and M3 in seen.one_line_text
 
 
 @pytest.mark.long
 def test_the_api_is_not_needed(cluster: Watched) -> None:
-    cluster.lab.do("api-down")
-    cluster.lab.do("freeze", M3)
+    cluster.lab.run_action("api-down")
+    cluster.lab.run_action("freeze", M3)
     cluster.until(state(*AWAY))
     cluster.until(lambda seen: seen.view.api.problem is not None)
     seen = look(cluster, M3)
-    assert (seen.cause, seen.sure) == (Cause.FROZEN, Sure.CERTAIN), seen.sentence
-    assert outcome(seen, "Node") is Outcome.UNKNOWN
+    assert (seen.cause, seen.confidence) == (Cause.FROZEN, Confidence.CERTAIN), seen.one_line_text
+    assert outcome(seen, "Node") is LayerStatus.UNKNOWN
 
 
 @pytest.mark.long
 def test_a_host_whose_ssh_hangs_holds_nothing_up(cluster: Watched) -> None:
-    cluster.lab.do("freeze-ssh", M2)
-    cluster.lab.do("stop", M3)
+    cluster.lab.run_action("freeze-ssh", M2)
+    cluster.lab.run_action("stop", M3)
     cluster.until(state(*AWAY))
     seen = look(cluster, M3)
-    assert seen.cause is Cause.PROCESS_ENDED, seen.sentence
+    assert seen.cause is Cause.PROCESS_EXITED, seen.one_line_text
 
 
 def test_without_a_quorum_the_member_that_lives_is_left_alone(cluster: Watched) -> None:
     for name in (M1, M2):
-        cluster.lab.do("stop", name)
+        cluster.lab.run_action("stop", name)
     cluster.until(lambda seen: seen.member(M3).state is MemberState.NO_LEADER)
     seen = look(cluster, M3)
-    assert (seen.cause, seen.advice) == (Cause.NO_QUORUM, Advice.LEAVE), seen.sentence
+    assert (seen.cause, seen.advice) == (Cause.NO_QUORUM, RecommendedAction.LEAVE), seen.one_line_text
 
 
 def test_keys_and_secrets_stay_on_their_hosts(cluster: Watched) -> None:
@@ -293,39 +310,43 @@ def test_keys_and_secrets_stay_on_their_hosts(cluster: Watched) -> None:
     ran = [record.command for record in cluster.cluster.command_log()]
     assert any("s_client" in command for command in ran)
     member = cluster.look().member(M3).member
-    probe = cluster.cluster.examine(member.id, lambda probe: None)
+    probe = cluster.cluster.probe_member(member.id, lambda probe: None)
     assert "PRIVATE KEY" not in repr(probe) and "Master-Key" not in repr(probe)
 
 
 @pytest.mark.long
 def test_a_machine_that_was_destroyed(tmp_path: Path) -> None:
     with Lab(keys=20) as lab, watched(lab, tmp_path) as cluster:
-        lab.do("destroy-node", M3)
+        lab.run_action("destroy-node", M3)
         cluster.until(state(*AWAY))
         seen = look(cluster, M3)
-        assert (seen.cause, seen.advice, seen.case) == (Cause.MACHINE_GONE, Advice.REPLACE, Case.MACHINE), (
-            seen.sentence
-        )
+        assert (seen.cause, seen.advice, seen.case) == (
+            Cause.MACHINE_GONE,
+            RecommendedAction.REPLACE,
+            ReplacementScenario.MACHINE,
+        ), seen.one_line_text
 
 
 @pytest.mark.long
 def test_a_machine_whose_address_was_used_again(tmp_path: Path) -> None:
     """A host that is no node yet got the address of one that was destroyed: it is not taken for it."""
     with Lab(keys=20) as lab, watched(lab, tmp_path) as cluster:
-        lab.do("machine-api-off")
-        lab.do("destroy-node", M3)
-        lab.do("reuse-address", M3)
-        lab.do("build-node", "masternode7")
+        lab.run_action("machine-api-off")
+        lab.run_action("destroy-node", M3)
+        lab.run_action("reuse-address", M3)
+        lab.run_action("build-node", "masternode7")
         # A login before the lab has noted the new host key is refused, and not tried again for two minutes.
         until(lambda: "masternode7" in lab.config.read_text(), "the lab does not name the new host")
         cluster.cluster.refresh()
         cluster.until(lambda seen: state(*AWAY)(seen) and _answers(seen, M3))
         seen = look(cluster, M3)
-        assert (seen.cause, seen.advice, seen.case) == (Cause.IMPOSTOR, Advice.REPLACE, Case.BARE_METAL), (
-            seen.sentence
-        )
-        assert "another machine has masternode3's address: masternode7" in seen.sentence
-        assert outcome(seen, "SSH") is Outcome.BAD
+        assert (seen.cause, seen.advice, seen.case) == (
+            Cause.ADDRESS_REUSED,
+            RecommendedAction.REPLACE,
+            ReplacementScenario.BARE_METAL,
+        ), seen.one_line_text
+        assert "another machine has masternode3's address: masternode7" in seen.one_line_text
+        assert outcome(seen, "SSH") is LayerStatus.BAD
 
 
 def _answers(seen: Seen, name: str) -> bool:

@@ -10,18 +10,18 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.errors import Cancelled, Dropped, NotAllowed, NotFound, TimedOut
-from etcdtui.local_files import BLOCK, Moved
-from etcdtui.model.backups.manifest import File
-from etcdtui.stores.base import Store, WrongDigest
+from etcdtui.errors import Cancelled, ConnectionDropped, NotAllowed, NotFound, TimedOut
+from etcdtui.local_files import BLOCK_BYTES, TransferProgress
+from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.stores.base import BackupStore, DigestMismatch
 from etcdtui.stores.directory import DirectoryStore
-from etcdtui.stores.download import fetch
+from etcdtui.stores.download import download_from_store
 from etcdtui.stores.nexus import NexusStore
 from tests.live.storing import LOGIN, NGINX, Nexus, make_certificate, nexus_serving, nginx_serving
 from tests.waiting import until
 
 pytestmark = pytest.mark.live
-DATA = os.urandom(3 * BLOCK + 77)
+DATA = os.urandom(3 * BLOCK_BYTES + 77)
 SUM = hashlib.sha256(DATA).hexdigest()
 NAME = "prod/a/snapshot.db"
 
@@ -35,12 +35,16 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def nexus(certificate: Path) -> Iterator[tuple[NexusStore, type[Nexus]]]:
     with nexus_serving(certificate) as (url, handler):
         handler.objects[NAME] = DATA
-        yield NexusStore("nexus", url, login=LOGIN, ca=str(certificate / "crt"), silence=1.5), handler
+        yield NexusStore("nexus", url, login=LOGIN, ca=str(certificate / "crt"), stall_timeout=1.5), handler
 
 
-def bring(store: Store, target: Path, told: Callable[[Moved], None] | None = None, **more: object) -> File:
+def bring(
+    store: BackupStore, target: Path, told: Callable[[TransferProgress], None] | None = None, **more: object
+) -> ManifestFile:
     pauses = (0.05, 0.05)
-    return fetch(store, NAME, target, size=len(DATA), sha256=SUM, progress=told, pauses=pauses, **more)  # type: ignore[arg-type]
+    return download_from_store(
+        store, NAME, target, size=len(DATA), sha256=SUM, progress=told, retry_delays=pauses, **more
+    )  # type: ignore[arg-type]
 
 
 class Later(threading.Event):
@@ -61,12 +65,12 @@ def test_a_connection_that_ends_early_is_gone_on_with(
     nexus: tuple[NexusStore, type[Nexus]], tmp_path: Path
 ) -> None:
     store, handler = nexus
-    handler.faults |= {"ranges": True, "cut": 2 * BLOCK + 5}
-    told: list[Moved] = []
+    handler.faults |= {"ranges": True, "cut": 2 * BLOCK_BYTES + 5}
+    told: list[TransferProgress] = []
     made = bring(store, tmp_path / "x", told.append)
     assert (made.sha256, (tmp_path / "x").read_bytes()) == (SUM, DATA)
     assert (tmp_path / "x").stat().st_mode & 0o777 == 0o600
-    assert handler.faults["asked for"] == [None, f"bytes={2 * BLOCK + 5}-"]
+    assert handler.faults["asked for"] == [None, f"bytes={2 * BLOCK_BYTES + 5}-"]
     assert any("Trying again" in moved.note for moved in told)
     assert not part_of(tmp_path / "x").exists()
 
@@ -75,20 +79,20 @@ def test_a_store_that_cannot_begin_in_the_middle_begins_again_and_says_so(
     nexus: tuple[NexusStore, type[Nexus]], tmp_path: Path
 ) -> None:
     store, handler = nexus
-    part_of(tmp_path / "x").write_bytes(DATA[:BLOCK])
-    told: list[Moved] = []
+    part_of(tmp_path / "x").write_bytes(DATA[:BLOCK_BYTES])
+    told: list[TransferProgress] = []
     assert bring(store, tmp_path / "x", told.append).sha256 == SUM
     assert any("begins again from zero" in moved.note for moved in told)
-    assert handler.faults["asked for"] == [f"bytes={BLOCK}-"]
+    assert handler.faults["asked for"] == [f"bytes={BLOCK_BYTES}-"]
 
 
 def test_a_store_that_stalls_keeps_nobody_waiting(
     nexus: tuple[NexusStore, type[Nexus]], tmp_path: Path
 ) -> None:
     store, handler = nexus
-    handler.faults |= {"ranges": True, "cut": BLOCK, "hang": True}
+    handler.faults |= {"ranges": True, "cut": BLOCK_BYTES, "hang": True}
     with pytest.raises(TimedOut, match="does not answer") as stalled:
-        fetch(store, NAME, tmp_path / "x", size=len(DATA), sha256=SUM, pauses=())
+        download_from_store(store, NAME, tmp_path / "x", size=len(DATA), sha256=SUM, retry_delays=())
     assert "are kept in" in stalled.value.hint and "local copy" not in stalled.value.hint
     kept = part_of(tmp_path / "x").read_bytes()
     assert kept and DATA.startswith(kept)
@@ -101,7 +105,7 @@ def test_a_store_that_sends_something_else_and_tells_its_digest_is_found_out(
 ) -> None:
     store, handler = nexus
     handler.faults["garble"] = True
-    with pytest.raises(WrongDigest, match="is not what was verified: its SHA-256 is"):
+    with pytest.raises(DigestMismatch, match="is not what was verified: its SHA-256 is"):
         bring(store, tmp_path / "x")
     assert list(tmp_path.iterdir()) == []
 
@@ -111,9 +115,9 @@ def test_what_an_earlier_attempt_left_of_another_object_is_thrown_away(
 ) -> None:
     store, handler = nexus
     handler.faults["ranges"] = True
-    part_of(tmp_path / "x").write_bytes(b"?" * 2 * BLOCK)
+    part_of(tmp_path / "x").write_bytes(b"?" * 2 * BLOCK_BYTES)
     assert bring(store, tmp_path / "x").sha256 == SUM
-    assert handler.faults["asked for"] == [f"bytes={2 * BLOCK}-", None]
+    assert handler.faults["asked for"] == [f"bytes={2 * BLOCK_BYTES}-", None]
 
 
 def test_an_object_of_another_size_is_not_begun(
@@ -121,7 +125,7 @@ def test_an_object_of_another_size_is_not_begun(
 ) -> None:
     store, handler = nexus
     handler.objects[NAME] = DATA + b"more"
-    with pytest.raises(WrongDigest, match=f"has {len(DATA) + 4} bytes instead of"):
+    with pytest.raises(DigestMismatch, match=f"has {len(DATA) + 4} bytes instead of"):
         bring(store, tmp_path / "x")
     del handler.objects[NAME]
     with pytest.raises(NotFound, match=r"has no prod/a/snapshot\.db any more"):
@@ -160,10 +164,10 @@ def test_nginx_goes_on_in_the_middle(tmp_path: Path, certificate: Path) -> None:
         there.parent.mkdir(parents=True)
         there.write_bytes(DATA)
         (here := tmp_path / "here").mkdir()
-        part_of(here / "x").write_bytes(DATA[: BLOCK + 3])
+        part_of(here / "x").write_bytes(DATA[: BLOCK_BYTES + 3])
         store = NexusStore("nginx", url, login=LOGIN, ca=str(certificate / "crt"))
         assert bring(store, here / "x").sha256 == SUM
-        until(lambda: f'" 206 {len(DATA) - BLOCK - 3} ' in (folder / "access.log").read_text())
+        until(lambda: f'" 206 {len(DATA) - BLOCK_BYTES - 3} ' in (folder / "access.log").read_text())
 
 
 def test_a_folder_goes_on_in_the_middle_and_is_dropped_when_it_was_cut(tmp_path: Path) -> None:
@@ -171,7 +175,7 @@ def test_a_folder_goes_on_in_the_middle_and_is_dropped_when_it_was_cut(tmp_path:
     (there := tmp_path / "there" / "prod" / "a").mkdir(parents=True)
     (there / "snapshot.db").write_bytes(DATA)
     store = DirectoryStore("nas", tmp_path / "there")
-    part_of(here / "x").write_bytes(DATA[:BLOCK])
+    part_of(here / "x").write_bytes(DATA[:BLOCK_BYTES])
     assert bring(store, here / "x").sha256 == SUM
 
     class Cut(DirectoryStore):
@@ -179,9 +183,11 @@ def test_a_folder_goes_on_in_the_middle_and_is_dropped_when_it_was_cut(tmp_path:
 
         def stat(self, name: str):  # type: ignore[no-untyped-def]
             found = super().stat(name)
-            os.truncate(there / "snapshot.db", 2 * BLOCK)
+            os.truncate(there / "snapshot.db", 2 * BLOCK_BYTES)
             return found
 
-    with pytest.raises(Dropped, match=r"ended prod/a/snapshot\.db early, after 2"):
-        fetch(Cut("nas", tmp_path / "there"), NAME, here / "y", size=len(DATA), sha256=SUM, pauses=())
-    assert part_of(here / "y").stat().st_size == 2 * BLOCK
+    with pytest.raises(ConnectionDropped, match=r"ended prod/a/snapshot\.db early, after 2"):
+        download_from_store(
+            Cut("nas", tmp_path / "there"), NAME, here / "y", size=len(DATA), sha256=SUM, retry_delays=()
+        )
+    assert part_of(here / "y").stat().st_size == 2 * BLOCK_BYTES

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config import clusters as config
+from etcdtui.config import clusters
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.backup_inventory import foreign_to
-from etcdtui.model.cluster_version import ClusterVersion
+from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.backup.download_plan import DownloadRequest
 from etcdtui.procedures.journal.writer import Journal
@@ -29,7 +29,7 @@ STAMP = "2026-09-10_020000"
 
 
 def known(watch: Watched, stamp: str) -> Backup:
-    view = watch.cluster.look_at_places(GIVE_UP)
+    view = watch.cluster.refresh_backup_listings(GIVE_UP)
     return next(backup for backup in view.known_backups if backup.stamp == stamp)
 
 
@@ -39,24 +39,24 @@ def test_it_is_told_from_our_own_and_not_restored_also_while_the_api_is_down(tmp
             backed_up(watch, tmp_path / "up")
             view = watch.cluster.view()
             (own,) = view.known_backups
-            assert own.manifest is not None and own.manifest.read_openshift
+            assert own.manifest is not None and own.manifest.has_identity_from_snapshot
             told = ClusterVersion(own.manifest.openshift_id, own.manifest.openshift_version)
-            assert told == view.openshift and foreign_to(view, own) is False
+            assert told == view.openshift and is_from_other_cluster(view, own) is False
 
-            layout = watch.cluster.layout_of("masternode1")
-            folder = Path(layout.at(layout.backups))
+            layout = watch.cluster.get_layout("masternode1")
+            folder = Path(layout.resolve(layout.backups))
             folder.mkdir(parents=True, exist_ok=True)
             (folder / f"snapshot_{STAMP}.db").write_bytes(OPENSHIFT)
             (folder / f"static_kuberesources_{STAMP}.tar.gz").write_bytes(packed())
-            found = known(watch, STAMP).copies[0].set
+            found = known(watch, STAMP).copies[0].file_set
             bring = Operations(watch.cluster, tmp_path / "up").plan(DownloadRequest(found.stamp, found.host))
             ended = Typing(watch, bring, Journal(tmp_path / "journal")).run()
-            assert ended.ending is Ending.FAILED and f"OpenShift cluster {FORMER}" in ended.sentence
-            assert foreign_to(watch.cluster.view(), known(watch, STAMP)) is True
+            assert ended.ending is Ending.FAILED and f"OpenShift cluster {FORMER}" in ended.message
+            assert is_from_other_cluster(watch.cluster.view(), known(watch, STAMP)) is True
 
-        lab.do("api-down")
+        lab.run_action("api-down")
         # Nothing is remembered there: etcd itself tells which cluster it is.
-        cluster = Cluster(config.load(lab.config).cluster(None), tmp_path / "down")
+        cluster = Cluster(clusters.load_config(lab.config).get_cluster(None), tmp_path / "down")
         with closing(cluster):
             cluster.start()
             watch = Watched(lab, cluster, tmp_path / "down")

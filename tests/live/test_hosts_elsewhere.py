@@ -29,7 +29,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched
     monkeypatch.setenv("TZ", "America/Los_Angeles")
     time.tzset()
     with (
-        Lab(keys=100, pace=0.3, era="newest", timezone="Asia/Taipei") as lab,
+        Lab(keys=100, pace=0.3, release="newest", timezone="Asia/Taipei") as lab,
         watched(lab, tmp_path) as watch,
     ):
         yield watch
@@ -39,22 +39,22 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched
 
 def test_a_backup_by_hand_has_its_age_and_old_data_is_moved_out(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
-    layout, runner = cluster.cluster.layout_of(HOST), cluster.cluster.runner(HOST)
-    data = Path(layout.at(layout.data))
+    layout, runner = cluster.cluster.get_layout(HOST), cluster.cluster.runner(HOST)
+    data = Path(layout.resolve(layout.data))
     (data / OLD / "snap").mkdir(parents=True)
-    words = (layout.at(layout.backup_script), layout.at(layout.backups))
+    words = (layout.resolve(layout.backup_script), layout.resolve(layout.backups))
     assert runner.run((*layout.sudo, *words), timeout=HANGS).ok
     cluster.cluster.refresh()
     seen = cluster.until(
         lambda seen: seen.view.known_backups and any("leftovers" in f.key for f in seen.findings)
     )
     (backup,) = seen.view.known_backups
-    assert backup.manifest is None and backup.moment is not None and backup.moment.sure
-    assert 0 <= seen.view.now - (backup.taken or 0.0) < HANGS
+    assert backup.manifest is None and backup.backup_time is not None and backup.backup_time.certain
+    assert 0 <= seen.view.now - (backup.taken_at or 0.0) < HANGS
     assert seen.finding("leftovers").subject == HOST
     made = Operations(cluster.cluster, tmp_path).plan(LeftoversRequest(), seen.view)
     finished = Guided(cluster, made, Journal(tmp_path / "journal")).run()
-    assert finished.ending is Ending.DONE, finished.sentence
+    assert finished.ending is Ending.DONE, finished.message
     assert {path.name for path in data.iterdir()} <= {"member", "revision.json"}
     assert (data.parent / f"etcd-{OLD.removeprefix('member-')}" / "snap").is_dir()
     cluster.until(lambda seen: not any("leftovers" in f.key for f in seen.findings))

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.model.cluster.health import Level
-from etcdtui.model.problems import Fault
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.sources.problems import Fault
 from tests.live.labs import Lab
 from tests.live.watched import watched
 
@@ -16,14 +16,14 @@ pytestmark = [pytest.mark.live, pytest.mark.long]
 
 def test_a_cluster_in_the_middle_of_such_an_update_is_healthy(tmp_path: Path) -> None:
     with Lab(keys=50) as lab:
-        lab.do("split-http", "masternode1")  # the host that is spoken through, for it is the first
-        lab.do("hide-http", "masternode2")
+        lab.run_action("split-http", "masternode1")  # the host that is spoken through, for it is the first
+        lab.run_action("hide-http", "masternode2")
         with watched(lab, tmp_path) as watch:
             code, told = watch.status()
             assert code == 0, told
-            lab.do("stop", "masternode2")
+            lab.run_action("stop", "masternode2")
             seen = watch.until(
-                lambda seen: seen.health.level is Level.DEGRADED and seen.member("masternode2").problem
+                lambda seen: seen.health.level is HealthLevel.DEGRADED and seen.member("masternode2").problem
             )
             problem = seen.member("masternode2").problem
             assert problem and problem.fault is Fault.REFUSED

@@ -22,8 +22,8 @@ from typing import Any
 import paramiko
 import pytest
 
-from etcdtui.children import processes
-from etcdtui.lab.control import read
+from etcdtui.child_processes import processes
+from etcdtui.lab.control import read_lab_file
 from tests.live.labs import Lab
 from tests.waiting import GIVE_UP, until
 
@@ -156,7 +156,7 @@ def test_what_was_detached_outlives_the_connection(lab: Lab) -> None:
     host = Host(lab)
     _, out, _ = host.run("setsid nohup sleep 300 >/dev/null 2>&1 </dev/null & echo $!")
     time.sleep(0.3)
-    assert not processes.wait_gone([int(out)], 0)
+    assert not processes.wait_for_exit([int(out)], 0)
     host.run(f"kill {out}")
 
 
@@ -205,30 +205,30 @@ def test_backup_refuses_and_cleans_up(labs: Labs) -> None:
     host = Host(lab, 1)
     target = Path(f"{host.root}/home/core/trouble")
     script = f"sudo -n {host.root}/usr/local/bin/cluster-backup.sh"
-    lab.do("progressing")
+    lab.run_action("progressing")
     status, out, _ = host.run(f"{script} {target}")
     assert status == 1 and "Currently the etcd operator is progressing." in out
-    lab.do("settled")
-    lab.do("api-down")
+    lab.run_action("settled")
+    lab.run_action("api-down")
     status, out, _ = host.run(f"{script} {target}")
     assert status == 1 and "Could not find the status of the etcd." in out
     status, out, _ = host.run(f"{script} --force {target}")
     assert status == 0
     assert all("__POSSIBLY_DIRTY__" in path.name for path in target.iterdir())
-    lab.do("api-up")
+    lab.run_action("api-up")
     shutil.rmtree(target)
-    lab.do("stop", "masternode2")
+    lab.run_action("stop", "masternode2")
     status, _, _ = host.run(f"timeout 3 {script.removeprefix('sudo -n ')} {target}")
     assert status == 1  # without sudo's mark
-    lab.do("sudo-password", "masternode2")
+    lab.run_action("sudo-password", "masternode2")
     assert "a password is required" in host.run("sudo -n true")[2]
-    lab.do("sudo-free", "masternode2")
+    lab.run_action("sudo-free", "masternode2")
     manifest = Path(host.root) / "etc/kubernetes/manifests/kube-scheduler-pod.yaml"
     manifest.rename(manifest.with_suffix(".away"))
     status, _, _ = host.run(f"{script} --force {target}")
     manifest.with_suffix(".away").rename(manifest)
     assert status == 1 and list(target.iterdir()) == []
-    lab.do("start", "masternode2")
+    lab.run_action("start", "masternode2")
     until(lambda: available(lab) == "3 members are available")
 
 
@@ -258,29 +258,29 @@ def test_the_api_answers_for_what_runs(lab: Lab) -> None:
 )
 def test_trouble_shows_in_the_api_and_passes(labs: Labs, hurt: str, heal: str) -> None:
     lab = labs["auto"]
-    lab.do(hurt, "masternode3")
+    lab.run_action(hurt, "masternode3")
     until(lambda: available(lab) == "2 of 3 members are available, masternode3 is unhealthy")
-    lab.do(heal, "masternode3")
+    lab.run_action(heal, "masternode3")
     until(lambda: available(lab) == "3 members are available")
 
 
 def test_a_slow_member_stays_one(labs: Labs) -> None:
     lab = labs["auto"]
-    lab.do("slow", "masternode3")
+    lab.run_action("slow", "masternode3")
     time.sleep(1.5)
     assert available(lab) == "3 members are available"
-    lab.do("fast", "masternode3")
+    lab.run_action("fast", "masternode3")
 
 
 def test_without_a_quorum_the_api_cannot_read(labs: Labs) -> None:
     lab = labs["builtin"]
-    lab.do("stop", "masternode2")
-    lab.do("freeze", "masternode3")
+    lab.run_action("stop", "masternode2")
+    lab.run_action("freeze", "masternode3")
     _, said = until(lambda: (got := ask(lab, "/api/v1/nodes"))[0] == 500 and got)
     assert (said["kind"], said["message"]) == ("Status", "etcdserver: request timed out")
     assert ask(lab, "/version")[0] == 200
-    lab.do("start", "masternode2")
-    lab.do("thaw", "masternode3")
+    lab.run_action("start", "masternode2")
+    lab.run_action("thaw", "masternode3")
     until(lambda: ask(lab, "/api/v1/nodes")[0] == 200)
 
 
@@ -292,33 +292,33 @@ def test_the_kubelet_obeys_its_folder(labs: Labs) -> None:
     until(lambda: host.run("sudo crictl ps --name '^etcd$' -q")[1] == "")
     (Path(host.root) / "tmp/etcd-pod.yaml").rename(manifest)
     until(lambda: available(lab) == "3 members are available")
-    before = json.loads(lab.do("status"))["nodes"]["masternode3"]["pid"]
-    lab.do("crash", "masternode3")
-    until(lambda: json.loads(lab.do("status"))["nodes"]["masternode3"]["pid"] not in (before, None))
+    before = json.loads(lab.run_action("status"))["nodes"]["masternode3"]["pid"]
+    lab.run_action("crash", "masternode3")
+    until(lambda: json.loads(lab.run_action("status"))["nodes"]["masternode3"]["pid"] not in (before, None))
     until(lambda: available(lab) == "3 members are available")
 
 
 def test_a_frozen_ssh_server_says_nothing_until_it_thaws(lab: Lab) -> None:
     host = Host(lab, 2)
-    lab.do("freeze-ssh", "masternode3")
+    lab.run_action("freeze-ssh", "masternode3")
     with socket.create_connection(("127.0.0.1", host.port), 2) as silent:
         silent.settimeout(0.7)
         with pytest.raises(TimeoutError):
             silent.recv(1)
-    lab.do("thaw-ssh", "masternode3")
+    lab.run_action("thaw-ssh", "masternode3")
     assert host.run("hostname")[1] == "masternode3\n"
-    lab.do("stop-ssh", "masternode3")
+    lab.run_action("stop-ssh", "masternode3")
     assert host.client("true").returncode == 255
-    lab.do("start-ssh", "masternode3")
+    lab.run_action("start-ssh", "masternode3")
     assert host.run("hostname")[1] == "masternode3\n"
 
 
 def test_a_full_disk_shows_in_df(labs: Labs) -> None:
     lab = labs["auto"]
     host = Host(lab)
-    lab.do("fill-disk", "masternode1")
+    lab.run_action("fill-disk", "masternode1")
     assert host.run(f"df -Pk {host.root}/var/lib/etcd | awk 'NR == 2 {{print $4}}'")[1] == "0\n"
-    lab.do("free-disk", "masternode1")
+    lab.run_action("free-disk", "masternode1")
     assert int(host.run(f"df -Pk {host.root}/var/lib/etcd | awk 'NR == 2 {{print $4}}'")[1]) > 0
 
 
@@ -349,9 +349,9 @@ def test_restore_brings_back_what_the_backup_had(single: Lab) -> None:
 
 def test_kill_9_of_the_lab_leaves_nothing(single: Lab) -> None:
     _, out, _ = Host(single).run("setsid nohup sleep 300 >/dev/null 2>&1 </dev/null & echo $!")
-    pid = int(read(single.directory)["pid"])
-    known = processes.family([pid])
+    pid = int(read_lab_file(single.directory)["pid"])
+    known = processes.list_process_tree([pid])
     assert len(known) >= 4  # itself, its reaper, etcd and an SSH server
     os.kill(pid, signal.SIGKILL)
     until(lambda: not single.directory.exists())
-    assert processes.wait_gone([p for p in known if p != pid] + [int(out)], 5)
+    assert processes.wait_for_exit([p for p in known if p != pid] + [int(out)], 5)

@@ -44,9 +44,9 @@ def lab(request: pytest.FixtureRequest) -> LabClient:
 
 
 def hurt_and_heal(lab: LabClient, hurt: str, heal: str, seen: Callable[[], Any]) -> Any:
-    lab.lab.do(hurt, M3)
+    lab.lab.run_action(hurt, M3)
     found = until(seen)
-    lab.lab.do(heal, M3)
+    lab.lab.run_action(heal, M3)
     until(lambda: lab.available() == "3 members are available")
     return found
 
@@ -83,7 +83,7 @@ def test_etcd_does_not_begin_anew_with_wiped_data(recent: LabClient) -> None:
 
 
 def test_crictl_tells_of_the_container_that_ended_before(recent: LabClient) -> None:
-    recent.lab.do("crash", M2)
+    recent.lab.run_action("crash", M2)
     until(lambda: recent.etcd(M2)["lastState"])
     listed = recent.ssh(M2, "sudo crictl ps -a --name '^etcd$' --state exited -q").split()
     assert len(listed) == 1
@@ -106,10 +106,10 @@ def test_a_host_without_power_says_neither_yes_nor_no(recent: LabClient) -> None
 
 
 def test_a_clock_can_be_wrong(recent: LabClient) -> None:
-    recent.lab.do("clock-off", M2)
+    recent.lab.run_action("clock-off", M2)
     told, right = (int(recent.ssh(M2, f"{date} +%s")) for date in ("date", "/bin/date"))
     assert 85 < told - right < 95
-    recent.lab.do("clock-right", M2)
+    recent.lab.run_action("clock-right", M2)
     assert abs(int(recent.ssh(M2, "date +%s")) - int(recent.ssh(M2, "/bin/date +%s"))) < 5
 
 
@@ -117,7 +117,7 @@ def test_a_namespace_can_be_deleted_by_accident(recent: LabClient) -> None:
     keys = "get --prefix /kubernetes.io/ --keys-only"
     before = recent.etcdctl(M1, keys).split()
     doomed = [key for key in before if "/shop-production/" in f"{key}/"]
-    assert recent.lab.do("delete-namespace").startswith(f"{len(doomed)} keys")
+    assert recent.lab.run_action("delete-namespace").startswith(f"{len(doomed)} keys")
     after = recent.etcdctl(M1, keys).split()
     assert doomed and not set(doomed) & set(after)
     assert {k for k in before if "/leases/" not in k} - set(doomed) <= set(after)
@@ -128,7 +128,7 @@ def test_a_destroyed_host_comes_back_as_another_machine(lab: LabClient) -> None:
     first, _, lost = lab.nodes()
     came, revision = f"masternode{int(lost[-1]) + 1}", lab.revision()
     digest = lab.etcdctl(first, "get --prefix /kubernetes.io/pods --print-value-only | cksum")
-    lab.lab.do("destroy-node", lost)
+    lab.lab.run_action("destroy-node", lost)
     until(lambda: lost in lab.available())
     lab.remove_member(first, lost)
     old = next(m for m in lab.get(MACHINES)["items"] if m["status"]["nodeRef"]["name"] == lost)

@@ -10,11 +10,11 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.errors import Cancelled
-from etcdtui.etcd.snapshot.contents import Contents
+from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.diff import compare_entries
 from etcdtui.monitoring import listed_keys
 from etcdtui.monitoring.hosts.query_host import QueryHost
-from etcdtui.monitoring.live_snapshot import open_live
+from etcdtui.monitoring.live_snapshot import open_live_contents
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.local import LocalRunner
 from tests.data.record import Trio, trio
@@ -50,7 +50,7 @@ def put(cluster: Trio, key: str) -> None:
 
 def open_keys(
     cluster: Trio, runner: LocalRunner, *, openssl: str = "openssl", stop: bool = False
-) -> AbstractContextManager[Contents]:
+) -> AbstractContextManager[SnapshotReader]:
     certificate, key = cluster.client
     access = HostAccess(
         ca=str(cluster.authority.ca),
@@ -60,12 +60,12 @@ def open_keys(
         etcdctl=str(cluster.binaries / "etcdctl"),
     )
     view = healthy(endpoints=(replace(endpoint(1), url=cluster.endpoints[0], port=cluster.clients["m1"]),))
-    return open_live(QueryHost("here", runner, access, (), 1), view, lambda *_: None, lambda: stop)
+    return open_live_contents(QueryHost("here", runner, access, (), 1), view, lambda *_: None, lambda: stop)
 
 
 @pytest.mark.parametrize("openssl", ["openssl", ""], ids=["gateway", "etcdctl"])
 def test_comparison_finds_what_changed_since_a_snapshot(cluster, runner, tmp_path, monkeypatch, openssl):
-    monkeypatch.setattr(listed_keys, "PAGE", 10)
+    monkeypatch.setattr(listed_keys, "KEYS_PER_PAGE", 10)
     snapshot = tmp_path / "snapshot.db"
     etcdctl(cluster, "del", "/later")
     etcdctl(cluster, "del", "/new")
@@ -81,9 +81,9 @@ def test_comparison_finds_what_changed_since_a_snapshot(cluster, runner, tmp_pat
     put(cluster, "/kubernetes.io/pods/prod/web-007")
     put(cluster, "/new")
     etcdctl(cluster, "del", "/gone")
-    with Contents(snapshot) as before, open_keys(cluster, runner, openssl=openssl) as now:
+    with SnapshotReader(snapshot) as before, open_keys(cluster, runner, openssl=openssl) as now:
         put(cluster, "/later")
-        found = compare_entries(before.live(), now.live(), exact=False)
+        found = compare_entries(before.iter_live_keys(), now.iter_live_keys(), exact=False)
         assert now.find_last_revision() == before.find_last_revision() + 3
     assert [one.key for one in found.added] == ["/new"]
     assert [one.key for one in found.changed] == ["/kubernetes.io/pods/prod/web-007"]

@@ -54,7 +54,7 @@ def test_the_log_tells_of_connections_and_commands_and_has_no_secret(tmp_path: P
         assert json.loads(run("backup", "--json").splitlines()[-1])["ending"] == "done"
         (folder,) = (path for path in ground.here.iterdir() if path.is_dir())
         assert encode(VALUE) in run("extract", str(folder), "secrets", "--with-secrets")
-        lab.do("stop-ssh", "masternode3")
+        lab.run_action("stop-ssh", "masternode3")
         run_status_until("masternode3 is reached through the API")
 
         login["clusters"][0]["cluster"]["proxy-url"] = url.replace("https://", "http://me:word-of-the-proxy@")

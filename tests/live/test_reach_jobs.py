@@ -14,7 +14,14 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import CommandFailed, NotAllowed, UnexpectedOutput
-from etcdtui.remote.jobs import BLOCK, Job, cancel, forget, look, start
+from etcdtui.remote.background_jobs import (
+    MAX_POLL_OUTPUT_BYTES,
+    Job,
+    cancel_job,
+    poll_job,
+    remove_job_record,
+    start_job,
+)
 from etcdtui.remote.local import LocalRunner
 from tests.live.reach_sshd import SSHD, Sshd, connected, running, stopping
 from tests.waiting import until
@@ -75,8 +82,8 @@ def job(tmp_path):
 
 
 def until_ended(runner, job, **options):
-    until(lambda: look(runner, job).state != "running")
-    return look(runner, job, **options)
+    until(lambda: poll_job(runner, job).state != "running")
+    return poll_job(runner, job, **options)
 
 
 def unique() -> str:
@@ -87,32 +94,32 @@ def test_a_job_from_start_to_end(runner, job, tmp_path):
     os.mkfifo(gate := tmp_path / "gate")
     began = int(time.time()) - 1
     it = job("sh", "-c", f"echo err >&2; echo one; cat {gate}; printf '\\0\\377'; exit 5")
-    assert look(runner, it).state == "absent"
-    assert start(runner, it, 10) == "started"
-    assert start(runner, it, 10) == "already"
-    until(lambda: look(runner, it).stdout)
-    first = look(runner, it)
+    assert poll_job(runner, it).state == "absent"
+    assert start_job(runner, it, 10) == "started"
+    assert start_job(runner, it, 10) == "already"
+    until(lambda: poll_job(runner, it).stdout)
+    first = poll_job(runner, it)
     assert (first.state, first.status, first.stdout, first.stderr) == ("running", None, b"one\n", b"err\n")
     gate.write_text("")
-    until(lambda: look(runner, it).state == "ended")
-    last = look(runner, it, first.offset_out, first.offset_err)
+    until(lambda: poll_job(runner, it).state == "ended")
+    last = poll_job(runner, it, first.stdout_offset, first.stderr_offset)
     assert (last.state, last.status, last.stdout, last.stderr) == ("ended", 5, b"\0\xff", b"")
-    assert last.offset_out == 6
+    assert last.stdout_offset == 6
     assert 0 <= last.elapsed <= time.time() - began
     assert abs(last.started - time.time()) < 20
-    assert start(runner, it, 10) == "already"
+    assert start_job(runner, it, 10) == "already"
     assert Path(it.directory, it.id).stat().st_mode & 0o777 == 0o700
-    forget(runner, it, 10)
-    assert look(runner, it).state == "absent"
+    remove_job_record(runner, it, 10)
+    assert poll_job(runner, it).state == "absent"
 
 
 def test_same_command_started_twice_at_once_runs_once(job):
     runner, both = LocalRunner(), [job("sleep", "600", id=name) for name in ("one", "other")]
     with ThreadPoolExecutor() as pool:
-        starts = [pool.submit(start, runner, it, 60) for it in both]
-    states = sorted(look(runner, it).state for it in both)
+        starts = [pool.submit(start_job, runner, it, 60) for it in both]
+    states = sorted(poll_job(runner, it).state for it in both)
     for it in both:
-        cancel(runner, it, 60)
+        cancel_job(runner, it, 60)
     assert states == ["absent", "running"]
     assert [isinstance(one.exception(), CommandFailed) for one in starts].count(True) == 1
 
@@ -120,7 +127,7 @@ def test_same_command_started_twice_at_once_runs_once(job):
 def test_words_arrive_as_they_are(runner, job):
     words = ("", "a b", "c'd\"e", "$HOME", "new\nline", "*", "ü")
     it = job("printf", "%s\\0", *words)
-    start(runner, it, 10)
+    start_job(runner, it, 10)
     assert until_ended(runner, it).stdout.decode().split("\0")[:-1] == list(words)
     record = Path(it.directory, it.id, "argv").read_bytes()
     assert tuple(record.decode().split("\0")[:-1]) == it.argv
@@ -128,14 +135,14 @@ def test_words_arrive_as_they_are(runner, job):
 
 def test_much_output_comes_in_parts(runner, job):
     it = job("sh", "-c", "head -c 600000 /dev/zero; head -c 1000 /dev/zero >&2")
-    start(runner, it, 10)
+    start_job(runner, it, 10)
     until_ended(runner, it)
     out = err = looks = 0
     more = True
     while more:
-        state = look(runner, it, out, err)
-        assert len(state.stdout) + len(state.stderr) <= BLOCK
-        out, err, more, looks = state.offset_out, state.offset_err, state.more, looks + 1
+        state = poll_job(runner, it, out, err)
+        assert len(state.stdout) + len(state.stderr) <= MAX_POLL_OUTPUT_BYTES
+        out, err, more, looks = state.stdout_offset, state.stderr_offset, state.has_more_output, looks + 1
     assert (out, err, looks) == (600000, 1000, 3)
 
 
@@ -144,37 +151,39 @@ def test_progress_is_measured(runner, job, tmp_path):
     (tmp_path / "snapshot_b.tar").write_bytes(bytes(234))
     (tmp_path / "other").write_bytes(bytes(99))
     it = job("true")
-    start(runner, it, 10)
-    assert look(runner, it, measure=str(tmp_path / "snapshot_")).measured == 1234
-    assert look(runner, it, measure=str(tmp_path / "none_")).measured == 0
-    assert look(runner, it).measured is None
+    start_job(runner, it, 10)
+    assert poll_job(runner, it, measure_prefix=str(tmp_path / "snapshot_")).measured_bytes == 1234
+    assert poll_job(runner, it, measure_prefix=str(tmp_path / "none_")).measured_bytes == 0
+    assert poll_job(runner, it).measured_bytes is None
     (tmp_path / "member.part/snap").mkdir(parents=True)
     (tmp_path / "member.part/wal").mkdir()
     (tmp_path / "member.part/snap/db").write_bytes(bytes(400))
     (tmp_path / "member.part/wal/0 1.wal").write_bytes(bytes(64))
-    assert look(runner, it, measure=str(tmp_path / "member.part")).measured == 464, "a folder is all in it"
+    assert poll_job(runner, it, measure_prefix=str(tmp_path / "member.part")).measured_bytes == 464, (
+        "a folder is all in it"
+    )
 
 
 def test_cancel_ends_everything_it_started(runner, job):
     mark = unique()
     it = job("sh", "-c", f"sleep {mark} & sleep {mark}")
-    start(runner, it, 10)
+    start_job(runner, it, 10)
     until(lambda: len(running("sleep", mark)) == 2)
     with pytest.raises(NotAllowed, match="still runs"):
-        forget(runner, it, 10)
-    state = cancel(runner, it, 20)
+        remove_job_record(runner, it, 10)
+    state = cancel_job(runner, it, 20)
     assert (state.state, state.status) == ("ended", 143)
     until(lambda: not running("sleep", mark))
-    assert cancel(runner, it, 20).status == 143
-    forget(runner, it, 10)
+    assert cancel_job(runner, it, 20).status == 143
+    remove_job_record(runner, it, 10)
 
 
 def test_cancel_by_force(runner, job):
     mark = unique()
     it = job("sh", "-c", f"trap '' TERM; echo ready; sleep {mark}; sleep {mark}; sleep {mark}")
-    start(runner, it, 10)
-    until(lambda: look(runner, it).stdout)
-    state = cancel(runner, it, 20, patience=1)
+    start_job(runner, it, 10)
+    until(lambda: poll_job(runner, it).stdout)
+    state = cancel_job(runner, it, 20, grace_seconds=1)
     assert (state.state, state.status) == ("ended", 137)
     until(lambda: not running("sleep", mark))
 
@@ -182,16 +191,16 @@ def test_cancel_by_force(runner, job):
 def test_a_killed_job_vanished(runner, job):
     mark = unique()
     it = job("sleep", mark)
-    start(runner, it, 10)
+    start_job(runner, it, 10)
     until(lambda: running("sleep", mark))
     wrapper = int(Path(it.directory, it.id, "pid").read_text().split()[0])
     os.kill(wrapper, signal.SIGKILL)
     # What it started lives on: that is not vanished.
-    assert look(runner, it).state == "running"
+    assert poll_job(runner, it).state == "running"
     os.kill(running("sleep", mark)[0], signal.SIGKILL)
-    until(lambda: look(runner, it).state == "vanished")
-    assert look(runner, it).status is None
-    forget(runner, it, 10)
+    until(lambda: poll_job(runner, it).state == "vanished")
+    assert poll_job(runner, it).status is None
+    remove_job_record(runner, it, 10)
 
 
 def test_a_job_that_a_busy_host_is_still_starting_runs(runner, job):
@@ -202,24 +211,24 @@ def test_a_job_that_a_busy_host_is_still_starting_runs(runner, job):
     record.mkdir()
     for ago, state in ((20, "running"), (100, "vanished")):
         (record / "start").write_text(f"{int(time.time()) - ago}\n")
-        assert look(runner, it).state == state
+        assert poll_job(runner, it).state == state
 
 
 def test_a_job_from_before_a_restart_vanished(runner, job):
     """Another process has its number now, and another boot its tick."""
     it = job("sleep", unique())
-    start(runner, it, 10)
+    start_job(runner, it, 10)
     record = Path(it.directory, it.id, "pid")
     pid, token = record.read_text().split()
     record.write_text(f"{pid} 0000{token[4:]}\n")
-    assert look(runner, it).state == "vanished"
+    assert poll_job(runner, it).state == "vanished"
     record.write_text(f"{pid} {token}\n")
-    cancel(runner, it, 20)
+    cancel_job(runner, it, 20)
 
 
 def test_who_started_a_job_stands_beside_it(runner, job):
     it = job("true")
-    start(runner, it, 10, by="anna@laptop\nx")
+    start_job(runner, it, 10, started_by="anna@laptop\nx")
     assert Path(it.directory, it.id, "by").read_text() == "anna@laptop x\n"
     until_ended(runner, it)
 
@@ -228,13 +237,13 @@ def test_a_record_that_cannot_be_written(runner, job, tmp_path):
     (tmp_path / "file").write_text("")
     it = Job("x", str(tmp_path / "file" / "jobs"), ("true",))
     with pytest.raises(CommandFailed, match=r"the job x was not started in .*directory"):
-        start(runner, it, 10)
+        start_job(runner, it, 10)
 
 
 def test_a_host_without_a_way_to_detach(tmp_path, job):
     runner = FewTools(tmp_path / "bin")
     with pytest.raises(CommandFailed, match="neither setsid nor perl nor python3"):
-        start(runner, job("true"), 10)
+        start_job(runner, job("true"), 10)
     assert not (tmp_path / "jobs").exists()
     runner.close()
 
@@ -246,7 +255,7 @@ def test_an_answer_that_makes_no_sense(job):
 
     runner = Liar()
     with pytest.raises(UnexpectedOutput, match="unreadable"):
-        look(runner, job("true"))
+        poll_job(runner, job("true"))
     runner.close()
 
 
@@ -257,7 +266,7 @@ def test_a_login_shell_that_talks(job):
 
     runner = Talker()
     it = job("echo", "hello")
-    assert start(runner, it, 10) == "started"
+    assert start_job(runner, it, 10) == "started"
     assert until_ended(runner, it).stdout == b"hello\n"
     runner.close()
 
@@ -269,12 +278,12 @@ def test_a_job_survives_its_connection(tmp_path, job):
         runner = server.runner()
         os.mkfifo(gate := tmp_path / "gate")
         it = job("sh", "-c", f"cat {gate}; echo survived")
-        start(runner, it, 10)
+        start_job(runner, it, 10)
         server.signal(signal.SIGKILL, *server.sessions())
         until(lambda: not connected(runner))
         runner.close()
         runner = server.runner()
-        assert look(runner, it).state == "running"
+        assert poll_job(runner, it).state == "running"
         gate.write_text("")
         assert until_ended(runner, it).stdout == b"survived\n"
         runner.close()
@@ -282,7 +291,7 @@ def test_a_job_survives_its_connection(tmp_path, job):
 
 def test_the_folder_of_the_jobs_is_made_for_us_alone(runner, tmp_path):
     it = Job("job-1", str(tmp_path / "var" / "tmp" / "jobs") + "/", ("true",))
-    start(runner, it, 10)
+    start_job(runner, it, 10)
     until_ended(runner, it)
     assert (tmp_path / "var" / "tmp" / "jobs").stat().st_mode & 0o777 == 0o700
 
@@ -336,10 +345,10 @@ def test_a_folder_that_is_not_ours_alone_is_refused(tmp_path, make, words, slash
     it = Job("job-1", f"{folder}{slash}", ("true",))
     try:
         for ask in (
-            lambda: start(runner, it, 10),
-            lambda: look(runner, it),
-            lambda: cancel(runner, it, 10),
-            lambda: forget(runner, it, 10),
+            lambda: start_job(runner, it, 10),
+            lambda: poll_job(runner, it),
+            lambda: cancel_job(runner, it, 10),
+            lambda: remove_job_record(runner, it, 10),
         ):
             with pytest.raises(CommandFailed, match=words) as caught:
                 ask()

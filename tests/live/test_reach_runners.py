@@ -14,9 +14,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from etcdtui.errors import TimedOut, UnexpectedOutput, Unreachable
-from etcdtui.remote.command_wrapping import ending_with_stdin
-from etcdtui.remote.kubernetes.api import Api
-from etcdtui.remote.kubernetes.exec import Container
+from etcdtui.remote.command_wrapping import wrap_to_exit_on_eof
+from etcdtui.remote.kubernetes.api_client import ApiClient
+from etcdtui.remote.kubernetes.pod_exec import ExecTarget
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.ping import Ping
@@ -33,10 +33,10 @@ def place(request, tmp_path_factory):
         yield LocalRunner
         return
     if request.param == "pod":
-        with Lab(nodes=1, ssh="none", keys=0, era="newest") as lab:
-            api = Api(str(lab.directory / "kubeconfig"))
+        with Lab(nodes=1, ssh="none", keys=0, release="newest") as lab:
+            api = ApiClient(str(lab.directory / "kubeconfig"))
             api.load()
-            pod = Container("masternode1", "openshift-etcd", "etcd-masternode1", "etcdctl")
+            pod = ExecTarget("masternode1", "openshift-etcd", "etcd-masternode1", "etcdctl")
             yield lambda: PodRunner(pod, lambda: api)
             api.close()
         return
@@ -75,7 +75,7 @@ def test_an_unknown_command_is_a_status(runner):
 @given(st.lists(st.text(st.characters(exclude_characters="\0", exclude_categories=("Cs",))), max_size=4))
 def test_words_arrive_as_they_are(runner, words):
     done = runner.run(("printf", "%s\\0", "", *words), timeout=GIVE_UP)
-    assert done.out().split("\0")[1:-1] == words
+    assert done.stdout_text().split("\0")[1:-1] == words
 
 
 def test_much_on_both_outputs_does_not_deadlock(runner):
@@ -199,14 +199,14 @@ def test_close_from_another_thread_ends_calls_at_once(place, call):
 
 def test_a_tethered_command_ends_with_its_input(runner):
     mark = unique()
-    stream = runner.stream(ending_with_stdin(("sleep", mark)), timeout=GIVE_UP)
+    stream = runner.stream(wrap_to_exit_on_eof(("sleep", mark)), timeout=GIVE_UP)
     until(lambda: running("sleep", mark))
     stream.close()
     until(lambda: not running("sleep", mark))
 
 
 def test_a_tethered_command_passes_bytes_and_status(runner):
-    stream = runner.stream(ending_with_stdin(("sh", "-c", "read a; echo got $a; exit 5")), timeout=GIVE_UP)
+    stream = runner.stream(wrap_to_exit_on_eof(("sh", "-c", "read a; echo got $a; exit 5")), timeout=GIVE_UP)
     stream.send(b"this\n", GIVE_UP)
     assert stream.receive(GIVE_UP) == b"got this\n"
     assert stream.receive(GIVE_UP) == b""

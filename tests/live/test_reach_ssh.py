@@ -16,22 +16,22 @@ from pathlib import Path
 import paramiko
 import pytest
 
-from etcdtui.config.clusters import Host, SshOptions
+from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import (
     AuthFailed,
     ConnectionRefused,
     HostKeyChanged,
     HostKeyUnknown,
-    NameUnknown,
+    NameNotResolved,
     TimedOut,
     Unreachable,
 )
 from etcdtui.remote.ping import Ping
 from etcdtui.remote.ssh import known_hosts
-from etcdtui.remote.ssh.channel import SshStream
-from etcdtui.remote.ssh.config import resolve
-from etcdtui.remote.ssh.runner import SshRunner
-from etcdtui.remote.ssh.ssh_config import read_settings
+from etcdtui.remote.ssh.command_channel import SshStream
+from etcdtui.remote.ssh.config import resolve_target
+from etcdtui.remote.ssh.ssh_config import read_ssh_settings
+from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.live.reach_sshd import (
     PATIENT,
     QUICK,
@@ -65,9 +65,9 @@ def server(tmp_path):
 
 def ask(target, limits=PATIENT, **changes):
     """Run one command on a target and say what it printed."""
-    runner = SshRunner(replace(target, **changes), limits=limits)
+    runner = SshRunner(replace(target, **changes), timeouts=limits)
     try:
-        return runner.run(("echo", "hello"), timeout=GIVE_UP).out()
+        return runner.run(("echo", "hello"), timeout=GIVE_UP).stdout_text()
     finally:
         runner.close()
 
@@ -81,7 +81,7 @@ def test_nothing_listens(steady):
 
 
 def test_the_name_is_unknown(steady):
-    with pytest.raises(NameUnknown, match=r"no-such-host\.invalid has no address"):
+    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid has no address"):
         ask(steady.target(), address="no-such-host.invalid")
 
 
@@ -104,7 +104,7 @@ def test_a_server_that_hangs_up(steady):
 
 def test_a_short_deadline_says_what_was_waited_for(steady):
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        runner = SshRunner(replace(steady.target(), port=silent.getsockname()[1]), limits=QUICK)
+        runner = SshRunner(replace(steady.target(), port=silent.getsockname()[1]), timeouts=QUICK)
         with pytest.raises(
             TimedOut, match=r"does not answer: the sshd of master1 sent no greeting within 0\.\d+ s"
         ):
@@ -125,7 +125,7 @@ def test_an_unknown_host_key_is_refused_until_trusted(steady, tmp_path):
         ["ssh-keygen", "-l", "-f", str(steady.host_key) + ".pub"], capture_output=True, text=True
     ).stdout.split()[1]
     assert (unknown.fingerprint, unknown.key_type, unknown.port) == (shown, "ssh-ed25519", steady.port)
-    known_hosts.trust(unknown, file)
+    known_hosts.trust_host_key(unknown, file)
     assert (file.stat().st_mode & 0o777, file.parent.stat().st_mode & 0o777) == (0o600, 0o700)
     assert ask(target) == "hello\n"
     found = subprocess.run(
@@ -255,9 +255,9 @@ def test_ssh_config_with_include_match_and_jump(steady, tmp_path):
             f"  IdentityFile {jump.user_key}\n  UserKnownHostsFile {jump.known}\n"
             f"Match host 127.0.0.1\n  User {me()}\n  IdentitiesOnly yes\n"
         )
-        read_settings.cache_clear()
+        read_ssh_settings.cache_clear()
         options = SshOptions(config=str(tmp_path / "config"))
-        target = resolve(Host("inner", "inner"), options)
+        target = resolve_target(ConfiguredHost("inner", "inner"), options)
         assert [hop.name for hop in target.jumps] == ["bastion"]
         assert ask(target) == "hello\n"
         assert jump.logins() == 1
@@ -357,7 +357,7 @@ def test_a_second_connection_when_the_first_is_full(server):
 
 
 def test_when_all_is_full_a_call_waits_for_its_turn(server):
-    runner = SshRunner(server.target(), limits=PATIENT, connections=1)
+    runner = SshRunner(server.target(), timeouts=PATIENT, max_connections=1)
     streams = [runner.stream(("cat",), timeout=GIVE_UP) for _ in range(8)]
     with pytest.raises(TimedOut, match=r"busy with 8 other commands of etcdtui: none ended within 0\.3"):
         runner.run(("true",), timeout=0.3)
@@ -387,7 +387,7 @@ def test_a_server_that_allows_no_session(tmp_path):
 
 
 def test_a_failure_is_not_repeated_at_once(steady):
-    runner = SshRunner(replace(steady.target(), port=free_port()), limits=PATIENT)
+    runner = SshRunner(replace(steady.target(), port=free_port()), timeouts=PATIENT)
     with pytest.raises(ConnectionRefused) as first:
         runner.run(("true",), timeout=GIVE_UP)
     with pytest.raises(ConnectionRefused) as second:
@@ -495,7 +495,7 @@ def test_without_timeout_on_the_host_nothing_stays_either(tmp_path):
 def test_the_connection_is_fast_and_will_not_renew_keys(steady):
     runner = steady.runner()
     runner.run(("true",), timeout=GIVE_UP)
-    (link,) = runner._pool._links
+    (link,) = runner._pool._connections
     assert link.transport.sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY)
     assert link.transport.remote_cipher == "aes128-gcm@openssh.com"
     assert link.transport.packetizer.REKEY_BYTES == 2**36

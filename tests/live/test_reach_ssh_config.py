@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config.clusters import Host, SshOptions
+from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown
-from etcdtui.remote.ssh.config import resolve
-from etcdtui.remote.ssh.runner import SshRunner
-from etcdtui.remote.ssh.ssh_config import read_settings
+from etcdtui.remote.ssh.config import resolve_target
+from etcdtui.remote.ssh.ssh_config import read_ssh_settings
+from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.live.reach_sshd import PATIENT, SSHD, Sshd, make_key, me, stopping
 from tests.waiting import GIVE_UP
 
@@ -41,14 +41,16 @@ def home(tmp_path, monkeypatch):
     """A home without keys, as the user's own would open the server, too."""
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
-    read_settings.cache_clear()
+    read_ssh_settings.cache_clear()
 
 
 def both(file: Path, host: str = "m1") -> tuple[bool, bool]:
     """Whether ``ssh`` and etcdtui get in by this ssh_config."""
     argv = ["ssh", "-F", str(file), "-o", "BatchMode=yes", host, "true"]
     theirs = subprocess.run(argv, capture_output=True, timeout=GIVE_UP).returncode == 0
-    runner = SshRunner(resolve(Host(host, host), SshOptions(config=str(file))), limits=PATIENT)
+    runner = SshRunner(
+        resolve_target(ConfiguredHost(host, host), SshOptions(config=str(file))), timeouts=PATIENT
+    )
     try:
         return theirs, runner.run(("true",), timeout=GIVE_UP).ok
     except (AuthFailed, HostKeyUnknown, HostKeyChanged):

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config.clusters import Host, SshOptions
+from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown, Unreachable
-from etcdtui.remote.ssh.config import resolve
-from etcdtui.remote.ssh.keys import _private
-from etcdtui.remote.ssh.runner import SshRunner
-from etcdtui.remote.ssh.ssh_config import read_settings
+from etcdtui.remote.ssh.config import resolve_target
+from etcdtui.remote.ssh.keys import _load_private_key
+from etcdtui.remote.ssh.ssh_config import read_ssh_settings
+from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.live.reach_sshd import PATIENT, SSHD, Sshd, make_key, me, stopping
 from tests.live.security_key import SecurityKeyAgent, security_key_file
 from tests.live.test_reach_ssh import add, agent  # noqa: F401
@@ -54,14 +54,16 @@ class Config:
         own = (f"UserKnownHostsFile {known or self.server.known}", "GlobalKnownHostsFile none")
         own += (f"IdentityFile {identity or self.server.user_key}", "HostName 127.0.0.1", f"User {me()}")
         self.file.write_text("\n".join([*lines, *own, f"Port {self.server.port}"]) + "\n")
-        read_settings.cache_clear()
+        read_ssh_settings.cache_clear()
 
     def ssh(self) -> bool:
         argv = ["ssh", "-F", str(self.file), "-o", "BatchMode=yes", "m1", "true"]
         return subprocess.run(argv, capture_output=True, timeout=GIVE_UP).returncode == 0
 
     def login(self) -> bool:
-        runner = SshRunner(resolve(Host("m1", "m1"), SshOptions(config=str(self.file))), limits=PATIENT)
+        runner = SshRunner(
+            resolve_target(ConfiguredHost("m1", "m1"), SshOptions(config=str(self.file))), timeouts=PATIENT
+        )
         try:
             return runner.run(("true",), timeout=GIVE_UP).ok
         finally:
@@ -219,7 +221,7 @@ def test_a_key_as_openssl_writes_it(config, server, tmp_path, kind):
     options = {"ecdsa": ("ec", "-pkeyopt", "ec_paramgen_curve:P-256")}.get(kind, (kind,))
     subprocess.run(["openssl", "genpkey", "-quiet", "-algorithm", *options, "-out", str(key)], check=True)
     key.chmod(0o600)
-    public = _private(str(key))
+    public = _load_private_key(str(key))
     with (server.folder / "authorized").open("a") as authorized:
         authorized.write(f"{public.get_name()} {public.get_base64()}\n")
     config.write(identity=key)

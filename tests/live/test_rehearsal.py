@@ -15,15 +15,15 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.children import processes
-from etcdtui.children.etcd_binaries import Binaries
-from etcdtui.children.processes import carrying, python_environment
+from etcdtui.child_processes import processes
+from etcdtui.child_processes.etcd_binaries import EtcdBinaries
+from etcdtui.child_processes.processes import find_processes_with_variable, make_python_environment
 from etcdtui.errors import Cancelled, ConfigError
-from etcdtui.local_files import LocalFault
-from etcdtui.model.backups.verification import Outcome
+from etcdtui.local_files import LocalFileError
+from etcdtui.model.backups.verification import CheckOutcome
 from etcdtui.procedures.backup import manifests, rehearsal
-from etcdtui.procedures.backup.rehearsal import Rehearsed, rehearse
-from etcdtui.remote import scratch_etcd as throwaway
+from etcdtui.procedures.backup.rehearsal import RehearsalResult, rehearse_restore
+from etcdtui.remote import scratch_etcd
 from tests.data.record import found_binaries
 from tests.shelved import placed
 from tests.snapshotfiles import RAISED, REAL, database, mutated, resealed, written
@@ -36,10 +36,10 @@ STAMP = "2026-11-23_020004"
 VALUE = b"00000003"  # what values in the recorded snapshots hold
 
 
-def binaries(version: str) -> Binaries:
+def binaries(version: str) -> EtcdBinaries:
     folder = FOUND[version]
     tool = folder / "etcdutl"
-    return Binaries(folder / "etcd", folder / "etcdctl", tool if tool.exists() else None, version)
+    return EtcdBinaries(folder / "etcd", folder / "etcdctl", tool if tool.exists() else None, version)
 
 
 NEWEST = next((version for version in reversed(sorted(FOUND)) if version in REAL), "")
@@ -59,34 +59,34 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     assert left == []
 
 
-def tried(path: Path, using: Binaries | None = None) -> Rehearsed:
-    def find() -> Binaries:
+def tried(path: Path, using: EtcdBinaries | None = None) -> RehearsalResult:
+    def find() -> EtcdBinaries:
         return using or binaries(NEWEST)
 
-    return rehearse(path, find, lambda *_: None, lambda: False)
+    return rehearse_restore(path, find, lambda *_: None, lambda: False)
 
 
 @pytest.mark.parametrize("version", [version for version in FOUND if version in REAL])
 def test_a_good_one_is_what_was_proven(version: str, tmp_path: Path) -> None:
     done = tried(written(tmp_path, REAL[version]), binaries(version))
-    assert done.outcome is Outcome.OK, done.sentence
-    assert f"Restored with etcd {version} it is what was verified: revision 9, 74 live keys" in done.sentence
+    assert done.outcome is CheckOutcome.OK, done.message
+    assert f"Restored with etcd {version} it is what was verified: revision 9, 74 live keys" in done.message
     assert [check.name for check in done.checks] == ["etcd's hash", "revision", "keys", "objects"]
-    assert all(check.ok for check in done.checks) and done.kept == ""
+    assert all(check.ok for check in done.checks) and done.manifest_note == ""
 
 
 @pytest.mark.parametrize("version", [version for version in FOUND if version in REAL])
 def test_a_database_copy_is_restored_without_a_digest(version: str, tmp_path: Path) -> None:
     done = tried(written(tmp_path, database(REAL[version], 40, 41, 8), "db"), binaries(version))
-    assert done.outcome is Outcome.OK, done.sentence
+    assert done.outcome is CheckOutcome.OK, done.message
     assert "--skip-hash-check" in done.hint
 
 
 @pytest.mark.skipif(not NEWEST.startswith("3.5"), reason="no etcd 3.5 here")
 def test_one_with_a_raised_revision_is_what_was_proven(tmp_path: Path) -> None:
     done = tried(written(tmp_path, RAISED))
-    assert done.outcome is Outcome.OK, done.sentence
-    assert "revision 1,000,000,007, 4 live keys" in done.sentence
+    assert done.outcome is CheckOutcome.OK, done.message
+    assert "revision 1,000,000,007, 4 live keys" in done.message
 
 
 @pytest.mark.parametrize(
@@ -103,9 +103,9 @@ def test_one_with_a_raised_revision_is_what_was_proven(tmp_path: Path) -> None:
 def test_a_bad_one_is_refused_before_anything_is_started(
     damage: Callable[[bytes], bytes], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(throwaway.ScratchEtcd, "__enter__", lambda self: pytest.fail("it was begun"))
+    monkeypatch.setattr(scratch_etcd.ScratchEtcd, "__enter__", lambda self: pytest.fail("it was begun"))
     done = tried(written(tmp_path, damage(REAL[NEWEST])))
-    assert done.outcome is Outcome.FAILED and "was not restored" in done.sentence
+    assert done.outcome is CheckOutcome.FAILED and "was not restored" in done.message
 
 
 def test_bad_ones_at_random(tmp_path: Path) -> None:
@@ -114,12 +114,12 @@ def test_bad_ones_at_random(tmp_path: Path) -> None:
     for _ in range(40):
         damaged = mutated(REAL[NEWEST], pick)
         if damaged != REAL[NEWEST]:
-            assert tried(written(tmp_path, damaged)).outcome is Outcome.FAILED
+            assert tried(written(tmp_path, damaged)).outcome is CheckOutcome.FAILED
     sealed = [tried(written(tmp_path, resealed(mutated(REAL[NEWEST], pick)))).outcome for _ in range(4)]
-    assert Outcome.NOT_APPLICABLE not in sealed
+    assert CheckOutcome.NOT_APPLICABLE not in sealed
 
 
-def swapped(folder: Path, snapshot: Path) -> Binaries:
+def swapped(folder: Path, snapshot: Path) -> EtcdBinaries:
     """A program that restores another file than it is asked to."""
     real = binaries(NEWEST)
     script = folder / "etcdutl"
@@ -134,45 +134,45 @@ def swapped(folder: Path, snapshot: Path) -> Binaries:
 def test_what_is_restored_to_something_else_is_found_out(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(rehearsal, "SAMPLES", 1000)  # one value is changed: it must be among them
+    monkeypatch.setattr(rehearsal, "SAMPLED_KEYS", 1000)  # one value is changed: it must be among them
     other = resealed(REAL[NEWEST].replace(VALUE, bytes(len(VALUE))))
     assert other != REAL[NEWEST]
     (tmp_path / "other").mkdir()
     using = swapped(tmp_path, written(tmp_path / "other", other))
     backup = placed(tmp_path, STAMP, NEWEST)
-    assert backup.set.snapshot is not None
-    done = tried(Path(backup.set.directory) / backup.set.snapshot.name, using)
-    assert done.outcome is Outcome.FAILED and "it is NOT what was verified" in done.sentence
-    _, manifest = manifests.kept(Path(backup.set.directory))
-    assert not manifest.good  # nobody relies on it any more
+    assert backup.file_set.snapshot is not None
+    done = tried(Path(backup.file_set.directory) / backup.file_set.snapshot.name, using)
+    assert done.outcome is CheckOutcome.FAILED and "it is NOT what was verified" in done.message
+    _, manifest = manifests.load_manifest(Path(backup.file_set.directory))
+    assert not manifest.is_good  # nobody relies on it any more
 
 
 def test_the_result_goes_into_the_manifest_once(tmp_path: Path) -> None:
     backup = placed(tmp_path, STAMP, NEWEST)
-    assert backup.set.snapshot is not None and backup.manifest is not None
-    path = Path(backup.set.directory) / backup.set.snapshot.name
+    assert backup.file_set.snapshot is not None and backup.manifest is not None
+    path = Path(backup.file_set.directory) / backup.file_set.snapshot.name
     before = path.read_bytes()
     for _ in range(2):
         done = tried(path)
-        assert done.outcome is Outcome.OK and "written into snapshot_" in done.kept
-    _, manifest = manifests.kept(Path(backup.set.directory))
+        assert done.outcome is CheckOutcome.OK and "written into snapshot_" in done.manifest_note
+    _, manifest = manifests.load_manifest(Path(backup.file_set.directory))
     (check,) = [check for check in manifest.checks if check.name == "restored"]
     assert check.ok and f"etcd {NEWEST}" in check.details and check.details[0].startswith("rehearsed 20")
-    assert manifest.good and len(manifest.checks) == len(backup.manifest.checks) + 1
+    assert manifest.is_good and len(manifest.checks) == len(backup.manifest.checks) + 1
     assert path.read_bytes() == before
 
 
 def test_another_file_than_its_manifest_names_is_not_restored(tmp_path: Path) -> None:
     backup = placed(tmp_path, STAMP, NEWEST)
-    assert backup.set.snapshot is not None
-    path = Path(backup.set.directory) / backup.set.snapshot.name
+    assert backup.file_set.snapshot is not None
+    path = Path(backup.file_set.directory) / backup.file_set.snapshot.name
     path.write_bytes(REAL[next(version for version in REAL if version != NEWEST)])
     done = tried(path)
-    assert done.outcome is Outcome.FAILED and "it is not the file that was verified" in done.sentence
-    assert not manifests.kept(path.parent)[1].good
+    assert done.outcome is CheckOutcome.FAILED and "it is not the file that was verified" in done.message
+    assert not manifests.load_manifest(path.parent)[1].is_good
 
 
-def saying(folder: Path, words: str) -> Binaries:
+def saying(folder: Path, words: str) -> EtcdBinaries:
     """An etcd that says something and dies."""
     script = folder / "etcd"
     script.write_text(f"#!/bin/sh\n{words}\n")
@@ -185,50 +185,50 @@ def saying(folder: Path, words: str) -> Binaries:
     [
         (
             'echo \'{"level":"panic","msg":"failed to recover v3 backend","error":"bad"}\' >&2; exit 2',
-            Outcome.FAILED,
+            CheckOutcome.FAILED,
             "The restored etcd ended with 2: failed to recover v3 backend: bad.",
         ),
-        ("echo 'write: no space left on device' >&2; exit 1", Outcome.NOT_APPLICABLE, "no space left"),
-        ("kill -9 $$", Outcome.NOT_APPLICABLE, "was ended by SIGKILL"),
+        ("echo 'write: no space left on device' >&2; exit 1", CheckOutcome.NOT_APPLICABLE, "no space left"),
+        ("kill -9 $$", CheckOutcome.NOT_APPLICABLE, "was ended by SIGKILL"),
     ],
 )
 def test_an_etcd_that_dies_is_told_with_its_last_words(
-    words: str, outcome: Outcome, says: str, tmp_path: Path
+    words: str, outcome: CheckOutcome, says: str, tmp_path: Path
 ) -> None:
     done = tried(written(tmp_path, REAL[NEWEST]), saying(tmp_path, words))
-    assert done.outcome is outcome and says in done.sentence
+    assert done.outcome is outcome and says in done.message
 
 
 def test_what_could_not_be_tried_says_why_and_is_no_verdict(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     backup = placed(tmp_path, STAMP, NEWEST)
-    assert backup.set.snapshot is not None and backup.manifest is not None
-    path = Path(backup.set.directory) / backup.set.snapshot.name
+    assert backup.file_set.snapshot is not None and backup.manifest is not None
+    path = Path(backup.file_set.directory) / backup.file_set.snapshot.name
 
-    def none() -> Binaries:
+    def none() -> EtcdBinaries:
         raise ConfigError("This machine has no etcd.", "Install one.")
 
-    done = rehearse(path, none, lambda *_: None, lambda: False)
-    assert done.outcome is Outcome.NOT_APPLICABLE and "has no etcd" in done.sentence and done.hint
+    done = rehearse_restore(path, none, lambda *_: None, lambda: False)
+    assert done.outcome is CheckOutcome.NOT_APPLICABLE and "has no etcd" in done.message and done.hint
     done = tried(path, replace(binaries(NEWEST), version="3.3.27"))
-    assert done.outcome is Outcome.NOT_APPLICABLE and "an older one cannot restore it" in done.sentence
+    assert done.outcome is CheckOutcome.NOT_APPLICABLE and "an older one cannot restore it" in done.message
 
     def full(folder: Path, count: int, hint: str) -> None:
-        raise LocalFault("/tmp has 1M free, and 160M are needed.", hint, full=True)
+        raise LocalFileError("/tmp has 1M free, and 160M are needed.", hint, disk_full=True)
 
-    monkeypatch.setattr(throwaway, "room_for", full)
+    monkeypatch.setattr(scratch_etcd, "require_free_space", full)
     done = tried(path)
-    assert done.outcome is Outcome.NOT_APPLICABLE and "TMPDIR" in done.hint
-    assert manifests.kept(path.parent)[1] == backup.manifest
-    assert tried(tmp_path / "nosuch.db").outcome is Outcome.NOT_APPLICABLE
+    assert done.outcome is CheckOutcome.NOT_APPLICABLE and "TMPDIR" in done.hint
+    assert manifests.load_manifest(path.parent)[1] == backup.manifest
+    assert tried(tmp_path / "nosuch.db").outcome is CheckOutcome.NOT_APPLICABLE
 
 
 def test_nobody_else_gets_in_and_no_port_is_opened(tmp_path: Path) -> None:
-    with throwaway.ScratchEtcd(binaries(NEWEST), lambda: False) as etcd:
+    with scratch_etcd.ScratchEtcd(binaries(NEWEST), lambda: False) as etcd:
         etcd.restore(written(tmp_path, REAL[NEWEST]))
         etcd.start()
-        assert etcd.folder.stat().st_mode & 0o777 == 0o700
+        assert etcd.directory.stat().st_mode & 0o777 == 0o700
         assert etcd._etcd is not None
         inodes = set()
         for fd in Path(f"/proc/{etcd._etcd.pid}/fd").iterdir():
@@ -240,13 +240,13 @@ def test_nobody_else_gets_in_and_no_port_is_opened(tmp_path: Path) -> None:
         for table in ("tcp", "tcp6", "udp", "udp6"):
             lines = Path(f"/proc/net/{table}").read_text().splitlines()[1:]
             assert not [line for line in lines if line.split()[9] in inodes], table
-        assert etcd.revision() == 9
+        assert etcd.read_revision() == 9
 
 
 def test_stopped_in_the_middle_nothing_is_left(tmp_path: Path) -> None:
     asked: list[str] = []
     with pytest.raises(Cancelled, match="was stopped"):
-        rehearse(
+        rehearse_restore(
             written(tmp_path, REAL[NEWEST]),
             lambda: binaries(NEWEST),
             lambda what, *_: asked.append(what),
@@ -258,7 +258,7 @@ def etcdtui(*words: str) -> subprocess.Popen[str]:
     return subprocess.Popen(
         [sys.executable, "-m", "etcdtui", "rehearse", *words, "--etcd-dir", str(FOUND[NEWEST])],
         cwd=ROOT,
-        env=python_environment(),
+        env=make_python_environment(),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
@@ -280,7 +280,7 @@ def test_however_the_program_ends_its_etcd_is_gone(number: int, tmp_path: Path, 
 
 UNTOLD = """
 import os, signal, sys
-from etcdtui.children.reaper import Reaper
+from etcdtui.child_processes.reaper import Reaper
 told = []
 def family(self, pid):
     told.append(pid)
@@ -310,7 +310,7 @@ def test_killed_before_anybody_was_told_of_its_child_nothing_is_left(tmp_path: P
 
 UNMARKED = """
 import os, signal, subprocess, sys
-from etcdtui.children.processes import MARK
+from etcdtui.child_processes.processes import MARK
 from etcdtui.cli.main import main
 class Starved(subprocess.Popen):
     def __init__(self, words, **options):
@@ -335,16 +335,16 @@ def test_killed_before_its_child_shows_the_mark_nothing_is_left(tmp_path: Path, 
 
 def until_nothing_is_left(folder: Path) -> None:
     """First every process has ended, the reaper too: one that still runs could write again."""
-    until(lambda: not alive(folder) and not carrying(f"TMPDIR={folder}"))
+    until(lambda: not alive(folder) and not find_processes_with_variable(f"TMPDIR={folder}"))
     assert not list(folder.iterdir())
 
 
 def alive(folder: Path) -> list[str]:
     """Processes that have something of that folder in their words."""
-    if processes._IN_PROC:  # a bare Debian has no ps
-        lines = [os.fsdecode(words).replace("\0", " ") for _, words in processes._in_proc("cmdline")]
+    if processes._HAS_PROCFS:  # a bare Debian has no ps
+        lines = [os.fsdecode(words).replace("\0", " ") for _, words in processes._read_proc_files("cmdline")]
     else:
-        lines = processes._ps("-axww", "-o", "args=").splitlines()
+        lines = processes._run_ps("-axww", "-o", "args=").splitlines()
     return [line for line in lines if f"--data-dir {folder}" in line]
 
 

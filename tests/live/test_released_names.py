@@ -87,8 +87,8 @@ def test_records_under_the_shared_name_go_only_to_their_cluster(released, use_co
                 break
         process.kill()
     journal = Journal(tmp_path / "etcdtui" / "journal")
-    interrupted, _ = journal.runs("cluster")
-    assert interrupted.resumable and (tmp_path / "etcdtui" / "clusters" / "cluster.json").exists()
+    interrupted, _ = journal.list_runs("cluster")
+    assert interrupted.is_resumable and (tmp_path / "etcdtui" / "clusters" / "cluster.json").exists()
 
     use_context("down")
     status = json.loads(run(ROOT, "status")[1])
@@ -98,7 +98,7 @@ def test_records_under_the_shared_name_go_only_to_their_cluster(released, use_co
     use_context("lab")
     # A backup names no member ID, and the record of its job is deleted once that has ended.
     code, output = run(ROOT, "resume", interrupted.id, "--adopt", "--yes")
-    assert (code, journal.read(interrupted.id).ending) == (0, Ending.DONE), output
+    assert (code, journal.read_run(interrupted.id).ending) == (0, Ending.DONE), output
     newer, older = json.loads(run(ROOT, "backups")[1])["backups"]
     assert newer["off_cluster"] and older["off_cluster"]
     (local,) = (copy["location"] for copy in older["copies"] if copy["kind"] != "host")

@@ -102,7 +102,7 @@ def etcdtui(cluster, *words):
 def left(cluster, state):
     """The one interrupted run, and the plan that goes on with it."""
     operations = Operations(cluster.cluster, state)
-    (run,) = operations.interrupted()
+    (run,) = operations.list_interrupted_runs()
     return operations, operations.resume(run)
 
 
@@ -110,8 +110,8 @@ def test_a_backup(released, cluster, state):
     assert begun(released, cluster, state, "backup")["ending"] == "done"
     begun(released, cluster, state, "backup", until=("take", "running"), after=0.2)
     etcdtui(cluster, "resume", "--yes")
-    runs = Journal(state / "journal").runs("lab")
-    assert [(run.ending, run.torn) for run in runs] == [(Ending.DONE, 0)] * 2
+    runs = Journal(state / "journal").list_runs("lab")
+    assert [(run.ending, run.unreadable_lines) for run in runs] == [(Ending.DONE, 0)] * 2
     backups = json.loads(etcdtui(cluster, "backups", "--json"))["backups"]
     assert len(backups) == 2 and all(backup["proven"] for backup in backups)
     for backup in backups:
@@ -127,8 +127,8 @@ def test_a_restore(released, cluster, state):
     _, made = left(cluster, state)
     run = Typing(cluster, made, Journal(state / "journal"))
     finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck)
-    entries = Journal(state / "journal").read(made.id).entries
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck)
+    entries = Journal(state / "journal").read_run(made.id).entries
     assert [entry.step for entry in entries if entry.kind == "started"].count("restore") == 1
     cluster.healthy()
     assert keys(cluster) == before
@@ -137,7 +137,7 @@ def test_a_restore(released, cluster, state):
 def test_restore_that_the_quorum_guard_held_up_is_resumed_and_settles(released, state, tmp_path):
     if released.name != "37de8766":
         pytest.skip("the others plan the same steps")
-    with Lab(keys=200, pace=0.2, era="newest") as lab, watched(lab, tmp_path / "watch") as cluster:
+    with Lab(keys=200, pace=0.2, release="newest") as lab, watched(lab, tmp_path / "watch") as cluster:
         on_etcd(cluster, "put", "/wanted/before", "1")
         assert begun(released, cluster, state, "backup")["ending"] == "done"
         on_etcd(cluster, "put", "/wanted/after", "2")
@@ -146,9 +146,9 @@ def test_restore_that_the_quorum_guard_held_up_is_resumed_and_settles(released, 
         operations, made = left(cluster, state)
         run = Typing(cluster, made, Journal(state / "journal"))
         finished = run.run()
-        assert (finished.ending, finished.left) == (Ending.DONE, ""), (finished.sentence, run.stuck)
+        assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.stuck)
         assert_settled(cluster)
-        assert keys(cluster) == {"/wanted/before"} and operations.debts() == ()
+        assert keys(cluster) == {"/wanted/before"} and operations.list_guard_reminders() == ()
         assert "guard off" in etcdtui(cluster, "journal", made.id, "--json")
 
 
@@ -160,7 +160,7 @@ def test_a_replacement(released, cluster, state):
     operations, made = left(cluster, state)
     guided = Guided(cluster, made, Journal(state / "journal"))
     finished = guided.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, guided.awaited[-3:])
+    assert finished.ending is Ending.DONE, (finished.message, guided.awaited[-3:])
     whole(cluster, operations, target)
     assert before <= keys_of(cluster)
 
@@ -171,7 +171,7 @@ def test_interrupted_repair_is_finished(released, cluster, state):
     cluster.lab.do("freeze", GONE)
     begun(released, cluster, state, "repair", GONE, until=("end", "verifying"))
     etcdtui(cluster, "resume", "--yes")
-    (run,) = Journal(state / "journal").runs("lab")
+    (run,) = Journal(state / "journal").list_runs("lab")
     assert (run.kind, run.schema, run.ending) == (
         "repair",
         2 if released.name == "37de8766" else 1,
@@ -189,7 +189,7 @@ def test_a_restore_that_is_undone(released, cluster, state):
     made = operations.plan(UndoRequest(interrupted.id, abandon=True))
     run = Typing(cluster, made, Journal(state / "journal"))
     finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck)
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck)
     cluster.healthy()
     assert keys(cluster) == {"/wanted/after"}
-    assert operations.to_put_back() is None
+    assert operations.find_restore_to_undo() is None

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.openshift.machines import MACHINES
+from etcdtui.openshift.machine_api import MACHINES_PATH
 from etcdtui.procedures.service import Operations
 from tests.live.guiding import GONE, keys_of, planned, replaced
 from tests.live.lab_client import debug_pods
@@ -38,7 +38,7 @@ def cluster(
 def test_a_machine_that_is_gone(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     before = keys_of(cluster)
-    cluster.lab.do("destroy-node", GONE)
+    cluster.lab.run_action("destroy-node", GONE)
     guided = replaced(cluster, tmp_path)
     assert "Approved: csr-" in guided.done("csr client")
     assert "masternode4" in guided.done("node")
@@ -48,12 +48,12 @@ def test_a_machine_that_is_gone(cluster: Watched, tmp_path: Path) -> None:
 def test_a_crash_loop_on_damaged_data(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     before = keys_of(cluster)
-    cluster.lab.do("damage-data", GONE)
+    cluster.lab.run_action("damage-data", GONE)
     guided = replaced(cluster, tmp_path)
     kept = guided.done("aside")
     assert "/etcd-replaced-20" in kept and Path(kept.split(" ")[6]).is_dir()
-    layout = cluster.cluster.layout_of(GONE)
-    there = {path.name for path in Path(layout.at(layout.data)).iterdir()}
+    layout = cluster.cluster.get_layout(GONE)
+    there = {path.name for path in Path(layout.resolve(layout.data)).iterdir()}
     assert there <= {"member", "revision.json"}, "the next restore wants it empty"
     assert {row.member.name for row in cluster.look().health.members} == {f"masternode{n}" for n in (1, 2, 3)}
     assert before <= keys_of(cluster)
@@ -65,17 +65,17 @@ def test_hosts_without_ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, trou
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with Lab(ssh="none", keys=KEYS, pace=0.3) as lab, watched(lab, tmp_path) as watch:
         before = keys_of(watch)
-        lab.do(trouble, GONE)
+        lab.run_action(trouble, GONE)
         replaced(watch, tmp_path)
         assert before <= keys_of(watch)
-        watch.cluster.shut_hosts()
+        watch.cluster.delete_debug_pods()
         assert debug_pods(lab) == []
 
 
 @pytest.mark.drill
 def test_a_member_that_no_node_needs_is_only_removed(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
-    cluster.lab.do("leftover-member")
+    cluster.lab.run_action("leftover-member")
     cluster.until(lambda seen: any(not row.member.started for row in seen.health.members))
     guided = replaced(cluster, tmp_path, name="", guard=False)
     assert guided.made.title.startswith("Remove unstarted https://127.0.0.1:9")
@@ -85,9 +85,9 @@ def test_a_member_that_no_node_needs_is_only_removed(cluster: Watched, tmp_path:
 @pytest.mark.drill
 def test_a_bare_metal_machine_is_refused_before_anything_is_deleted(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
-    cluster.lab.do("bare-metal")
-    cluster.lab.do("destroy-node", GONE)
+    cluster.lab.run_action("bare-metal")
+    cluster.lab.run_action("destroy-node", GONE)
     with pytest.raises(NotAllowed, match="a new Machine gets no host before you register one"):
         planned(cluster, Operations(cluster.cluster, tmp_path))
-    assert len(cluster.cluster.objects().get_list(MACHINES)) == 3
+    assert len(cluster.cluster.get_api_client().get_list(MACHINES_PATH)) == 3
     assert GONE in {row.member.name for row in cluster.look().health.members}

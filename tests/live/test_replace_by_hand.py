@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config import clusters as config
-from etcdtui.model.cluster.health import Level
+from etcdtui.config import clusters
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
@@ -30,11 +30,11 @@ def test_added_caught_up_and_promoted(
         pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with Lab(keys=100, pace=0.3, etcd_dir=folder) as lab:
-        lab.do("api-down")  # its operator rests meanwhile
+        lab.run_action("api-down")  # its operator rests meanwhile
         told = [line for line in lab.config.read_text().splitlines() if not line.startswith("kubeconfig")]
         alone = tmp_path / "clusters.toml"
         alone.write_text("\n".join(told))
-        cluster = Cluster(config.load(alone).cluster(None), tmp_path / "state")
+        cluster = Cluster(clusters.load_config(alone).get_cluster(None), tmp_path / "state")
         cluster.start()
         try:
             _walk(Watched(lab, cluster, tmp_path), tmp_path)
@@ -46,31 +46,34 @@ def _walk(watch: Watched, state: Path) -> None:
     watch.until(lambda seen: _well(seen.health.level, len(seen.health.members)))
     before = keys_of(watch)
     target = watch.look().member(GONE).member.id
-    watch.lab.do("damage-data", GONE)
-    watch.until(lambda seen: not seen.member(GONE).well and not seen.member(GONE).current)
+    watch.lab.run_action("damage-data", GONE)
+    watch.until(lambda seen: not seen.member(GONE).is_healthy and not seen.member(GONE).is_current)
     operations = Operations(watch.cluster, state)
     made = plan_of(watch, operations, target)
     keys = [step.key for step in made.steps]
     assert keys[keys.index("remove") :] == ["remove", "add", "start", "promote", "whole", "hash", "report"]
-    decided = made.decided.members[0]
+    decision = made.decision.members[0]
 
     def put_back() -> None:
         """As the step says: with the list as it is now, and as one that joins."""
-        told = Path(decided.manifest_aside).read_text()
-        for name, value in (("CLUSTER", decided.initial_cluster), ("CLUSTER_STATE", "existing")):
+        told = Path(decision.manifest_aside).read_text()
+        for name, value in (("CLUSTER", decision.initial_cluster), ("CLUSTER_STATE", "existing")):
             told, count = re.subn(rf"(name: ETCD_INITIAL_{name}\n\s+value: ).*", rf"\g<1>{value}", told)
             assert count == 1
-        Path(decided.manifest).write_text(told)
+        Path(decision.manifest).write_text(told)
 
     guided = Guided(watch, made, Journal(state / "journal"), {("start", StepState.WAITING): put_back})
     finished = guided.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, guided.awaited[-3:])
-    assert "--learner" in made.step("add").argv and "votes" in guided.done("promote")
-    assert f"{GONE}=https://" in made.step("start").why and "existing" in made.step("start").why
+    assert finished.ending is Ending.DONE, (finished.message, guided.awaited[-3:])
+    assert "--learner" in made.get_step("add").argv and "votes" in guided.done("promote")
+    assert (
+        f"{GONE}=https://" in made.get_step("start").explanation
+        and "existing" in made.get_step("start").explanation
+    )
     whole(watch, operations, target)
     assert "identical keys" in guided.done("hash")
     assert before <= keys_of(watch)
 
 
-def _well(level: Level, members: int) -> bool:
-    return level is Level.HEALTHY and members == 3
+def _well(level: HealthLevel, members: int) -> bool:
+    return level is HealthLevel.HEALTHY and members == 3

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.etcd.commands import move_leader
+from etcdtui.etcd.commands import make_move_leader_command
 from etcdtui.procedures.engine.events import Output
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
@@ -58,19 +58,19 @@ def walked(cluster: Watched, state: Path, deeds_of: Deeds | Callable[[Procedure]
     cluster.healthy()
     before = keys_of(cluster)
     target = cluster.look().member(GONE).member.id
-    cluster.lab.do("destroy-node", GONE)
+    cluster.lab.run_action("destroy-node", GONE)
     operations = Operations(cluster.cluster, state)
     made = planned(cluster, operations)
     deeds = deeds_of(made) if callable(deeds_of) else deeds_of
     guided = Guided(cluster, made, Journal(state / "journal"), deeds)
     finished = guided.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, guided.told, guided.awaited[-3:])
+    assert finished.ending is Ending.DONE, (finished.message, guided.told, guided.awaited[-3:])
     assert not guided.left, "everything happened that was to happen"
     for deed in deeds.values():
         if isinstance(deed, Fault):
             deed.over()
     whole(cluster, operations, target)
-    removals = [e for e in Journal(state / "journal").read(made.id).entries if e.kind == "ended"]
+    removals = [e for e in Journal(state / "journal").read_run(made.id).entries if e.kind == "ended"]
     assert [e.facts["status"] for e in removals if e.step == "remove"] == [0]
     assert before <= keys_of(cluster)
     return guided
@@ -79,7 +79,8 @@ def walked(cluster: Watched, state: Path, deeds_of: Deeds | Callable[[Procedure]
 def test_the_api_is_down_in_the_middle(cluster: Watched, tmp_path: Path) -> None:
     """Once where it is written to, once where it is watched through: both wait, and say for what."""
     writing, watching = (
-        Fault(lambda: cluster.lab.do("api-down"), lambda: cluster.lab.do("api-up")) for _ in range(2)
+        Fault(lambda: cluster.lab.run_action("api-down"), lambda: cluster.lab.run_action("api-up"))
+        for _ in range(2)
     )
     deeds = {("remove", StepState.DONE): writing, ("scale", StepState.VERIFYING): watching}
     guided = walked(cluster, tmp_path, deeds)
@@ -97,15 +98,17 @@ def test_the_leader_changes_in_the_middle(cluster: Watched, tmp_path: Path) -> N
         led.append(leader)
         member = cluster.look().member(other).member
         url = cluster.look().member(leader).member.client_urls[0]
-        host, access = cluster.cluster.etcdctl(GONE)
-        done = cluster.cluster.runner(host).run(move_leader(access, member.id, url), timeout=GIVE_UP)
-        assert done.ok, done.err()
+        host, access = cluster.cluster.find_etcdctl(GONE)
+        done = cluster.cluster.runner(host).run(
+            make_move_leader_command(access, member.id, url), timeout=GIVE_UP
+        )
+        assert done.ok, done.stderr_text()
         led.append(other)
 
     def kill_it() -> None:
         leader, _ = sides(cluster)
         led.append(leader)
-        cluster.lab.do("crash", leader)
+        cluster.lab.run_action("crash", leader)
 
     deeds = {("guard off", StepState.DONE): hand_over, ("scale", StepState.VERIFYING): kill_it}
     guided = walked(cluster, tmp_path, deeds)
@@ -117,7 +120,7 @@ def sides(cluster: Watched) -> tuple[str, str]:
     """Who leads, and another voter that is well."""
 
     def found() -> tuple[str, str] | None:
-        rows = [row for row in cluster.look().health.members if row.well and not row.member.learner]
+        rows = [row for row in cluster.look().health.members if row.is_healthy and not row.member.learner]
         leaders = [row.member.name for row in rows if row.role == "leader"]
         others = [row.member.name for row in rows if row.role == "follower"]
         return (leaders[0], others[0]) if leaders and others else None
@@ -132,12 +135,12 @@ def test_the_host_that_is_spoken_through_dies_for_good(cluster: Watched, tmp_pat
     spoken: list[str] = []
 
     def die() -> None:
-        spoken.append(cluster.cluster.view().speaking)
-        cluster.lab.do("stop-ssh", spoken[0])
+        spoken.append(cluster.cluster.view().query_host)
+        cluster.lab.run_action("stop-ssh", spoken[0])
 
     def back() -> None:
-        spoken.append(cluster.cluster.view().speaking)
-        cluster.lab.do("start-ssh", spoken[0])
+        spoken.append(cluster.cluster.view().query_host)
+        cluster.lab.run_action("start-ssh", spoken[0])
         cluster.cluster.refresh()
 
     walked(cluster, tmp_path, {("remove", StepState.DONE): die, ("report", StepState.DONE): back})
@@ -152,11 +155,11 @@ def test_the_host_of_the_removal_dies_just_before_it(
     host: list[str] = []
 
     def deeds(made: Procedure) -> Deeds:
-        host.append(made.step("remove").host)
+        host.append(made.get_step("remove").host)
         return {
             ("guard off", StepState.DONE): Fault(
-                lambda: cluster.lab.do(away, host[0]),
-                lambda: (cluster.lab.do(back, host[0]), cluster.cluster.refresh()),
+                lambda: cluster.lab.run_action(away, host[0]),
+                lambda: (cluster.lab.run_action(back, host[0]), cluster.cluster.refresh()),
                 LONG,
             )
         }

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.replace.plan import ReplaceRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
 from tests.live.guiding import Guided, keys_of, looks_dead, plan_of, planned, whole
@@ -28,7 +28,7 @@ def test_two_of_five(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         before = keys_of(watch)
         first, second = (watch.look().member(name).member.id for name in (FIRST, SECOND))
         for name in (FIRST, SECOND):
-            lab.do("destroy-node", name)
+            lab.run_action("destroy-node", name)
         watch.until(lambda seen: looks_dead(watch, first) and looks_dead(watch, second))
         operations = Operations(watch.cluster, tmp_path)
         with pytest.raises(
@@ -36,12 +36,12 @@ def test_two_of_five(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         ):
             plan_of(watch, operations, first)
         with pytest.raises(NotAllowed, match=f"{SECOND} is removed right after {FIRST}"):
-            operations.plan(ReplaceRequest(second, [first, second]), watch.cluster.look_again(GIVE_UP))
+            operations.plan(ReplaceRequest(second, [first, second]), watch.cluster.refresh_view(GIVE_UP))
 
         counts: list[int] = []
 
         def count() -> None:
-            counts.append(judge(watch.cluster.look_again(GIVE_UP)).quorum.voters)
+            counts.append(assess_cluster_health(watch.cluster.refresh_view(GIVE_UP)).quorum.voters)
             with pytest.raises(NotAllowed, match="One at a time"):
                 operations.plan(ReplaceRequest(second), watch.look().view)
 
@@ -49,7 +49,7 @@ def test_two_of_five(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         deeds = {("remove 2", StepState.DONE): count, ("machine old 2", StepState.DONE): count}
         guided = Guided(watch, made, Journal(tmp_path / "journal"), deeds)
         finished = guided.run()
-        assert finished.ending is Ending.DONE, (finished.sentence, guided.awaited[-3:])
+        assert finished.ending is Ending.DONE, (finished.message, guided.awaited[-3:])
         assert counts == [3, 4], "the second comes only when the first votes"
         whole(watch, operations, first, voters=5)
         assert {first, second}.isdisjoint(row.member.id for row in watch.look().health.members)

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.openshift import quorum_guard as guard
-from etcdtui.openshift.api_objects import ETCD
+from etcdtui.openshift import quorum_guard
+from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.replace import guard_debt as debts
-from etcdtui.procedures.replace.guard_debt import GuardRequest
+from etcdtui.procedures.replace import guard_reminder
+from etcdtui.procedures.replace.guard_reminder import GuardRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.guiding import GONE, Guided, keys_of, looks_dead, plan_of, whole
@@ -41,7 +41,7 @@ def cluster(
 
 
 def guard_off(watch: Watched) -> bool:
-    return guard.is_off(LabClient(watch.lab).get(ETCD))
+    return quorum_guard.is_disabled(LabClient(watch.lab).get(ETCD_PATH))
 
 
 @pytest.mark.parametrize("cluster", [None, OLD], indirect=True, ids=["etcd 3.5", "etcd 3.4"])
@@ -53,21 +53,23 @@ def test_killed_after_every_single_step(
     cluster.healthy()
     before = keys_of(cluster)
     ids = {row.member.name: row.member.id for row in cluster.look().health.members}
-    cluster.lab.do(hurt, GONE)
+    cluster.lab.run_action(hurt, GONE)
     cluster.until(lambda seen: looks_dead(cluster, ids[GONE]))
     victim = Victim(cluster, tmp_path / "ours", mortal)
     lives = 0
     while victim.life(victim.at_every_step):
         lives += 1
         assert lives < LIVES, victim.killed
-        assert victim.run.resumable, "what was killed can be gone on with"
+        assert victim.run.is_resumable, "what was killed can be gone on with"
         if guard_off(cluster):
-            assert debts.owed([victim.run]), "a guard that is off is owed, whatever became of us"
+            assert guard_reminder.find_guard_reminders([victim.run]), (
+                "a guard that is off is owed, whatever became of us"
+            )
     assert victim.ending.startswith(Ending.DONE.value), (victim.ending, victim.killed[-3:])
     assert victim.ending.endswith("3/3 members healthy, tolerates 1 failure."), "as it is, also in a new life"
 
     run, steps = victim.run, {step for step, _ in victim.killed}
-    reached = {e.step for e in run.entries if e.kind == "state" and e.text("state") in mortal}
+    reached = {e.step for e in run.entries if e.kind == "state" and e.get_text("state") in mortal}
     assert steps == reached and "remove" in steps, "it was killed at every step"
     assert mortal != ENDED or steps == {step.key for step in run.steps}, "every step ends"
     assert len(victim.resumed) == lives and all("was interrupted" in told for told in victim.resumed)
@@ -92,9 +94,9 @@ def locked(watch: Watched) -> list[str]:
     for host in watch.cluster.view().hosts:
         if host.link.problem is not None:
             continue
-        folder = watch.cluster.layout_of(host.name)
+        folder = watch.cluster.get_layout(host.name)
         said = watch.cluster.runner(host.name).run(
-            ("test", "-e", f"{folder.at(folder.jobs)}/lock"), timeout=GIVE_UP
+            ("test", "-e", f"{folder.resolve(folder.jobs)}/lock"), timeout=GIVE_UP
         )
         found += [host.name] if said.ok else []
     return found
@@ -104,7 +106,7 @@ def test_a_lock_that_was_left_is_seen_and_lifted(cluster: Watched, tmp_path: Pat
     """Killed with the guard off: a second operator is told who has the lock, and who left it can lift it."""
     cluster.healthy()
     target = cluster.look().member(GONE).member.id
-    cluster.lab.do("destroy-node", GONE)
+    cluster.lab.run_action("destroy-node", GONE)
     victim = Victim(cluster, tmp_path / "ours")
     assert victim.life(lambda step, state: (step, state) == ("guard off", "done"))
     assert sorted(locked(cluster)) == ["masternode1", "masternode2"]
@@ -113,18 +115,18 @@ def test_a_lock_that_was_left_is_seen_and_lifted(cluster: Watched, tmp_path: Pat
     made = plan_of(cluster, second, target)
     finished = Guided(cluster, made, Journal(tmp_path / "second" / "journal")).run()
     assert finished.ending is not Ending.DONE
-    assert "“Replace masternode3 in lab” on lab" in finished.sentence, "is, or was"
-    assert "Two procedures at once can break quorum" in finished.sentence
+    assert "“Replace masternode3 in lab” on lab" in finished.message, "is, or was"
+    assert "Two procedures at once can break quorum" in finished.message
     assert any(row.member.id == target for row in cluster.look().health.members), "nothing was removed"
 
     ours = Operations(cluster.cluster, victim.ours)
-    (left,) = ours.interrupted(look=False)
+    (left,) = ours.list_interrupted_runs(query_hosts=False)
     with pytest.raises(NotAllowed, match="A reason is needed"):
         ours.abandon(left, " ")
-    (debt,) = ours.debts()
+    (debt,) = ours.list_guard_reminders()
     ours.abandon(left, "it comes back by itself")
     cluster.until(lambda seen: not locked(cluster))
-    assert ours.debts() == (debt,), "abandoning pays nothing"
+    assert ours.list_guard_reminders() == (debt,), "abandoning pays nothing"
     paid = Guided(cluster, ours.plan(GuardRequest(debt)), Journal(victim.ours / "journal"))
     assert paid.run().ending is Ending.DONE and paid.done("guard on")
-    assert not guard_off(cluster) and ours.debts() == ()
+    assert not guard_off(cluster) and ours.list_guard_reminders() == ()

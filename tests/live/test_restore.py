@@ -9,23 +9,22 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import Unreachable
-from etcdtui.etcd.commands import etcdctl
-from etcdtui.model.advice.restore import Need, advise
-from etcdtui.model.cluster.health import Level
+from etcdtui.etcd.commands import make_etcdctl_command
+from etcdtui.model.advice.restore_advice import RestoreNeed, advise_restore
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.openshift.host.host_output import parse_access
-from etcdtui.openshift.host.host_scripts import access_script
-from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.openshift.host.host_scripts import build_access_script
+from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.engine import Engine, Intervals
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
-from etcdtui.procedures.restore import plan as restore
-from etcdtui.procedures.restore import undo_plan as restore_undo
-from etcdtui.procedures.restore.survey import look
+from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.restore import plan, undo_plan
+from etcdtui.procedures.restore.survey import survey_hosts
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
-from etcdtui.remote.etcd_data import read_position
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.remote.etcd_data import read_database_position
 from tests.live.guiding import assert_settled
 from tests.live.labs import Lab
 from tests.live.watched import Watched, watched
@@ -64,7 +63,9 @@ class Typing:
         onward: bool = False,
     ) -> None:
         self.procedure, self.left, self.stop, self.onward = procedure, left, stop, onward
-        self.engine = Engine(procedure, watch.cluster, journal, self._emit, pace=Intervals(again=2.0))
+        self.engine = Engine(
+            procedure, watch.cluster, journal, self._emit, intervals=Intervals(refresh_timeout=2.0)
+        )
         self.events: list[Event] = []
         self.typed: list[str] = []
         self.stuck: list[str] = []
@@ -86,51 +87,49 @@ class Typing:
             return
         if not event.choices:
             return
-        step = self.procedure.step(event.step)
-        if Choice.GO in event.choices and self.onward and event.state is StepState.FAILED:
-            self.engine.answer(UserAnswer(Choice.GO, "", step.key))
-        elif Choice.GO in event.choices and event.state is StepState.WAITING:
+        step = self.procedure.get_step(event.step)
+        if UserChoice.PROCEED in event.choices and self.onward and event.state is StepState.FAILED:
+            self.engine.answer(UserAnswer(UserChoice.PROCEED, "", step.key))
+        elif UserChoice.PROCEED in event.choices and event.state is StepState.WAITING:
             text = step.gate.phrase if step.gate.kind is GateKind.PHRASE else ""
             self.typed.append(text)
-            self.engine.answer(UserAnswer(Choice.GO, text, step.key))
+            self.engine.answer(UserAnswer(UserChoice.PROCEED, text, step.key))
         elif event.state is StepState.FAILED or not isinstance(step.action, ManualTask):
-            self.stuck.append(f"{event.step}: {event.sentence}")
-            self.engine.answer(UserAnswer(Choice.STOP, "", step.key))
+            self.stuck.append(f"{event.step}: {event.message}")
+            self.engine.answer(UserAnswer(UserChoice.STOP, "", step.key))
 
     def sentence(self, step: str) -> str:
-        return next(
-            e.sentence for e in reversed(self.events) if isinstance(e, StepChanged) and e.step == step
-        )
+        return next(e.message for e in reversed(self.events) if isinstance(e, StepChanged) and e.step == step)
 
 
 def on_etcd(watch: Watched, *words: str) -> str:
     """By an etcdctl that is there now: after a rollout the container of before is gone."""
     for name in ("masternode1", "masternode2", "masternode3"):
-        layout, runner = watch.cluster.layout_of(name), watch.cluster.runner(name)
+        layout, runner = watch.cluster.get_layout(name), watch.cluster.runner(name)
         try:
-            done = runner.run(access_script(layout), timeout=GIVE_UP)
-            access = parse_access(done.stdout, name).client(layout.sudo)
-            done = runner.run(etcdctl(access, *words, timeout="10s"), timeout=GIVE_UP)
+            done = runner.run(build_access_script(layout), timeout=GIVE_UP)
+            access = parse_access(done.stdout, name).make_client_access(layout.sudo)
+            done = runner.run(make_etcdctl_command(access, *words, timeout="10s"), timeout=GIVE_UP)
         except Unreachable:
             continue
         if done.ok:
-            return done.out()
-    raise AssertionError(done.err())
+            return done.stdout_text()
+    raise AssertionError(done.stderr_text())
 
 
 def backed_up(watch: Watched, state: Path) -> None:
     view = watch.healthy().view
     made = Operations(watch.cluster, state).plan(BackupRequest(), view)
     ended = Typing(watch, made, Journal(state / "journal")).run()
-    assert ended.ending is Ending.DONE, ended.sentence
-    watch.cluster.look_at_places(GIVE_UP)
+    assert ended.ending is Ending.DONE, ended.message
+    watch.cluster.refresh_backup_listings(GIVE_UP)
 
 
 def planned(watch: Watched, **wanted: str) -> Procedure:
     number = next(NUMBERS)
-    return restore.plan(
-        look(watch.cluster),
-        watch.cluster.layout_of,
+    return plan.plan_restore(
+        survey_hosts(watch.cluster),
+        watch.cluster.get_layout,
         procedure_id=f"restore-live-{number}",
         stamp=f"live-{number}",
         **wanted,  # type: ignore[arg-type]
@@ -150,36 +149,38 @@ def test_restore_brings_the_backup_back_and_its_undo_the_later_keys(cluster: Wat
     made = planned(cluster)
     run = Typing(cluster, made, Journal(tmp_path / "journal"))
     finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck, run.events[-3:])
-    decided = made.decided
-    assert decided.phrase in run.typed and "lab" in run.typed and "take lab back" in run.typed
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck, run.events[-3:])
+    decision = made.decision
+    assert decision.phrase in run.typed and "lab" in run.typed and "take lab back" in run.typed
     assert "keys of the backup" in run.sentence("etcd") and "as they were" in run.sentence("keys")
     assert "its checksum is right" in run.sentence("fresh")
     assert "written, read and deleted" in run.sentence("write")
     assert "check what was written" in " ".join(finished.next_steps) and list(
         (tmp_path / "state").rglob("restore-lab-*.md")
     )
-    seen = cluster.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
+    seen = cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == {"/wanted/before"}
     # What was there before is kept, on every host.
-    layout = cluster.cluster.layout_of(decided.recovery.host)
-    kept = read_position(cluster.cluster.runner(decided.recovery.host), layout.sudo, decided.safety_copy)
-    assert kept.position.revision > decided.backup.revision
-    for master in decided.others:
-        words = (*master.layout.sudo, "test", "-d", decided.data_aside(master))
+    layout = cluster.cluster.get_layout(decision.recovery.host)
+    kept = read_database_position(
+        cluster.cluster.runner(decision.recovery.host), layout.sudo, decision.safety_copy
+    )
+    assert kept.position.revision > decision.backup.revision
+    for master in decision.others:
+        words = (*master.layout.sudo, "test", "-d", decision.data_aside(master))
         assert cluster.cluster.runner(master.host).run(words, timeout=GIVE_UP).ok
-    for name in (decided.recovery.host, *(m.host for m in decided.others)):
-        data = cluster.cluster.layout_of(name)
-        there = {path.name for path in Path(data.at(data.data)).iterdir()}
+    for name in (decision.recovery.host, *(m.host for m in decision.others)):
+        data = cluster.cluster.get_layout(name)
+        there = {path.name for path in Path(data.resolve(data.data)).iterdir()}
         assert there <= {"member", "revision.json"}, "the next restore wants it empty"
     assert seen.view.members.value is not None
-    assert finished.left == ""
+    assert finished.incomplete == ""
     assert_settled(cluster)
 
-    undo = Operations(cluster.cluster, tmp_path).plan(restore_undo.UndoRequest(made.id))
+    undo = Operations(cluster.cluster, tmp_path).plan(undo_plan.UndoRequest(made.id))
     run = Typing(cluster, undo, Journal(tmp_path / "journal"))
     finished = run.run()
-    assert (finished.ending, finished.left) == (Ending.DONE, ""), (finished.sentence, run.stuck)
+    assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.stuck)
     assert keys(cluster) == {"/wanted/after"}
     assert_settled(cluster)
 
@@ -197,22 +198,22 @@ def test_the_way_back_leads_to_what_was_before_the_restore(
     # Stopped where nothing runs: before the script, or when it is done and the rest was not begun.
     run = Typing(cluster, made, journal, stop=stop)
     finished = run.run()
-    assert finished.ending is Ending.STOPPED and "To undo it" in finished.sentence
+    assert finished.ending is Ending.STOPPED and "To undo it" in finished.message
     if stop != "safe":
         assert wanted not in keys(cluster)
     operations = Operations(cluster.cluster, tmp_path)
-    operations.abandon(operations.interruption(made.id), "Everything is put back.")
-    until(lambda: not any(h.facts.value.lock for h in cluster.cluster.look_again(GIVE_UP).hosts))
-    back = restore_undo.plan(
-        journal.read(made.id), procedure_id=f"undo-{made.id}", stamp=f"undo-{next(NUMBERS)}"
+    operations.abandon(operations.get_interruption(made.id), "Everything is put back.")
+    until(lambda: not any(h.facts.value.lock for h in cluster.cluster.refresh_view(GIVE_UP).hosts))
+    back = undo_plan.plan_undo(
+        journal.read_run(made.id), procedure_id=f"undo-{made.id}", stamp=f"undo-{next(NUMBERS)}"
     )
     undo = Typing(cluster, back, journal)
     finished = undo.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, undo.stuck)
+    assert finished.ending is Ending.DONE, (finished.message, undo.stuck)
     assert "put lab back" in undo.typed
-    cluster.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
+    cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == before
-    assert finished.left == ""
+    assert finished.incomplete == ""
 
 
 @pytest.mark.drill
@@ -223,18 +224,18 @@ def test_a_script_that_fails_late_is_gone_on_with(cluster: Watched, tmp_path: Pa
     on_etcd(cluster, "put", "/wanted/too-late", "2")
     before = keys(cluster)
     made = planned(cluster)
-    host = made.decided.recovery.host
-    cluster.lab.do("fail-restore", host)
+    host = made.decision.recovery.host
+    cluster.lab.run_action("fail-restore", host)
     try:
         run = Typing(cluster, made, Journal(tmp_path / "journal"), onward=True)
         finished = run.run()
     finally:
-        cluster.lab.do("mend-restore", host)
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck)
+        cluster.lab.run_action("mend-restore", host)
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck)
     offered = [e for e in run.events if isinstance(e, StepChanged) and e.state is StepState.FAILED]
-    assert [e.choices for e in offered] == [(Choice.GO, Choice.STOP)], offered
-    assert "does not exist in" in offered[0].sentence and "was started" in offered[0].sentence
-    cluster.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
+    assert [e.choices for e in offered] == [(UserChoice.PROCEED, UserChoice.STOP)], offered
+    assert "does not exist in" in offered[0].message and "was started" in offered[0].message
+    cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == before - {"/wanted/too-late"}
 
 
@@ -254,12 +255,12 @@ def test_left_in_the_middle_of_every_step_it_comes_to_the_same_end(cluster: Watc
         if finished.ending is not Ending.STOPPED:
             break
         assert not run.stuck, run.stuck
-        procedure = resume(journal.read(made.id))
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck)
+        procedure = rebuild_for_resume(journal.read_run(made.id))
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck)
     assert {"prove", "deliver", "safe", "restore", "redeploy etcd"} <= left
-    started = [e.step for e in journal.read(made.id).entries if e.kind == "started"]
+    started = [e.step for e in journal.read_run(made.id).entries if e.kind == "started"]
     assert sorted(started) == ["fresh", "restore", "safe", "take"], started  # each once, whatever was left
-    cluster.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
+    cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == before - {"/wanted/later"}
 
 
@@ -267,24 +268,29 @@ def test_left_in_the_middle_of_every_step_it_comes_to_the_same_end(cluster: Watc
 def test_data_of_stopped_members_is_ranked_from_their_disks(cluster: Watched, tmp_path: Path) -> None:
     cluster.healthy()
     backed_up(cluster, tmp_path)
-    cluster.lab.do("stop", "masternode1")
+    cluster.lab.run_action("stop", "masternode1")
     for number in range(20):
         on_etcd(cluster, "put", f"/newer/{number}", "x")
     for name in ("masternode2", "masternode3"):
-        cluster.lab.do("stop", name)
+        cluster.lab.run_action("stop", name)
     try:
         cluster.until(lambda s: all(e.status.problem is not None for e in s.view.endpoints))
-        seen = look(cluster.cluster)
-        told = advise(seen.view, seen.survivors, seen.view.known_backups)
-        assert not any(s.running for s in told.ranked) and all(s.usable for s in told.ranked)
-        assert told.newest is not None and told.newest.name in ("masternode2", "masternode3")
-        last = told.ranked[-1]
-        assert last.name == "masternode1" and "revisions behind masternode" in told.survivors[-1]
-        assert told.need is Need.NO and "no data is lost" in told.reason
-        assert told.ways[0].title.startswith("Start etcd on ")
+        seen = survey_hosts(cluster.cluster)
+        told = advise_restore(seen.view, seen.survivors, seen.view.known_backups)
+        assert not any(s.running for s in told.ranked_survivors) and all(
+            s.is_usable for s in told.ranked_survivors
+        )
+        assert told.newest_survivor is not None and told.newest_survivor.name in (
+            "masternode2",
+            "masternode3",
+        )
+        last = told.ranked_survivors[-1]
+        assert last.name == "masternode1" and "revisions behind masternode" in told.survivor_descriptions[-1]
+        assert told.need is RestoreNeed.NO and "no data is lost" in told.reason
+        assert told.alternatives[0].title.startswith("Start etcd on ")
     finally:
         for name in ("masternode1", "masternode2", "masternode3"):
-            cluster.lab.do("start", name)
+            cluster.lab.run_action("start", name)
 
 
 @pytest.mark.parametrize("folder", [None, OLD], ids=["new", "old"])
@@ -303,15 +309,19 @@ def two_masters_off(cluster: Watched, tmp_path: Path) -> None:
     on_etcd(cluster, "put", "/wanted/last", "1")
     backed_up(cluster, tmp_path)
     before = keys(cluster)
-    cluster.lab.do("quorum-loss")
-    cluster.until(lambda s: s.health.level is Level.NO_QUORUM)
+    cluster.lab.run_action("quorum-loss")
+    cluster.until(lambda s: s.health.level is HealthLevel.NO_QUORUM)
     cluster.until(lambda s: sum(h.link.problem is not None for h in s.view.hosts) == 2)
     made = planned(cluster)
-    decided = made.decided
-    assert decided.recovery.host == "masternode1" and len(decided.off) == 2 and not decided.reached
+    decision = made.decision
+    assert (
+        decision.recovery.host == "masternode1"
+        and len(decision.powered_off_others) == 2
+        and not decision.reachable_others
+    )
     run = Typing(cluster, made, Journal(tmp_path / "journal"))
     finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck)
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck)
     assert {"masternode2 is off", "masternode3 is off"} <= set(run.typed)
     assert any(step.startswith("Rebuild masternode2 and masternode3") for step in finished.next_steps)
     assert keys(cluster) == before

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.model.advice.restore import AlternativeKind, advise
-from etcdtui.model.cluster.health import Level
+from etcdtui.model.advice.restore_advice import AlternativeKind, advise_restore
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
@@ -51,7 +51,7 @@ def test_exactly_the_keys_of_the_backup_are_back_on_three_members(
         pytest.skip(f"{NEWER} names no folder with an etcd that can raise the revision: 3.5.10 and later")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with (
-        Lab(keys=300, pace=0.2, etcd_dir=folder, era=era) as lab,
+        Lab(keys=300, pace=0.2, etcd_dir=folder, release=era) as lab,
         watched(lab, tmp_path) as watch,
         Reflector(lab) as watching,
     ):
@@ -76,12 +76,12 @@ def test_pods_that_the_script_forgets_are_put_back_and_the_api_comes(
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with (
-        Lab(keys=300, pace=0.2, era="4.16") as lab,
+        Lab(keys=300, pace=0.2, release="4.16") as lab,
         watched(lab, tmp_path) as watch,
         Reflector(lab) as watching,
     ):
         for number in (1, 2, 3):
-            lab.do("forget-pods", f"masternode{number}")
+            lab.run_action("forget-pods", f"masternode{number}")
         run = there_and_back(watch, tmp_path, watching)
         assert was_asked(run, "manifests")
 
@@ -106,17 +106,17 @@ def there_and_back(watch: Watched, state: Path, watching: Reflector) -> Typing:
     before = keys(watch)
     for number in range(20):
         on_etcd(watch, "put", f"/wanted/later-{number}", "after")
-    watch.lab.do("more-keys")
+    watch.lab.run_action("more-keys")
     until(lambda: LATE in watching.items)
     on_etcd(watch, "del", "--prefix", "/wanted/1")  # the accident
     made = planned(watch)
     run = Typing(watch, made, Journal(state / "journal"))
     finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck, run.events[-3:])
-    assert made.decided.phrase in run.typed
-    watch.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck, run.events[-3:])
+    assert made.decision.phrase in run.typed
+    watch.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(watch) == before
-    assert finished.left == ""
+    assert finished.incomplete == ""
     return run
 
 
@@ -124,32 +124,32 @@ def test_the_data_of_a_survivor_goes_on_and_nothing_is_lost(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
-    with Lab(keys=300, pace=0.2, era="newest") as lab, watched(lab, tmp_path) as watch:
+    with Lab(keys=300, pace=0.2, release="newest") as lab, watched(lab, tmp_path) as watch:
         survivor_goes_on(watch, tmp_path)
 
 
 def survivor_goes_on(watch: Watched, state: Path) -> None:
     watch.healthy()
     on_etcd(watch, "put", "/wanted/on-all", "1")
-    watch.lab.do("freeze", "masternode1")
-    watch.until(lambda s: not s.member("masternode1").well)
+    watch.lab.run_action("freeze", "masternode1")
+    watch.until(lambda s: not s.member("masternode1").is_healthy)
     for number in range(20):
         on_etcd(watch, "put", f"/wanted/newer-{number}", "2")
     before = keys(watch)
-    watch.lab.do("freeze", "masternode2")
-    watch.until(lambda s: s.health.level is Level.NO_QUORUM)
+    watch.lab.run_action("freeze", "masternode2")
+    watch.until(lambda s: s.health.level is HealthLevel.NO_QUORUM)
     operations = Operations(watch.cluster, state)
-    seen = operations.look_for_restore()
-    assert seen.quorum_hosts == {"masternode1", "masternode2", "masternode3"}
-    told = advise(seen.view, seen.survivors, (), seen.quorum_hosts)
-    assert any(way.kind is AlternativeKind.QUORUM for way in told.ways)
+    seen = operations.survey_for_restore()
+    assert seen.hosts_with_quorum_restore == {"masternode1", "masternode2", "masternode3"}
+    told = advise_restore(seen.view, seen.survivors, (), seen.hosts_with_quorum_restore)
+    assert any(way.kind is AlternativeKind.QUORUM for way in told.alternatives)
     made = operations.plan(QuorumRequest(seen))
-    decided = made.decided
-    assert decided.recovery.host in ("masternode2", "masternode3") and decided.accept == ()
+    decision = made.decision
+    assert decision.recovery.host in ("masternode2", "masternode3") and decision.accept == ()
     run = Typing(watch, made, Journal(state / "journal"))
     finished = run.run()
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck, run.events[-3:])
-    assert decided.phrase in run.typed and finished.left == ""
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck, run.events[-3:])
+    assert decision.phrase in run.typed and finished.incomplete == ""
     assert_settled(watch)
-    watch.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
+    watch.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(watch) == before

@@ -14,13 +14,13 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.children.processes import python_environment
-from etcdtui.model.cluster.health import Level
+from etcdtui.child_processes.processes import make_python_environment
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.labs import Lab
 from tests.live.test_restore import Typing, backed_up, keys, on_etcd, planned
 from tests.live.watched import Watched, watched
@@ -49,7 +49,7 @@ class Victim:
     def __init__(self, watch: Watched, state: Path, made: Procedure, mortal: set[str]) -> None:
         self.watch, self.state, self.id, self.mortal = watch, state, made.id, mortal
         self.journal = Journal(state / "journal")
-        record, _ = self.journal.begin(made, time.time())
+        record, _ = self.journal.open_run(made, time.time())
         record.close()
         self.killed: list[tuple[str, str]] = []
         self.ending, self.sentence, self.said = "", "", ""
@@ -65,7 +65,7 @@ class Victim:
             stderr=subprocess.PIPE,
             text=True,
             cwd=ROOT,
-            env=python_environment(),
+            env=make_python_environment(),
         )
         assert child.stdout is not None and child.stderr is not None
         try:
@@ -101,7 +101,7 @@ class Victim:
 
     @property
     def run(self) -> RunRecord:
-        return self.journal.read(self.id)
+        return self.journal.read_run(self.id)
 
 
 def nothing_twice(run: RunRecord) -> None:
@@ -113,11 +113,11 @@ def nothing_twice(run: RunRecord) -> None:
 
 
 def the_backup_again(cluster: Watched, before: set[str]) -> None:
-    cluster.until(lambda s: s.health.level is Level.HEALTHY and len(s.health.members) == 3)
+    cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == before
     cluster.healthy()  # the last cut of a line may not be over
-    layout = cluster.cluster.layout_of("masternode1")
-    lock = (*layout.sudo, "test", "-e", f"{layout.at(layout.jobs)}/lock")
+    layout = cluster.cluster.get_layout("masternode1")
+    lock = (*layout.sudo, "test", "-e", f"{layout.resolve(layout.jobs)}/lock")
     assert not cluster.cluster.runner("masternode1").run(lock, timeout=GIVE_UP).ok
 
 
@@ -144,7 +144,7 @@ def test_killed_at_every_step_and_in_the_middle_of_the_long_ones(
     while victim.life():
         lives += 1
         assert lives < LIVES, victim.killed[-10:]
-        assert victim.run.resumable, (victim.killed[-1], victim.run.sentence)
+        assert victim.run.is_resumable, (victim.killed[-1], victim.run.last_message)
     assert victim.ending == Ending.DONE.value, (
         victim.ending,
         victim.sentence,
@@ -177,10 +177,10 @@ class Hurting(Typing):
             self.hurt(event.step)
         if isinstance(event, StepChanged) and event.state is StepState.FAILED and len(self.stuck) < 60:
             # The line is back after some seconds: who reads that tries again.
-            choice = next((c for c in (Choice.RETRY, Choice.WAIT) if c in event.choices), None)
+            choice = next((c for c in (UserChoice.RETRY, UserChoice.WAIT) if c in event.choices), None)
             if choice is not None:
                 self.events.append(event)
-                self.stuck.append(f"{event.step}: {event.sentence}")
+                self.stuck.append(f"{event.step}: {event.message}")
                 time.sleep(1)
                 self.engine.answer(UserAnswer(choice, "", event.step))
                 return
@@ -192,17 +192,17 @@ def test_ssh_dropped_at_every_step_and_frozen_for_a_minute_under_the_script(
 ) -> None:
     before = prepared(cluster, tmp_path)
     made = planned(cluster)
-    recovery = made.decided.recovery.host
+    recovery = made.decision.recovery.host
     mending: list[threading.Thread] = []
 
     def hurt(step: str) -> None:
-        host = made.step(step).host or recovery
+        host = made.get_step(step).host or recovery
         if step == "restore":
-            cluster.lab.do("freeze-ssh", recovery)
-            later = threading.Timer(FROZEN, lambda: cluster.lab.do("thaw-ssh", recovery))
+            cluster.lab.run_action("freeze-ssh", recovery)
+            later = threading.Timer(FROZEN, lambda: cluster.lab.run_action("thaw-ssh", recovery))
         else:
-            cluster.lab.do("stop-ssh", host)
-            later = threading.Timer(2.0, lambda: cluster.lab.do("start-ssh", host))
+            cluster.lab.run_action("stop-ssh", host)
+            later = threading.Timer(2.0, lambda: cluster.lab.run_action("start-ssh", host))
         later.start()
         mending.append(later)
 
@@ -210,7 +210,7 @@ def test_ssh_dropped_at_every_step_and_frozen_for_a_minute_under_the_script(
     finished = run.run()
     for thread in mending:
         thread.join()
-    assert finished.ending is Ending.DONE, (finished.sentence, run.stuck[-3:])
+    assert finished.ending is Ending.DONE, (finished.message, run.stuck[-3:])
     assert {"fresh", "safe", "restore", "etcd", "members", "redeploy etcd"} <= run.hurt_at
-    nothing_twice(Journal(tmp_path / "journal").read(made.id))
+    nothing_twice(Journal(tmp_path / "journal").read_run(made.id))
     the_backup_again(cluster, before)

@@ -23,20 +23,20 @@ from etcdtui.errors import (
     AuthFailed,
     Cancelled,
     ConfigError,
+    ConnectionDropped,
     ConnectionRefused,
-    Dropped,
     Forbidden,
-    NameUnknown,
+    NameNotResolved,
     NotAllowed,
     NotFound,
     TimedOut,
     TlsFailed,
     UnexpectedOutput,
 )
-from etcdtui.local_files import BLOCK, Moved
-from etcdtui.stores.base import Item, StoreFault, StoreFull, WrongDigest, upload
-from etcdtui.stores.download import fetch
-from etcdtui.stores.s3 import PART_SIZE, S3Store
+from etcdtui.local_files import BLOCK_BYTES, TransferProgress
+from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadItem, upload_and_verify
+from etcdtui.stores.download import download_from_store
+from etcdtui.stores.s3 import PART_BYTES, S3Store
 from tests.live.storing import free_port, make_certificate
 
 MISSING = not all(map(importlib.util.find_spec, ("boto3", "moto", "flask")))
@@ -47,8 +47,8 @@ pytestmark = [
     pytest.mark.usefixtures("one_boto"),
 ]
 
-SMALL = os.urandom(BLOCK + 7)
-LARGE = os.urandom(2 * PART_SIZE + 4321)
+SMALL = os.urandom(BLOCK_BYTES + 7)
+LARGE = os.urandom(2 * PART_BYTES + 4321)
 S3 = "http://s3.amazonaws.com/doc/2006-03-01/"
 
 
@@ -155,7 +155,13 @@ def moto(server):
 
 
 def at(url, **changes):
-    fields = {"bucket": "etcd", "prefix": "prod", "endpoint": url, "plain": True, "silence": 2.0} | changes
+    fields = {
+        "bucket": "etcd",
+        "prefix": "prod",
+        "endpoint": url,
+        "plain": True,
+        "stall_timeout": 2.0,
+    } | changes
     return S3Store("minio", **fields)
 
 
@@ -163,14 +169,14 @@ def at(url, **changes):
 def small(tmp_path):
     path = tmp_path / "small"
     path.write_bytes(SMALL)
-    return Item(path, "a/small", digest(SMALL))
+    return UploadItem(path, "a/small", digest(SMALL))
 
 
 @pytest.fixture
 def large(tmp_path):
     path = tmp_path / "large"
     path.write_bytes(LARGE)
-    return Item(path, "a/large", digest(LARGE))
+    return UploadItem(path, "a/large", digest(LARGE))
 
 
 # --- what is sent, and what is there then -----------------------------------------------------------------
@@ -179,15 +185,15 @@ def large(tmp_path):
 def test_a_small_file_goes_in_one_request_and_the_store_tells_its_digest(moto, small):
     between, url, client = moto
     store, told = at(url), []
-    (done,) = upload(store, [small], told.append)
-    assert (done.sha256, done.how) == (small.sha256, "the store's SHA-256")
+    (done,) = upload_and_verify(store, [small], told.append)
+    assert (done.sha256, done.verified_by) == (small.sha256, "the store's SHA-256")
     assert client.get_object(Bucket="etcd", Key="prod/a/small")["Body"].read() == SMALL
-    assert isinstance(told[-1], Moved) and told[-1].done == len(SMALL)
+    assert isinstance(told[-1], TransferProgress) and told[-1].done == len(SMALL)
     found = store.stat("a/small")
     assert found and (found.size, found.digest) == (len(SMALL), small.sha256)
     assert abs((found.modified or 0) - time.time()) < 60
     between.asked.clear()
-    assert upload(store, [small])[0].sha256 == small.sha256
+    assert upload_and_verify(store, [small])[0].sha256 == small.sha256
     assert {method for method, *_ in between.asked} == {"HEAD"}  # nothing is sent again
     store.delete("a/small")
     store.delete("a/small")
@@ -197,34 +203,34 @@ def test_a_small_file_goes_in_one_request_and_the_store_tells_its_digest(moto, s
 def test_a_large_file_goes_in_parts_and_is_read_back(moto, large):
     between, url, client = moto
     store, told = at(url), []
-    assert upload(store, [large], told.append)[0].how == "read back"
+    assert upload_and_verify(store, [large], told.append)[0].verified_by == "read back"
     parts = [asked for asked in between.asked if "partNumber" in asked[1]]
-    assert len(parts) == 3 and all(int(asked[2]["CONTENT_LENGTH"]) <= PART_SIZE for asked in parts)
+    assert len(parts) == 3 and all(int(asked[2]["CONTENT_LENGTH"]) <= PART_BYTES for asked in parts)
     assert client.get_object(Bucket="etcd", Key="prod/a/large")["Body"].read() == LARGE
     sent = [moved.done for moved in told if moved.name == "a/large"]
     assert sent == sorted(sent) and sent[-1] == len(LARGE)
-    with store.read_back("a/large") as blocks:
+    with store.open_object("a/large") as blocks:
         assert digest(b"".join(blocks)) == large.sha256
     with (
         pytest.raises(NotFound, match=r"nothing cannot be read from minio.*NoSuchKey"),
-        store.read_back("nothing"),
+        store.open_object("nothing"),
     ):
         pass
 
 
 def test_what_is_fetched_goes_on_in_the_middle(moto, large, tmp_path):
     between, url, _ = moto
-    upload(at(url), [large])
-    (tmp_path / "here.part").write_bytes(LARGE[: BLOCK + 9])
+    upload_and_verify(at(url), [large])
+    (tmp_path / "here.part").write_bytes(LARGE[: BLOCK_BYTES + 9])
     between.asked.clear()
-    made = fetch(at(url), "a/large", tmp_path / "here", size=len(LARGE), sha256=digest(LARGE))
+    made = download_from_store(at(url), "a/large", tmp_path / "here", size=len(LARGE), sha256=digest(LARGE))
     assert made.sha256 == digest(LARGE) and (tmp_path / "here").read_bytes() == LARGE
-    assert [asked[2].get("HTTP_RANGE") for asked in between.asked][-1] == f"bytes={BLOCK + 9}-"
+    assert [asked[2].get("HTTP_RANGE") for asked in between.asked][-1] == f"bytes={BLOCK_BYTES + 9}-"
 
 
 def test_an_empty_file(moto, tmp_path):
     (tmp_path / "empty").write_bytes(b"")
-    upload(at(moto[1]), [Item(tmp_path / "empty", "empty", digest(b""))])
+    upload_and_verify(at(moto[1]), [UploadItem(tmp_path / "empty", "empty", digest(b""))])
     assert at(moto[1]).stat("empty").size == 0
 
 
@@ -250,7 +256,7 @@ def test_nothing_is_overwritten(moto, file, request, monkeypatch):
     with pytest.raises(
         NotAllowed, match=f"minio has another object called {item.name}; it is not overwritten"
     ):
-        upload(store, [item])
+        upload_and_verify(store, [item])
     with pytest.raises(NotAllowed, match="not overwritten"):
         store.put(item.path, item.name, item.sha256)
     # It came between our question and our upload: the server itself refuses.
@@ -276,7 +282,7 @@ def test_the_same_content_is_already_there(moto, file, request):
 def test_a_server_that_knows_no_conditions(moto, file, request):
     item, (between, url, _) = request.getfixturevalue(file), moto
     between.faults["unconditional"] = True
-    assert upload(at(url), [item])[0].sha256 == item.sha256
+    assert upload_and_verify(at(url), [item])[0].sha256 == item.sha256
 
 
 @pytest.mark.parametrize("file", ["small", "large"])
@@ -295,16 +301,16 @@ def test_a_cancel_leaves_nothing(moto, file, request):
 def test_a_store_that_keeps_something_else(moto, large):
     between, url, client = moto
     between.faults["lie"] = True
-    with pytest.raises(WrongDigest, match=r"a/large is not the same in minio.*read back"):
-        upload(at(url), [large])
+    with pytest.raises(DigestMismatch, match=r"a/large is not the same in minio.*read back"):
+        upload_and_verify(at(url), [large])
     assert "Contents" not in client.list_objects_v2(Bucket="etcd")
 
 
 def test_a_store_that_tells_another_digest(moto, small):
     between, url, client = moto
     between.faults["claim"] = base64.b64encode(bytes(32)).decode()
-    with pytest.raises(WrongDigest, match=r"is 0000000000000000… there .*the store's SHA-256"):
-        upload(at(url), [small])
+    with pytest.raises(DigestMismatch, match=r"is 0000000000000000… there .*the store's SHA-256"):
+        upload_and_verify(at(url), [small])
     assert "Contents" not in client.list_objects_v2(Bucket="etcd")
 
 
@@ -312,7 +318,7 @@ def test_a_store_that_tells_another_digest(moto, small):
 def test_a_digest_that_is_none_of_the_whole_is_not_believed(moto, small, claim):
     between, url, _ = moto
     between.faults["claim"] = claim
-    assert upload(at(url), [small])[0].how == "read back"
+    assert upload_and_verify(at(url), [small])[0].verified_by == "read back"
 
 
 @pytest.mark.parametrize(
@@ -332,7 +338,7 @@ def test_a_digest_that_is_none_of_the_whole_is_not_believed(moto, small, claim):
         (507, "", StoreFull, "It is full"),
         (301, "PermanentRedirect", ConfigError, "Check region and endpoint"),
         (400, "AuthorizationHeaderMalformed", ConfigError, "Check region and endpoint"),
-        (400, "BadDigest", WrongDigest, "not what was sent"),
+        (400, "BadDigest", DigestMismatch, "not what was sent"),
         (500, "InternalError", StoreFault, "answers 500"),
         (503, "SlowDown", StoreFault, "answers 503 (SlowDown"),
         (404, "", NotFound, "Check endpoint and bucket"),
@@ -350,9 +356,9 @@ def test_what_s3_refuses(moto, small, status, code, kind, says):
 
 
 def test_the_region_that_s3_names_is_passed_on():
-    from etcdtui.stores.s3_errors import client_fault
+    from etcdtui.stores.s3_errors import make_client_error
 
-    said = client_fault(
+    said = make_client_error(
         "minio",
         "x cannot be brought",
         {
@@ -367,7 +373,7 @@ def test_the_region_that_s3_names_is_passed_on():
     assert "Name region = 'eu'." in str(said) and "\x1b" not in str(said)
     head = {"Error": {"Code": "301"}, "ResponseMetadata": {"HTTPStatusCode": 301}}
     head["ResponseMetadata"]["HTTPHeaders"] = {"x-amz-bucket-region": "us-west-2"}
-    assert client_fault("minio", "x", head).hint == "Name region = 'us-west-2'."
+    assert make_client_error("minio", "x", head).hint == "Name region = 'us-west-2'."
 
 
 def test_a_part_that_is_refused_ends_the_upload(moto, large):
@@ -421,19 +427,22 @@ def test_tls_with_an_authority_of_its_own(small, large, tmp_path):
     with served(context) as (_, url):
         store = at(url, plain=False, ca=str(tmp_path / "crt"))
         store._client.create_bucket(Bucket="etcd")
-        assert [done.sha256 for done in upload(store, [small, large])] == [small.sha256, large.sha256]
+        assert [done.sha256 for done in upload_and_verify(store, [small, large])] == [
+            small.sha256,
+            large.sha256,
+        ]
         with pytest.raises(TlsFailed, match=r"certificate of 127\.0\.0\.1 does not fit: self-signed"):
             at(url).stat("x")
         with pytest.raises(TlsFailed, match=r"localhost"):
             at(url.replace("127.0.0.1", "localhost"), ca=str(tmp_path / "crt")).stat("x")
-        with pytest.raises((Dropped, UnexpectedOutput)):
+        with pytest.raises((ConnectionDropped, UnexpectedOutput)):
             at(url.replace("https", "http")).stat("x")
 
 
 def test_nobody_there():
     with pytest.raises(ConnectionRefused, match=r"127\.0\.0\.1 cannot be connected to: Connection refused"):
         at(f"http://127.0.0.1:{free_port()}").stat("x")
-    with pytest.raises(NameUnknown, match=r"no-such-host\.invalid has no address"):
+    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid has no address"):
         at("http://no-such-host.invalid").stat("x")
 
 
@@ -493,20 +502,20 @@ def failing(moto):
 
 
 def test_a_store_that_closes_early(failing, large):
-    with pytest.raises(Dropped, match="closed the connection early"):
-        at(failing("close", BLOCK)).put(large.path, large.name, large.sha256)
+    with pytest.raises(ConnectionDropped, match="closed the connection early"):
+        at(failing("close", BLOCK_BYTES)).put(large.path, large.name, large.sha256)
 
 
 def test_a_store_that_stalls(failing, large):
     with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|takes no more)"):
-        at(failing("stall", 3 * BLOCK), silence=0.4).put(large.path, large.name, large.sha256)
+        at(failing("stall", 3 * BLOCK_BYTES), stall_timeout=0.4).put(large.path, large.name, large.sha256)
 
 
 def test_a_part_that_fails_once_is_sent_again(moto, failing, large):
-    told: list[Moved] = []
-    store = at(failing("close", 3 * BLOCK, times=1))
+    told: list[TransferProgress] = []
+    store = at(failing("close", 3 * BLOCK_BYTES, times=1))
     store.put(large.path, large.name, large.sha256, told.append)
-    assert upload(at(moto[1]), [large])[0].sha256 == large.sha256
+    assert upload_and_verify(at(moto[1]), [large])[0].sha256 == large.sha256
     assert max(moved.done for moved in told) == len(LARGE)
 
 
@@ -525,8 +534,8 @@ print(peaks[1] - peaks[0])
 """
     for name, times in (("one", 2), ("eight", 16)):
         with (tmp_path / name).open("wb") as file:
-            file.truncate(times * PART_SIZE)
+            file.truncate(times * PART_BYTES)
     done = subprocess.run(
         [sys.executable, "-c", code, moto[1], tmp_path], check=True, capture_output=True, text=True
     )
-    assert int(done.stdout) < 3 * PART_SIZE / 1024
+    assert int(done.stdout) < 3 * PART_BYTES / 1024

@@ -12,14 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config import clusters as config
-from etcdtui.config.user import state_directory
+from etcdtui.config import clusters
+from etcdtui.config.user import get_state_directory
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.lab_client import LabClient, debug_pods
 from tests.live.labs import Lab
 from tests.live.watched import Watched
@@ -38,10 +38,10 @@ def lab() -> Iterator[Lab]:
 def watch(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched]:
     for name in ("XDG_DATA_HOME", "XDG_STATE_HOME"):
         monkeypatch.setenv(name, str(tmp_path))
-    found = config.from_kubeconfig(str(lab.directory / "kubeconfig"), None).cluster(None)
-    cluster = Cluster(found, state_directory())
+    found = clusters.make_config_from_kubeconfig(str(lab.directory / "kubeconfig"), None).get_cluster(None)
+    cluster = Cluster(found, get_state_directory())
     cluster.start()
-    watch = Watched(lab, cluster, state_directory())
+    watch = Watched(lab, cluster, get_state_directory())
     try:
         watch.healthy()
         yield watch
@@ -54,14 +54,14 @@ def backed_up(watch: Watched, made: Procedure, operations: Operations) -> Finish
     """Run the plan to its end; what fails is skipped."""
     events: list[Event] = []
 
-    def hear(event: Event) -> None:
+    def on_progress(event: Event) -> None:
         events.append(event)
         if isinstance(event, StepChanged) and event.choices:
-            choice = Choice.GO if Choice.GO in event.choices else Choice.SKIP
+            choice = UserChoice.PROCEED if UserChoice.PROCEED in event.choices else UserChoice.SKIP
             until(lambda: handles)
             handles[0].answer(UserAnswer(choice, "it fails", event.step))
 
-    handles = [operations.run(made, hear)]
+    handles = [operations.run(made, on_progress)]
     until(lambda: any(isinstance(event, Finished) for event in events))
     handles[0].wait(GIVE_UP)
     return next(event for event in events if isinstance(event, Finished))
@@ -84,36 +84,38 @@ def digests(files: set[Path]) -> dict[str, str]:
 def test_three_copies_and_nothing_else_stays_on_the_cluster(watch: Watched) -> None:
     before, operations = on_hosts(watch.lab), Operations(watch.cluster, watch.state)
     made = operations.plan(BackupRequest())
-    first, second = made.decided.host, made.decided.second
+    first, second = made.decision.host, made.decision.second
     assert [step.key for step in made.steps if step.key.startswith("open ")] == [
         f"open {first}",
         f"open {second}",
     ]
     finished = backed_up(watch, made, operations)
-    assert finished.ending is Ending.DONE and "here: 3 copies." in finished.sentence, finished.sentence
+    assert finished.ending is Ending.DONE and "here: 3 copies." in finished.message, finished.message
     new = {node: files - before[node] for node, files in on_hosts(watch.lab).items()}
     assert {node for node, files in new.items() if files} == {first, second}
     here = set(watch.cluster.config.backups.directory.glob("*/s*"))
     assert digests(new[first]) == digests(new[second]) == digests(here) and len(here) == 3
     until(lambda: debug_pods(watch.lab) == [])
-    view = watch.cluster.look_at_places(GIVE_UP)
-    known = next(backup for backup in view.known_backups if backup.copies[0].set.stamp in min(here).name)
-    assert set(known.places) == {first, second, "here"} and all(copy.proven for copy in known.copies)
+    view = watch.cluster.refresh_backup_listings(GIVE_UP)
+    known = next(backup for backup in view.known_backups if backup.copies[0].file_set.stamp in min(here).name)
+    assert set(known.location_labels) == {first, second, "here"} and all(
+        copy.is_verified for copy in known.copies
+    )
 
 
 def test_a_second_node_whose_disk_fills_up_spoils_nothing(watch: Watched) -> None:
     operations = Operations(watch.cluster, watch.state)
     made = operations.plan(BackupRequest())
-    second = made.decided.second
+    second = made.decision.second
     before = on_hosts(watch.lab)[second]
-    watch.lab.do("fill-disk", second)
+    watch.lab.run_action("fill-disk", second)
     try:
         finished = backed_up(watch, made, operations)
         assert finished.ending is Ending.DONE
-        assert f"and here: 2 copies. There is none on {second}. Skipped: it fails." in finished.sentence
+        assert f"and here: 2 copies. There is none on {second}. Skipped: it fails." in finished.message
         assert on_hosts(watch.lab)[second] == before
     finally:
-        watch.lab.do("free-disk", second)
+        watch.lab.run_action("free-disk", second)
 
 
 def test_killed_while_it_copies_to_the_second_node_it_goes_on(watch: Watched) -> None:

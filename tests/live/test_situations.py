@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config import clusters as config
-from etcdtui.model.cluster.health import Level, MemberState, judge
+from etcdtui.config import clusters
+from etcdtui.model.cluster.health import HealthLevel, MemberState, assess_cluster_health
 from etcdtui.model.findings.finding import Severity
-from etcdtui.model.problems import Fault
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
-from etcdtui.monitoring.watchers import host_watchers as hosts
+from etcdtui.monitoring.watchers import host_watchers
 from tests.live.labs import Lab
 from tests.live.watched import Seen, Watched, watched
 from tests.waiting import GIVE_UP, soon
@@ -61,13 +61,13 @@ def others(*names: str) -> set[str]:
 
 
 def test_a_killed_member_is_down_because_nothing_listens(cluster: Watched) -> None:
-    cluster.lab.do("stop", M3)
+    cluster.lab.run_action("stop", M3)
     seen = cluster.until(lambda s: s.member(M3).state is MemberState.DOWN)
     problem = seen.member(M3).problem
     assert problem is not None and problem.fault is Fault.REFUSED
-    seen = cluster.until(lambda s: s.health.level is Level.DEGRADED)
-    assert seen.health.quorum.tolerance == 0
-    assert "connection refused" in seen.finding("member").sentence
+    seen = cluster.until(lambda s: s.health.level is HealthLevel.DEGRADED)
+    assert seen.health.quorum.fault_tolerance == 0
+    assert "connection refused" in seen.finding("member").summary
     assert "One more failure loses quorum." in seen.finding("member").evidence
     cluster.rows_go_on(others(M3))
     code, told = cluster.status()
@@ -77,51 +77,51 @@ def test_a_killed_member_is_down_because_nothing_listens(cluster: Watched) -> No
 
 def test_a_frozen_member_gives_no_answer_and_the_leader_is_followed(cluster: Watched) -> None:
     frozen = leader(cluster.look())
-    cluster.lab.do("freeze", frozen)
-    seen = cluster.until(lambda s: s.member(frozen).state is MemberState.SILENT)
+    cluster.lab.run_action("freeze", frozen)
+    seen = cluster.until(lambda s: s.member(frozen).state is MemberState.UNRESPONSIVE)
     # Without it the others may be told of for a moment, too.
-    assert "not responding" in seen.finding(f"member-{seen.member(frozen).member.hex_id}").sentence
-    seen = cluster.until(lambda s: s.health.level is Level.DEGRADED and s.health.leader is not None)
+    assert "not responding" in seen.finding(f"member-{seen.member(frozen).member.hex_id}").summary
+    seen = cluster.until(lambda s: s.health.level is HealthLevel.DEGRADED and s.health.leader is not None)
     assert leader(seen) != frozen
     cluster.rows_go_on(others(frozen))
     code, told = cluster.status()
     assert code == 1
     assert next(m for m in told["members"] if m["name"] == frozen)["state"] == "no answer"
-    cluster.lab.do("thaw", frozen)
-    cluster.until(lambda s: s.health.level is Level.HEALTHY)
+    cluster.lab.run_action("thaw", frozen)
+    cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY)
 
 
 @pytest.mark.long
 def test_a_frozen_ssh_server_is_the_hosts_trouble_not_the_members(cluster: Watched) -> None:
-    speaking = cluster.look().view.speaking
-    cluster.lab.do("freeze-ssh", speaking)
+    speaking = cluster.look().view.query_host
+    cluster.lab.run_action("freeze-ssh", speaking)
 
     def told(seen: Seen) -> bool:
         # Not for a moment may a silent host make healthy members look bad.
-        assert seen.health.level is not Level.NO_QUORUM
-        assert not [r for r in seen.health.members if r.problem and r.problem.fault is not Fault.NOT_ASKED]
+        assert seen.health.level is not HealthLevel.NO_QUORUM
+        assert not [r for r in seen.health.members if r.problem and r.problem.fault is not Fault.NOT_QUERIED]
         return any(h.name == speaking and h.link.problem for h in seen.view.hosts)
 
     seen = cluster.until(told)
     assert seen.finding(f"host-{speaking}").severity is Severity.WARNING
-    seen = cluster.until(lambda s: s.health.level is Level.HEALTHY and s.view.speaking != speaking)
+    seen = cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and s.view.query_host != speaking)
     cluster.rows_go_on(others())
     code, told_json = cluster.status()
     assert code == 0
     assert {h["name"]: h["answers"] for h in told_json["hosts"]}[speaking] is False
-    cluster.lab.do("thaw-ssh", speaking)
+    cluster.lab.run_action("thaw-ssh", speaking)
     cluster.healthy()
 
 
 @pytest.mark.long
 def test_without_any_ssh_the_operator_is_quoted_and_then_nobody(cluster: Watched) -> None:
     for node in (M1, M2, M3):
-        cluster.lab.do("stop-ssh", node)
+        cluster.lab.run_action("stop-ssh", node)
     seen = cluster.until(lambda s: s.health.source == "operator")
-    assert seen.health.level is Level.HEALTHY
-    assert "etcd itself was not asked" in seen.health.sentence
-    cluster.lab.do("api-down")
-    seen = cluster.until(lambda s: s.health.level is Level.UNKNOWN)
+    assert seen.health.level is HealthLevel.HEALTHY
+    assert "etcd itself was not asked" in seen.health.summary
+    cluster.lab.run_action("api-down")
+    seen = cluster.until(lambda s: s.health.level is HealthLevel.UNKNOWN)
     assert len(seen.health.members) == 3, "the last known members stay on the screen"
     code, told = cluster.status()
     assert (code, told["verdict"]) == (3, "CANNOT TELL")
@@ -129,14 +129,14 @@ def test_without_any_ssh_the_operator_is_quoted_and_then_nobody(cluster: Watched
 
 
 def test_a_cut_api_is_said_and_nothing_else_changes(cluster: Watched) -> None:
-    cluster.lab.do("api-down")
+    cluster.lab.run_action("api-down")
     seen = cluster.until(lambda s: s.view.api.problem is not None)
-    assert seen.finding("api").sentence == "The Kubernetes API is not responding."
-    assert seen.health.level is Level.HEALTHY and seen.view.api.value is not None
+    assert seen.finding("api").summary == "The Kubernetes API is not responding."
+    assert seen.health.level is HealthLevel.HEALTHY and seen.view.api.value is not None
     cluster.rows_go_on(others())
     code, told = cluster.status()
     assert code == 0 and told["api"]["answers"] is False
-    cluster.lab.do("api-up")
+    cluster.lab.run_action("api-up")
     cluster.until(lambda s: s.view.api.problem is None)
 
 
@@ -144,11 +144,11 @@ def test_two_members_gone_is_no_quorum_and_the_third_is_still_read(cluster: Watc
     gone = sorted(others(leader(cluster.look())))
     left = others(*gone).pop()
     for node in gone:
-        cluster.lab.do("stop", node)
-    seen = cluster.until(lambda s: s.health.level is Level.NO_QUORUM)
+        cluster.lab.run_action("stop", node)
+    seen = cluster.until(lambda s: s.health.level is HealthLevel.NO_QUORUM)
     assert seen.findings[0].key == "quorum"
     seen = cluster.until(lambda s: s.member(left).state is MemberState.NO_LEADER)
-    assert seen.member(left).current and seen.member(left).status is not None
+    assert seen.member(left).is_current and seen.member(left).status is not None
     cluster.rows_go_on({left})
     code, told = cluster.status()
     assert (code, told["verdict"]) == (2, "NO QUORUM")
@@ -157,13 +157,15 @@ def test_two_members_gone_is_no_quorum_and_the_third_is_still_read(cluster: Watc
 
 @pytest.mark.long
 def test_a_wrong_certificate_is_told_from_a_dead_member(cluster: Watched) -> None:
-    cluster.lab.do("wrong-cert", M2)
-    seen = cluster.until(lambda s: s.member(M2).state is MemberState.TLS and s.health.level is Level.DEGRADED)
-    assert "fails the TLS handshake" in seen.health.sentence
-    assert "TLS handshake" in seen.finding("member").sentence
+    cluster.lab.run_action("wrong-cert", M2)
+    seen = cluster.until(
+        lambda s: s.member(M2).state is MemberState.TLS_ERROR and s.health.level is HealthLevel.DEGRADED
+    )
+    assert "fails the TLS handshake" in seen.health.summary
+    assert "TLS handshake" in seen.finding("member").summary
     assert "not signed" in seen.finding("member").evidence
     cluster.rows_go_on(others(M2))
-    assert cluster.look().member(M2).state is MemberState.TLS, "and it stays said"
+    assert cluster.look().member(M2).state is MemberState.TLS_ERROR, "and it stays said"
     code, told = cluster.status()
     assert code == 1 and {m["name"]: m["fault"] for m in told["members"]}[M2] == "TLS"
 
@@ -171,21 +173,21 @@ def test_a_wrong_certificate_is_told_from_a_dead_member(cluster: Watched) -> Non
 @pytest.mark.slowness
 def test_a_slow_member_is_slow_and_still_well(cluster: Watched) -> None:
     slow = sorted(others(leader(cluster.look())))[0]
-    cluster.lab.do("slow", slow)
+    cluster.lab.run_action("slow", slow)
     seen = cluster.until(lambda s: s.member(slow).state is MemberState.SLOW)
-    assert seen.health.level is Level.HEALTHY and seen.health.quorum.tolerance == 1
-    assert slow in seen.finding("slow").sentence
+    assert seen.health.level is HealthLevel.HEALTHY and seen.health.quorum.fault_tolerance == 1
+    assert slow in seen.finding("slow").summary
 
 
 def test_a_full_disk_is_found_on_its_host(cluster: Watched) -> None:
-    cluster.lab.do("fill-disk", M1)
+    cluster.lab.run_action("fill-disk", M1)
     cluster.cluster.refresh()
     seen = cluster.until(lambda s: any(f.key.startswith(f"disk-{M1}") for f in s.findings))
-    assert "free" in seen.finding(f"disk-{M1}").sentence
+    assert "free" in seen.finding(f"disk-{M1}").summary
 
 
 def test_health_as_a_human_would_ask_it(cluster: Watched) -> None:
-    host, command, raw = cluster.cluster.canonical_health()
+    host, command, raw = cluster.cluster.run_etcdctl_health()
     assert host in others() and "etcd-common-tools" in command and "endpoint health" in command
     assert raw.count("is healthy: successfully committed proposal: took") == 3
     assert raw.endswith("exit 0")
@@ -195,16 +197,18 @@ def test_health_as_a_human_would_ask_it(cluster: Watched) -> None:
 def test_where_openssl_is_missing_etcdctl_is_asked_and_the_screen_says_so(
     cluster: Watched, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    parse = hosts.parse_access
-    monkeypatch.setattr(hosts, "parse_access", lambda out, host: replace(parse(out, host), openssl=""))
+    parse = host_watchers.parse_access
+    monkeypatch.setattr(
+        host_watchers, "parse_access", lambda out, host: replace(parse(out, host), openssl="")
+    )
     with watched(cluster.lab, cluster.state / "other") as other:
-        seen = other.until(lambda s: all(r.current for r in s.health.members))
-        assert {e.way.value for e in seen.view.endpoints} == {"etcdctl"}
-        assert seen.health.level is Level.HEALTHY and seen.health.leader is not None
+        seen = other.until(lambda s: all(r.is_current for r in s.health.members))
+        assert {e.transport.value for e in seen.view.endpoints} == {"etcdctl"}
+        assert seen.health.level is HealthLevel.HEALTHY and seen.health.leader is not None
 
 
 def test_unknown_hosts_are_kept_out_until_their_keys_are_trusted(lab: Lab, tmp_path: Path) -> None:
-    found = config.load(lab.config).cluster(None)
+    found = clusters.load_config(lab.config).get_cluster(None)
     known = tmp_path / "ssh" / "known_hosts"
     stranger = Cluster(replace(found, ssh=replace(found.ssh, known_hosts=str(known))), tmp_path)
     stranger.start()
@@ -214,10 +218,16 @@ def test_unknown_hosts_are_kept_out_until_their_keys_are_trusted(lab: Lab, tmp_p
         for key in stranger.unknown_host_keys():
             assert key.fingerprint.startswith("SHA256:")
             stranger.trust(key)
-        view = stranger.wait(lambda v: all(h.link.at and not h.link.problem for h in v.hosts), GIVE_UP)
+        view = stranger.wait(lambda v: all(h.link.read_at and not h.link.problem for h in v.hosts), GIVE_UP)
         assert not stranger.unknown_host_keys(), [str(h.link.problem) for h in view.hosts]
-        view = stranger.wait(lambda v: judge(v).level is Level.HEALTHY and judge(v).source == "etcd", GIVE_UP)
-        assert judge(view).level is Level.HEALTHY
+        view = stranger.wait(
+            lambda v: (
+                assess_cluster_health(v).level is HealthLevel.HEALTHY
+                and assess_cluster_health(v).source == "etcd"
+            ),
+            GIVE_UP,
+        )
+        assert assess_cluster_health(view).level is HealthLevel.HEALTHY
         assert known.stat().st_mode & 0o777 == 0o600
     finally:
         stranger.close()
@@ -225,6 +235,6 @@ def test_unknown_hosts_are_kept_out_until_their_keys_are_trusted(lab: Lab, tmp_p
 
 def test_the_whole_cluster_ends_whatever_hangs(cluster: Watched) -> None:
     for node in (M1, M2, M3):
-        cluster.lab.do("freeze-ssh", node)
+        cluster.lab.run_action("freeze-ssh", node)
     with soon():
         cluster.cluster.close()

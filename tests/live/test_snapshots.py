@@ -22,14 +22,14 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.children.etcd_binaries import Binaries
-from etcdtui.etcd.snapshot.contents import Contents
-from etcdtui.etcd.snapshot.diff import compare
-from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.model.backups.origin import RunningCluster, identify
-from etcdtui.model.backups.verification import Outcome, behind
-from etcdtui.model.members import Member
-from etcdtui.procedures.backup.rehearsal import rehearse
+from etcdtui.child_processes.etcd_binaries import EtcdBinaries
+from etcdtui.etcd.snapshot.contents import SnapshotReader
+from etcdtui.etcd.snapshot.diff import compare_snapshots
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.model.backups.origin import RunningCluster, identify_origin
+from etcdtui.model.backups.verification import CheckOutcome, describe_revision_lag
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.backup.rehearsal import rehearse_restore
 from tests.data.record import HERE, Trio, found_binaries, run
 from tests.live.versions import VERSIONS
 from tests.snapshotfiles import mutated, resealed
@@ -214,8 +214,8 @@ def test_proof_agrees_with_status_restore_and_the_living_cluster(taken: Taken, t
         path = taken.snapshots[case]
         said = run([_program(taken), "snapshot", "status", str(path), "-w", "json"])
         status = json.loads(str(said["stdout"]))
-        proof = prove(path, etcd_hash=True)
-        assert proof.good, (case, proof.verdict, proof.failed)
+        proof = verify_snapshot(path, etcd_hash=True)
+        assert proof.is_good, (case, proof.verdict, proof.failed_checks)
         assert proof.facts is not None
         facts = proof.facts
         assert (facts.revision, facts.entries) == (status["revision"], status["totalKey"]), case
@@ -224,14 +224,14 @@ def test_proof_agrees_with_status_restore_and_the_living_cluster(taken: Taken, t
         assert facts.live_keys == taken.live_keys[case], case
         # A cluster nobody wrote to is at revision 1, and there is no entry that says so.
         assert max(1, facts.last_revision) == taken.revisions[case], case
-        identity = identify(facts, RunningCluster(members=tuple(taken.members[case])))
-        assert identity.foreign is False, identity.sentence
-        assert "Nothing was written" in behind(facts.last_revision, facts.last_revision)
+        identity = identify_origin(facts, RunningCluster(members=tuple(taken.members[case])))
+        assert identity.is_foreign is False, identity.evidence
+        assert "Nothing was written" in describe_revision_lag(facts.last_revision, facts.last_revision)
         assert _restores(taken, path, tmp_path), case
 
 
 def test_facts_of_each_situation(taken: Taken) -> None:
-    facts = {case: prove(path).facts for case, path in taken.snapshots.items()}
+    facts = {case: verify_snapshot(path).facts for case, path in taken.snapshots.items()}
     told = {case: fact for case, fact in facts.items() if fact is not None}
     assert told["empty"].live_keys == 0 and told["empty"].cluster_version.startswith(taken.version[:3])
     assert told["compacted"].compacted and told["compacted"].compacting is None
@@ -249,18 +249,18 @@ def test_facts_of_each_situation(taken: Taken) -> None:
 
 
 def test_contents_are_those_of_the_cluster(taken: Taken) -> None:
-    with Contents(taken.snapshots["defragmented"]) as contents:
-        summary = contents.summary()
+    with SnapshotReader(taken.snapshots["defragmented"]) as contents:
+        summary = contents.summarize()
         assert summary.keys == taken.live_keys["defragmented"]
         assert not any(
-            entry.key.startswith(b"/kubernetes.io/configmaps/space-3/") for entry in contents.live()
+            entry.key.startswith(b"/kubernetes.io/configmaps/space-3/") for entry in contents.iter_live_keys()
         )
-        (found,) = contents.find("deploy prod/web")
+        (found,) = contents.find_keys("deploy prod/web")
         assert found.key == b"/kubernetes.io/deployments/prod/web"
-    changes = compare(taken.snapshots["few"], taken.snapshots["compacted"])
+    changes = compare_snapshots(taken.snapshots["few"], taken.snapshots["compacted"])
     assert {change.name.kind for change in changes.added} == {"configmaps", "secrets"}
     assert all(change.key.startswith("/kubernetes.io/configmaps/space-3/") for change in changes.removed)
-    assert compare(taken.snapshots["compacted"], taken.snapshots["defragmented"]).same
+    assert compare_snapshots(taken.snapshots["compacted"], taken.snapshots["defragmented"]).is_identical
 
 
 def test_what_restore_refuses_is_refused(taken: Taken, tmp_path: Path) -> None:
@@ -275,8 +275,8 @@ def test_what_restore_refuses_is_refused(taken: Taken, tmp_path: Path) -> None:
         "empty": b"",
     }.items():
         bad.write_bytes(data)
-        proof = prove(bad)
-        assert not proof.good and proof.failed, name
+        proof = verify_snapshot(bad)
+        assert not proof.is_good and proof.failed_checks, name
         assert not _restores(taken, bad, tmp_path), name
 
 
@@ -292,7 +292,7 @@ def test_what_status_and_restore_refuse_is_refused_at_random(taken: Taken, tmp_p
         status = done.returncode
         if status != 0:
             refused += 1
-            assert not prove(bad).good, bad.read_bytes()
+            assert not verify_snapshot(bad).is_good, bad.read_bytes()
     assert refused > 5
 
 
@@ -300,11 +300,11 @@ def test_what_status_and_restore_refuse_is_refused_at_random(taken: Taken, tmp_p
 @pytest.mark.parametrize("case", CASES)
 def test_every_good_one_is_restored_as_it_was_proven(taken: Taken, case: str) -> None:
     tool = taken.binaries / "etcdutl"
-    programs = Binaries(
+    programs = EtcdBinaries(
         taken.binaries / "etcd", taken.binaries / "etcdctl", tool if tool.exists() else None, taken.version
     )
-    done = rehearse(taken.snapshots[case], lambda: programs, lambda *_: None, lambda: False)
-    assert done.outcome is Outcome.OK, (done.sentence, done.checks)
+    done = rehearse_restore(taken.snapshots[case], lambda: programs, lambda *_: None, lambda: False)
+    assert done.outcome is CheckOutcome.OK, (done.message, done.checks)
 
 
 def make_fixtures() -> None:

@@ -19,10 +19,9 @@ from paramiko.common import (
 )
 
 from etcdtui.errors import TimedOut, Unreachable
-from etcdtui.remote.ssh import channel as channels
-from etcdtui.remote.ssh import runner as runners
-from etcdtui.remote.ssh.channel import Exec
-from etcdtui.remote.ssh.pool import Pool
+from etcdtui.remote.ssh import command_channel, ssh_runner
+from etcdtui.remote.ssh.command_channel import SshCommand
+from etcdtui.remote.ssh.pool import ConnectionPool
 from tests.live.reach_sshd import SSHD, Sshd, connected, stopping, together
 from tests.waiting import GIVE_UP, soon, until
 
@@ -145,7 +144,7 @@ def test_two_refusals_at_once_do_not_end_the_connection(tmp_path, monkeypatch):
 
 
 def test_a_login_that_took_all_the_time_is_not_thrown_away(server, runner, monkeypatch):
-    acquire = Pool.acquire
+    acquire = ConnectionPool.acquire
 
     def late(pool, deadline, **more):
         link = acquire(pool, deadline, **more)
@@ -159,8 +158,8 @@ def test_a_login_that_took_all_the_time_is_not_thrown_away(server, runner, monke
         until(lambda: time.monotonic() > deadline)
         return link
 
-    monkeypatch.setattr(channels, "LEAST", GIVE_UP)
-    monkeypatch.setattr(Pool, "acquire", late)
+    monkeypatch.setattr(command_channel, "MIN_SESSION_TIMEOUT", GIVE_UP)
+    monkeypatch.setattr(ConnectionPool, "acquire", late)
     with suppress(TimedOut):
         runner.run(("true",), timeout=0.01)
     assert connected(runner)
@@ -169,7 +168,7 @@ def test_a_login_that_took_all_the_time_is_not_thrown_away(server, runner, monke
 
 def test_an_answer_that_waited_for_this_process_counts(runner, monkeypatch):
     """After Ctrl-Z the deadline is over, and the answer is still to be read."""
-    read, start, turn = paramiko.packet.Packetizer.read_message, Exec.start, threading.Event()
+    read, start, turn = paramiko.packet.Packetizer.read_message, SshCommand.start, threading.Event()
     turn.set()
 
     def when_it_is_its_turn(packetizer):
@@ -184,9 +183,9 @@ def test_an_answer_that_waited_for_this_process_counts(runner, monkeypatch):
         return run
 
     monkeypatch.setattr(paramiko.packet.Packetizer, "read_message", when_it_is_its_turn)
-    monkeypatch.setattr(Exec, "start", then_stopped)
-    monkeypatch.setattr(runners, "MOMENT", GIVE_UP)
-    assert runner.run(("sh", "-c", "sleep 0.2; echo done"), timeout=1.0).out() == "done\n"
+    monkeypatch.setattr(SshCommand, "start", then_stopped)
+    monkeypatch.setattr(ssh_runner, "EXIT_GRACE_SECONDS", GIVE_UP)
+    assert runner.run(("sh", "-c", "sleep 0.2; echo done"), timeout=1.0).stdout_text() == "done\n"
 
 
 def test_keys_that_the_host_renews_stop_nothing(tmp_path):

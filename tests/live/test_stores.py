@@ -14,24 +14,24 @@ from etcdtui.errors import (
     AuthFailed,
     Cancelled,
     ConfigError,
+    ConnectionDropped,
     ConnectionRefused,
-    Dropped,
     Forbidden,
-    NameUnknown,
+    NameNotResolved,
     NotAllowed,
     NotFound,
     TimedOut,
     TlsFailed,
     Unreachable,
 )
-from etcdtui.local_files import BLOCK, Moved
-from etcdtui.stores.base import Item, StoreFault, StoreFull, WrongDigest, upload
+from etcdtui.local_files import BLOCK_BYTES, TransferProgress
+from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadItem, upload_and_verify
 from etcdtui.stores.nexus import NexusStore
 from tests.live.storing import LOGIN, NGINX, free_port, make_certificate, nexus_serving, nginx_serving
 
 pytestmark = pytest.mark.live
 
-DATA = os.urandom(5 * BLOCK + 3)
+DATA = os.urandom(5 * BLOCK_BYTES + 3)
 SUM = hashlib.sha256(DATA).hexdigest()
 
 
@@ -65,17 +65,17 @@ def nginx(tmp_path_factory, certificate):
 
 
 def at(server, certificate, **changes):
-    fields = {"login": LOGIN, "ca": str(certificate / "crt"), "silence": 2.0} | changes
+    fields = {"login": LOGIN, "ca": str(certificate / "crt"), "stall_timeout": 2.0} | changes
     return NexusStore("nexus", fields.pop("url", server), **fields)
 
 
 def test_nginx_takes_and_gives_back(nginx, certificate, local):
     folder, url = nginx
     store, told = at(url, certificate, prefix="prod/2026"), []
-    done = upload(store, [Item(local, "snapshot.db", SUM)], told.append)
-    assert (done[0].sha256, done[0].how) == (SUM, "read back")
+    done = upload_and_verify(store, [UploadItem(local, "snapshot.db", SUM)], told.append)
+    assert (done[0].sha256, done[0].verified_by) == (SUM, "read back")
     assert (folder / "data/repository/etcd/prod/2026/snapshot.db").read_bytes() == DATA
-    assert isinstance(told[0], Moved) and told[-1].done == len(DATA)
+    assert isinstance(told[0], TransferProgress) and told[-1].done == len(DATA)
     found = store.stat("snapshot.db")
     assert found and found.size == len(DATA) and abs((found.modified or 0) - time.time()) < 60
     with pytest.raises(StoreFault, match="does not answer as Nexus does"):
@@ -85,7 +85,7 @@ def test_nginx_takes_and_gives_back(nginx, certificate, local):
     assert store.stat("snapshot.db") is None
     with (
         pytest.raises(NotFound, match=r"snapshot\.db cannot be read from nexus"),
-        store.read_back("snapshot.db"),
+        store.open_object("snapshot.db"),
     ):
         pass
     log = (folder / "access.log").read_text() + (folder / "error.log").read_text()
@@ -96,7 +96,7 @@ def test_nginx_keeps_another_file(nginx, certificate, local):
     folder, url = nginx
     (folder / "data/repository/etcd/mine").write_bytes(b"mine")
     with pytest.raises(NotAllowed, match="nexus has another object called mine; it is not overwritten"):
-        upload(at(url, certificate), [Item(local, "mine", SUM)])
+        upload_and_verify(at(url, certificate), [UploadItem(local, "mine", SUM)])
     assert (folder / "data/repository/etcd/mine").read_bytes() == b"mine"
 
 
@@ -104,7 +104,7 @@ def test_nginx_takes_nothing_so_large(nginx, certificate, local):
     local.write_bytes(DATA * 2)
     with pytest.raises(StoreFull, match="answers 413") as large:
         at(nginx[1], certificate).put(local, "large", "")
-    assert "no object so large" in large.value.hint and not large.value.again
+    assert "no object so large" in large.value.hint and not large.value.retryable
 
 
 def test_a_wrong_password_a_closed_door_and_no_repository(nginx, certificate, local):
@@ -136,7 +136,7 @@ def test_certificates_that_do_not_fit(nginx, certificate, tmp_path):
 def test_nobody_there(certificate):
     with pytest.raises(ConnectionRefused, match="Connection refused"):
         at(f"https://127.0.0.1:{free_port()}/repository/x", certificate).stat("x")
-    with pytest.raises(NameUnknown, match=r"no-such-host\.invalid has no address"):
+    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid has no address"):
         at("https://no-such-host.invalid/repository/x", certificate).stat("x")
 
 
@@ -160,17 +160,17 @@ def nexus(certificate):
 
 def test_nexus_tells_the_digest(nexus, local):
     store, handler = nexus
-    done = upload(store, [Item(local, "a/x.db", SUM)])
-    assert done[0].how == "the store's SHA-256"
+    done = upload_and_verify(store, [UploadItem(local, "a/x.db", SUM)])
+    assert done[0].verified_by == "the store's SHA-256"
     assert handler.objects == {"prod/a/x.db": DATA}
 
 
 def test_a_search_that_is_late_is_waited_for_or_done_without(nexus, local):
     store, handler = nexus
     handler.faults["late"] = 2
-    assert upload(store, [Item(local, "x", SUM)])[0].how == "the store's SHA-256"
+    assert upload_and_verify(store, [UploadItem(local, "x", SUM)])[0].verified_by == "the store's SHA-256"
     handler.faults["late"] = 99
-    assert upload(store, [Item(local, "y", SUM)])[0].how == "read back"
+    assert upload_and_verify(store, [UploadItem(local, "y", SUM)])[0].verified_by == "read back"
 
 
 def test_nexus_lists_by_pages(nexus, local):
@@ -187,8 +187,8 @@ def test_nexus_lists_by_pages(nexus, local):
 def test_a_store_that_lies_is_found_out(nexus, local):
     store, handler = nexus
     handler.faults["lie"] = True
-    with pytest.raises(WrongDigest, match="is not the same in nexus"):
-        upload(store, [Item(local, "x", SUM)])
+    with pytest.raises(DigestMismatch, match="is not the same in nexus"):
+        upload_and_verify(store, [UploadItem(local, "x", SUM)])
     assert handler.objects == {}
 
 
@@ -225,7 +225,7 @@ def test_what_nexus_refuses(nexus, local, status, reason, kind, says):
 def test_a_store_that_stalls_and_one_that_closes_early(nexus, local):
     store, handler = nexus
     handler.faults["close"] = True
-    with pytest.raises(Dropped, match="closed the connection early"):
+    with pytest.raises(ConnectionDropped, match="closed the connection early"):
         store.put(local, "x", SUM)
     del handler.faults["close"]
     handler.faults["stall"] = True

@@ -15,17 +15,17 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.errors import Cancelled, CommandFailed, Dropped, NotAllowed, UnexpectedOutput
-from etcdtui.local_files import BLOCK, LocalFault, Moved
-from etcdtui.remote.command_wrapping import BEGIN
-from etcdtui.remote.download import Fetched, Source, fetch
+from etcdtui.errors import Cancelled, CommandFailed, ConnectionDropped, NotAllowed, UnexpectedOutput
+from etcdtui.local_files import BLOCK_BYTES, LocalFileError, TransferProgress
+from etcdtui.remote.command_wrapping import START_MARKER
+from etcdtui.remote.host_download import FetchedHostFile, HostFileSpec, download_from_host
 from etcdtui.remote.local import LocalRunner
 from tests.live.reach_sshd import SSHD, Sshd, stopping
 from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]
 
-SIZE = 24 * BLOCK + 12345
+SIZE = 24 * BLOCK_BYTES + 12345
 
 
 @pytest.fixture(scope="module")
@@ -62,7 +62,7 @@ def target(tmp_path, source):
 def fetch_one(runner, source, target, *, size, digest=None, **more):
     """One file, under its own name."""
     assert Path(source).name == target.name
-    (came,) = fetch(runner, [Source(str(source), size, digest)], target.parent, **more)
+    (came,) = download_from_host(runner, [HostFileSpec(str(source), size, digest)], target.parent, **more)
     return came
 
 
@@ -73,13 +73,13 @@ def mode(path):
 @pytest.fixture(autouse=True)
 def report_every_block(monkeypatch):
     """Faults are made at a reported size. On a fast machine the next report would be the last."""
-    monkeypatch.setattr("etcdtui.local_files._OFTEN", 0.0)
+    monkeypatch.setattr("etcdtui.local_files._PROGRESS_INTERVAL", 0.0)
 
 
 def test_a_file_arrives_as_it_is(runner, source, target, content):
-    told: list[Moved] = []
+    told: list[TransferProgress] = []
     came = fetch_one(runner, str(source), target, size=SIZE, progress=told.append)
-    assert came == Fetched(target, SIZE, hashlib.sha256(content).hexdigest())
+    assert came == FetchedHostFile(target, SIZE, hashlib.sha256(content).hexdigest())
     assert target.read_bytes() == content
     assert (mode(target), mode(target.parent)) == (0o600, 0o700)
     assert os.listdir(target.parent) == [target.name]
@@ -109,11 +109,11 @@ exec sleep 60
 def test_a_dropped_line_is_taken_up_where_it_broke(server, runner, source, target, content, share, tmp_path):
     at = int(SIZE * share)
     sudo = tmp_path / "sudo"
-    sudo.write_text(STUCK.format(at=at + len(BEGIN), flag=tmp_path / "flag"))
+    sudo.write_text(STUCK.format(at=at + len(START_MARKER), flag=tmp_path / "flag"))
     sudo.chmod(0o755)
-    told: list[Moved] = []
+    told: list[TransferProgress] = []
 
-    def tell(moved: Moved) -> None:
+    def tell(moved: TransferProgress) -> None:
         told.append(moved)
         if moved.done == at and not moved.note:
             server.signal(signal.SIGKILL, *server.sessions())
@@ -124,7 +124,9 @@ def test_a_dropped_line_is_taken_up_where_it_broke(server, runner, source, targe
     assert server.logins() >= logins + 2  # one before, one after
     dropped = next(i for i, moved in enumerate(told) if moved.note)
     assert told[dropped].done == at and "Trying again in 0.5 s" in told[dropped].note
-    assert told[dropped + 1].done == at // BLOCK * BLOCK  # not from zero, not more than a block again
+    assert (
+        told[dropped + 1].done == at // BLOCK_BYTES * BLOCK_BYTES
+    )  # not from zero, not more than a block again
 
 
 def test_a_host_that_stays_away_is_given_up_and_the_rest_comes_later(tmp_path, source, target, content):
@@ -132,20 +134,24 @@ def test_a_host_that_stays_away_is_given_up_and_the_rest_comes_later(tmp_path, s
         runner = server.runner()
         half = SIZE // 2
 
-        def tell(moved: Moved) -> None:
+        def tell(moved: TransferProgress) -> None:
             if moved.done >= half and server.process and not moved.note:
                 server.stop()
 
-        with pytest.raises(Dropped, match=r"could not be fetched from master1: nothing came for") as failed:
-            fetch_one(runner, str(source), target, size=SIZE, progress=tell, patience=1.0)
+        with pytest.raises(
+            ConnectionDropped, match=r"could not be fetched from master1: nothing came for"
+        ) as failed:
+            fetch_one(runner, str(source), target, size=SIZE, progress=tell, retry_timeout=1.0)
         assert "the next attempt continues there" in failed.value.hint
         kept = target.with_name(target.name + ".part").stat().st_size
-        assert kept >= half // BLOCK * BLOCK and not target.exists()  # each attempt begins at a whole block
+        assert (
+            kept >= half // BLOCK_BYTES * BLOCK_BYTES and not target.exists()
+        )  # each attempt begins at a whole block
         server.start()
         runner.reconnect()
-        told: list[Moved] = []
+        told: list[TransferProgress] = []
         fetch_one(runner, str(source), target, size=SIZE, progress=told.append)
-        assert told[0].done >= kept // BLOCK * BLOCK
+        assert told[0].done >= kept // BLOCK_BYTES * BLOCK_BYTES
         assert target.read_bytes() == content
         runner.close()
 
@@ -153,15 +159,15 @@ def test_a_host_that_stays_away_is_given_up_and_the_rest_comes_later(tmp_path, s
 def test_cancel_keeps_what_came(runner, source, target, content):
     stop = threading.Event()
 
-    def tell(moved: Moved) -> None:
-        if moved.done > 8 * BLOCK:
+    def tell(moved: TransferProgress) -> None:
+        if moved.done > 8 * BLOCK_BYTES:
             stop.set()
 
     with pytest.raises(Cancelled, match="was stopped") as stopped:
         fetch_one(runner, str(source), target, size=SIZE, progress=tell, cancelled=stop)
     part = target.with_name(target.name + ".part")
     assert str(part) in stopped.value.hint
-    assert 8 * BLOCK < part.stat().st_size <= SIZE and not target.exists()
+    assert 8 * BLOCK_BYTES < part.stat().st_size <= SIZE and not target.exists()
     assert mode(part) == 0o600
     fetch_one(runner, str(source), target, size=SIZE)
     assert target.read_bytes() == content
@@ -169,14 +175,14 @@ def test_cancel_keeps_what_came(runner, source, target, content):
 
 def test_a_leftover_of_another_file_is_found_out(runner, source, target, content):
     target.parent.mkdir(mode=0o700)
-    target.with_name(target.name + ".part").write_bytes(b"something else" * BLOCK)
+    target.with_name(target.name + ".part").write_bytes(b"something else" * BLOCK_BYTES)
     fetch_one(runner, str(source), target, size=SIZE)
     assert target.read_bytes() == content
 
 
 def test_a_file_that_changes_under_us(runner, source, target):
-    def same_size(moved: Moved) -> None:
-        if moved.done > 4 * BLOCK and source.stat().st_size == SIZE:
+    def same_size(moved: TransferProgress) -> None:
+        if moved.done > 4 * BLOCK_BYTES and source.stat().st_size == SIZE:
             with source.open("r+b") as file:
                 file.write(b"changed")
 
@@ -187,10 +193,10 @@ def test_a_file_that_changes_under_us(runner, source, target):
 
 def test_a_file_that_grows_or_shrinks(runner, source, target):
     with pytest.raises(NotAllowed, match=r"has 24M now, and 23M before"):
-        fetch_one(runner, str(source), target, size=23 * BLOCK)
+        fetch_one(runner, str(source), target, size=23 * BLOCK_BYTES)
 
-    def shrink(moved: Moved) -> None:
-        os.truncate(source, BLOCK)
+    def shrink(moved: TransferProgress) -> None:
+        os.truncate(source, BLOCK_BYTES)
 
     with pytest.raises(NotAllowed, match=r"has 1\.0M now|changed while"):
         fetch_one(runner, str(source), target, size=SIZE, progress=shrink)
@@ -223,7 +229,7 @@ def test_a_folder_open_to_others_is_refused(runner, source, tmp_path):
 
 def test_no_such_file(runner, target):
     with pytest.raises(CommandFailed, match=r"/no/such on master1 cannot be read: .*No such file"):
-        fetch(runner, [Source("/no/such", 5)], target.parent)
+        download_from_host(runner, [HostFileSpec("/no/such", 5)], target.parent)
 
 
 def test_two_at_once(server, source, target, content):
@@ -231,7 +237,7 @@ def test_two_at_once(server, source, target, content):
     runners = [server.runner(), server.runner()]
     inside, go_on = threading.Event(), threading.Event()
 
-    def first(moved: Moved) -> None:
+    def first(moved: TransferProgress) -> None:
         inside.set()
         assert go_on.wait(GIVE_UP)
 
@@ -265,21 +271,21 @@ def small_disk(tmp_path):
 
 
 def test_too_little_room_is_said_before_anything_comes(runner, source, small_disk):
-    with pytest.raises(LocalFault, match=r"has 12M free, and 24M are needed"):
+    with pytest.raises(LocalFileError, match=r"has 12M free, and 24M are needed"):
         fetch_one(runner, str(source), small_disk / source.name, size=SIZE)
     assert os.listdir(small_disk) == []
 
 
 def test_a_disk_that_fills_up_keeps_what_can_be_resumed(runner, source, small_disk, content, monkeypatch):
-    monkeypatch.setattr("etcdtui.remote.download.room_for", lambda folder, count: None)
+    monkeypatch.setattr("etcdtui.remote.host_download.require_free_space", lambda folder, count: None)
     target = small_disk / source.name
-    with pytest.raises(LocalFault, match="No space left on device") as full:
+    with pytest.raises(LocalFileError, match="No space left on device") as full:
         fetch_one(runner, str(source), target, size=SIZE)
-    assert "are kept in" in full.value.hint and full.value.full
+    assert "are kept in" in full.value.hint and full.value.disk_full
     subprocess.run(["mount", "-o", "remount,size=40m", small_disk], check=True)
-    told: list[Moved] = []
+    told: list[TransferProgress] = []
     fetch_one(runner, str(source), target, size=SIZE, progress=told.append)
-    assert told[0].done >= 10 * BLOCK
+    assert told[0].done >= 10 * BLOCK_BYTES
     assert target.read_bytes() == content
 
 
@@ -289,24 +295,24 @@ def test_a_disk_that_fills_up_keeps_what_can_be_resumed(runner, source, small_di
 @pytest.fixture
 def pair(source, content):
     tar = source.with_name("static_kuberesources_2026-11-23_020000.tar.gz")
-    tar.write_bytes(content[: 3 * BLOCK + 7])
-    return [Source(str(source), SIZE), Source(str(tar), 3 * BLOCK + 7)]
+    tar.write_bytes(content[: 3 * BLOCK_BYTES + 7])
+    return [HostFileSpec(str(source), SIZE), HostFileSpec(str(tar), 3 * BLOCK_BYTES + 7)]
 
 
 def test_a_set_is_all_or_nothing(runner, pair, tmp_path, monkeypatch):
     folder = tmp_path / "sets"
     os.rename(pair[1].path, pair[1].path + ".away")
     with pytest.raises(CommandFailed, match="No such file"):
-        fetch(runner, pair, folder)
+        download_from_host(runner, pair, folder)
     assert os.listdir(folder) == [pair[0].name + ".part"]
     os.rename(pair[1].path + ".away", pair[1].path)
-    told: list[Moved] = []
-    came = fetch(runner, pair, folder, progress=told.append)
-    assert told[0].done >= 24 * BLOCK  # the first file was all here
+    told: list[TransferProgress] = []
+    came = download_from_host(runner, pair, folder, progress=told.append)
+    assert told[0].done >= 24 * BLOCK_BYTES  # the first file was all here
     assert sorted(os.listdir(folder)) == sorted(s.name for s in pair)
     assert all(mode(folder / name) == 0o600 for name in os.listdir(folder))
     assert [f.path.name for f in came] == [s.name for s in pair]
-    assert fetch(runner, pair, folder) == came
+    assert download_from_host(runner, pair, folder) == came
 
 
 KILLED = """
@@ -314,7 +320,7 @@ import os, signal, sys
 from pathlib import Path
 from etcdtui import local_files
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.download import Source, fetch
+from etcdtui.remote.host_download import Source, fetch
 name, when, folder, *paths = sys.argv[1:]
 whole, count = getattr(local_files.Landing, name), 0
 def once(self, *args):
@@ -349,7 +355,7 @@ def test_killed_in_every_phase_and_started_again(pair, tmp_path, content, name, 
     )
     assert done.returncode == -signal.SIGKILL
     with contextlib.closing(LocalRunner()) as runner:
-        fetch(runner, pair, folder)
+        download_from_host(runner, pair, folder)
     assert sorted(os.listdir(folder)) == sorted(s.name for s in pair)
     assert (folder / pair[0].name).read_bytes() == content
 
@@ -358,8 +364,8 @@ def test_what_is_larger_than_a_process_may_write(source, target):
     """The limit of the file system, met in a process of its own."""
     code = (
         "import resource, sys\nfrom pathlib import Path\nfrom etcdtui.remote.local import LocalRunner\n"
-        "from etcdtui.remote.download import Source, fetch\n"
-        f"resource.setrlimit(resource.RLIMIT_FSIZE, ({8 * BLOCK},) * 2)\n"
+        "from etcdtui.remote.host_download import Source, fetch\n"
+        f"resource.setrlimit(resource.RLIMIT_FSIZE, ({8 * BLOCK_BYTES},) * 2)\n"
         "try:\n    fetch(LocalRunner(), [Source(sys.argv[1], int(sys.argv[3]))], Path(sys.argv[2]).parent)\n"
         "except Exception as exc:\n    print(type(exc).__name__, exc)\n"
     )
@@ -370,4 +376,4 @@ def test_what_is_larger_than_a_process_may_write(source, target):
         cwd=Path(__file__).parents[2],
     )
     assert done.stdout.startswith("LocalFault") and "File too large" in done.stdout, done.stdout + done.stderr
-    assert target.with_name(target.name + ".part").stat().st_size == 8 * BLOCK
+    assert target.with_name(target.name + ".part").stat().st_size == 8 * BLOCK_BYTES

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.model.cluster.health import Level, MemberState
-from etcdtui.procedures.backup.choose_host import refuse_backup
+from etcdtui.model.cluster.health import HealthLevel, MemberState
+from etcdtui.procedures.backup.host_selection import require_backup_possible
 from tests.live.lab_client import LabClient
 from tests.live.labs import Lab
 from tests.live.test_topologies import said
@@ -27,7 +27,7 @@ HOST = "masternode1"
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     with Lab(keys=100) as lab:
-        lab.do("greet")
+        lab.run_action("greet")
         yield lab
 
 
@@ -45,7 +45,7 @@ def test_a_backup_in_the_documented_folder_is_found(lab: Lab, cluster: Watched) 
     done = LabClient(lab).tried(HOST, f"sudo cluster-backup.sh {folder}")
     assert done.returncode == 0, done.stderr
     seen = cluster.until(lambda seen: bool(seen.view.known_backups))
-    assert seen.view.known_backups[0].copies[0].set.directory == str(folder)
+    assert seen.view.known_backups[0].copies[0].file_set.directory == str(folder)
 
 
 def test_an_alarm_forbids_no_backup(lab: Lab, cluster: Watched, tmp_path: Path) -> None:
@@ -63,8 +63,8 @@ def test_an_alarm_forbids_no_backup(lab: Lab, cluster: Watched, tmp_path: Path) 
     client.ssh(HOST, f"sudo {asked}")
     try:
         seen = cluster.until(lambda seen: seen.member(HOST).state is MemberState.ALARM)
-        assert seen.health.level is Level.DEGRADED
-        refuse_backup(seen.view)
+        assert seen.health.level is HealthLevel.DEGRADED
+        require_backup_possible(seen.view)
         done = said(tmp_path, "backup", "--yes", "--config", str(lab.config))
         assert done.returncode == 0, done.stdout + done.stderr
     finally:

@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from etcdtui.lab import paths as places
-from etcdtui.lab.members import Gateway
+from etcdtui.lab import paths
+from etcdtui.lab.members import MemberGateway
 from tests.live.lab_client import LabClient
 from tests.live.labs import Lab
 from tests.live.reflector import CONFIGMAPS, Reflector, Wire, fresh, key_of
@@ -57,9 +57,9 @@ class Etcd:
     """The one member, written to by its own gateway: ssh and etcdctl would take longer than all the rest."""
 
     def __init__(self, lab: Lab) -> None:
-        ports = json.loads(lab.do("status"))["nodes"][NODE]
-        node = places.numbered(lab.directory, 1, (ports["client_port"], 0, 0, ports["ssh_port"]))
-        self._gateway = Gateway(node, 5.0)
+        ports = json.loads(lab.run_action("status"))["nodes"][NODE]
+        node = paths.make_numbered_node(lab.directory, 1, (ports["client_port"], 0, 0, ports["ssh_port"]))
+        self._gateway = MemberGateway(node, 5.0)
 
     def put(self, key: str, value: str = "1") -> int:
         return self._revision("put", {"key": _b64(key), "value": _b64(value)})
@@ -161,7 +161,7 @@ def test_who_saw_more_than_there_is_waits_and_silently_misses_what_lies_between(
         watching = pool.submit(lambda: told(itertools.islice(events, 20)))
         time.sleep(0.5)
         assert not watching.done()  # it is not refused
-        lab.do("more-keys")
+        lab.run_action("more-keys")
         seen = watching.result()
     refused, answer = between.asked(CONFIGMAPS, resourceVersion=above + 1000)
     assert len(fresh(lab, "/api/v1/namespaces/shop-production/configmaps")) == 40
@@ -178,8 +178,8 @@ def test_who_saw_more_than_there_is_waits_and_silently_misses_what_lies_between(
 @NEW
 def test_who_watches_goes_on_when_the_api_is_back_and_nothing_was_missed(lab: Lab, etcd: Etcd) -> None:
     with Reflector(lab) as watching:
-        lab.do("api-down")
-        lab.do("api-up")
+        lab.run_action("api-down")
+        lab.run_action("api-up")
         until(lambda: watching.watches == 2)
         etcd.put(f"{PLACE}/shop/after-it")
         until(lambda: "shop/after-it" in watching.items)
@@ -190,9 +190,9 @@ def test_who_watches_goes_on_when_the_api_is_back_and_nothing_was_missed(lab: La
 def test_what_was_written_while_the_api_was_down_needs_a_new_list(lab: Lab, etcd: Etcd) -> None:
     with Reflector(lab) as watching:
         before = watching.last_revision
-        lab.do("api-down")
+        lab.run_action("api-down")
         etcd.put(f"{PLACE}/shop/meanwhile")
-        lab.do("api-up")
+        lab.run_action("api-up")
         until(lambda: watching.relists == 1)
         assert "shop/meanwhile" in watching.items and watching.items == fresh(lab)
         wire = Wire(lab)
@@ -210,8 +210,8 @@ def test_what_etcd_has_compacted_meanwhile_needs_a_new_list(lab: Lab, etcd: Etcd
             now = etcd.put("/elsewhere")
         etcd.compact(now)
         assert watching.relists == 0  # while its own watch goes on, the API server has missed nothing
-        lab.do("stop", NODE)
-        lab.do("start", NODE)
+        lab.run_action("stop", NODE)
+        lab.run_action("start", NODE)
         until(lambda: watching.relists == 1)
         assert watching.items == fresh(lab) and watching.last_revision == str(now)
 

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from etcdtui.config import clusters as config
-from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, judge
+from etcdtui.config import clusters
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Finding
 from etcdtui.monitoring import Cluster
 from tests.live.labs import Lab
@@ -37,7 +37,7 @@ class Seen:
 
     def finding(self, key: str) -> Finding:
         found = [f for f in self.findings if f.key.startswith(key)]
-        assert found, [(f.key, f.sentence) for f in self.findings]
+        assert found, [(f.key, f.summary) for f in self.findings]
         return found[0]
 
 
@@ -47,8 +47,8 @@ class Watched:
 
     def look(self) -> Seen:
         view = self.cluster.view()
-        health = judge(view)
-        return Seen(view, health, find(view, health))
+        health = assess_cluster_health(view)
+        return Seen(view, health, collect_findings(view, health))
 
     def until(self, true: Callable[[Seen], bool]) -> Seen:
         """The first state for which ``true`` holds."""
@@ -57,7 +57,7 @@ class Watched:
     def _told(self) -> str:
         seen = self.look()
         return (
-            f"it did not come true: {seen.health.level.word} {seen.health.sentence} "
+            f"it did not come true: {seen.health.level.label} {seen.health.summary} "
             f"{[(r.member.name, r.state.value, str(r.problem)) for r in seen.health.members]} "
             f"{[(h.name, str(h.link.problem)) for h in seen.view.hosts]} {seen.view.api.problem}"
         )
@@ -70,9 +70,9 @@ class Watched:
             if next(tries) % 30 == 29:
                 self.cluster.refresh()
             api = seen.view.api
-            word = api.value.word if api.value and api.problem is None else None
+            word = api.value.member_report if api.value and api.problem is None else None
             return (
-                seen.health.level is Level.HEALTHY
+                seen.health.level is HealthLevel.HEALTHY
                 and seen.health.source == "etcd"
                 and len(seen.health.members) == self.voters
                 and all(host.link.problem is None for host in seen.view.hosts)
@@ -89,8 +89,8 @@ class Watched:
 
         def often(seen: Seen) -> bool:
             for row in seen.health.members:
-                if row.member.name in names and row.endpoint and row.endpoint.status.at:
-                    renewed[row.member.name].add(row.endpoint.status.at)
+                if row.member.name in names and row.endpoint and row.endpoint.status.read_at:
+                    renewed[row.member.name].add(row.endpoint.status.read_at)
             return all(len(times) > RENEWED for times in renewed.values())
 
         self.until(often)
@@ -113,15 +113,15 @@ class Watched:
 
     def heal(self) -> None:
         for action in ("api-up", "pool-updated"):
-            self.lab.do(action)
+            self.lab.run_action(action)
         for node in ("masternode1", "masternode2", "masternode3"):
             for action in ("thaw-ssh", "start-ssh", "thaw", "fast", "right-cert", "start", "free-disk"):
-                self.lab.do(action, node)
+                self.lab.run_action(action, node)
 
 
 @contextmanager
 def watched(lab: Lab, state: Path, voters: int = 3) -> Iterator[Watched]:
-    cluster = Cluster(config.load(lab.config).cluster(None), state / "etcdtui")
+    cluster = Cluster(clusters.load_config(lab.config).get_cluster(None), state / "etcdtui")
     cluster.start()
     watch = Watched(lab, cluster, state, voters)
     try:

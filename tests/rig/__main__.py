@@ -6,7 +6,7 @@ import sys
 import threading
 import time
 
-from etcdtui.lab.hosts.certificates import Authority, ssh_key, write_private
+from etcdtui.lab.hosts.certificates import CertificateAuthority, generate_ssh_key, write_private_file
 from tests.rig import etcd_operator, nodes, openshift
 from tests.rig.control_plane import Kubectl, write_kubeconfig, write_pki
 from tests.rig.layout import API, BALANCER, FILES, NODES, PLAN, UP
@@ -17,23 +17,27 @@ START = 600  # seconds for each stage
 
 def write_logins(key, host_key):
     """What a user of the rig holds: an SSH key, and a cluster for each way to the hosts."""
-    write_private(PLAN.operator_key, key)
+    write_private_file(PLAN.operator_key, key)
     PLAN.known_hosts.write_text("".join(f"{node.name},{node.address} {host_key}\n" for node in NODES))
     lines = ["User core", f"IdentityFile {PLAN.operator_key}", f"UserKnownHostsFile {PLAN.known_hosts}"]
     lines += [f"Host {node.name}\nHostName {node.address}" for node in NODES]
     (UP / "ssh_config").write_text("\n".join(lines) + "\n")
-    write_private(UP / "bin/rig-ssh", f'#!/bin/sh\nexec ssh -F "{UP}/ssh_config" "$@"\n'.encode(), 0o755)
+    write_private_file(UP / "bin/rig-ssh", f'#!/bin/sh\nexec ssh -F "{UP}/ssh_config" "$@"\n'.encode(), 0o755)
     clusters = (
         f'[clusters.{name}]\nkubeconfig = "{PLAN.kubeconfig}"\nreach = "{reach}"\n'
         f'ssh = {{config = "{UP}/ssh_config", user = "{user}"}}\n'
         for name, reach, user in (("ssh", "ssh", "core"), ("api", "api", "core"), ("second", "ssh", "second"))
     )
-    write_private(UP / "config/etcdtui/clusters.toml", "\n".join(clusters).encode())
+    write_private_file(UP / "config/etcdtui/clusters.toml", "\n".join(clusters).encode())
 
 
 def start_rig():
     os.umask(0o022)
-    authority, (key, authorized), (host_key, known) = Authority("rig"), ssh_key("user"), ssh_key("node")
+    authority, (key, authorized), (host_key, known) = (
+        CertificateAuthority("rig"),
+        generate_ssh_key("user"),
+        generate_ssh_key("node"),
+    )
     write_logins(key, known)
     write_kubeconfig(PLAN.kubeconfig, API, authority, "system:admin", "system:masters")
     write_pki(UP / "pki", authority, ("localhost", BALANCER, *(node.address for node in NODES)))

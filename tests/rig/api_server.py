@@ -3,8 +3,8 @@
 import subprocess
 from contextlib import ExitStack, contextmanager
 
-from etcdtui.lab.hosts.certificates import Authority
-from etcdtui.lab.paths import LOOPBACK, free_ports
+from etcdtui.lab.hosts.certificates import CertificateAuthority
+from etcdtui.lab.paths import LOOPBACK, find_free_ports
 from tests.rig.control_plane import Kubectl, list_api_options, write_kubeconfig, write_pki
 from tests.rig.driving import wait
 from tests.rig.layout import ETCD, KUBERNETES
@@ -13,8 +13,8 @@ from tests.rig.layout import ETCD, KUBERNETES
 @contextmanager
 def start_api_server(folder, *options, quota=2**30):
     """Gives its kubectl, and the URL of etcd."""
-    authority = Authority("api")
-    client, peer, port = free_ports(3)
+    authority = CertificateAuthority("api")
+    client, peer, port = find_free_ports(3)
     etcd = f"http://{LOOPBACK}:{client}"
     write_pki(folder, authority, (LOOPBACK,))
     kubectl = Kubectl(folder / "kubeconfig")

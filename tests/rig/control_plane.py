@@ -6,7 +6,7 @@ import subprocess
 
 import yaml
 
-from etcdtui.lab.hosts.certificates import write_private
+from etcdtui.lab.hosts.certificates import write_private_file
 from tests.rig.layout import KUBERNETES
 from tests.waiting import GIVE_UP
 
@@ -35,7 +35,7 @@ def write_kubeconfig(path, server, authority, user, group=""):
         "contexts": [{"name": "rig", "context": {"cluster": "rig", "user": "rig"}}],
         "current-context": "rig",
     }
-    write_private(path, json.dumps(document).encode())
+    write_private_file(path, json.dumps(document).encode())
 
 
 def write_pki(folder, authority, addresses):

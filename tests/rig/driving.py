@@ -35,14 +35,14 @@ def etcdtui(way, *words, code=0):
 
 @contextmanager
 def watch_rig(way, state):
-    cluster = Cluster(clusters.load(CONFIG).cluster(way), state)
+    cluster = Cluster(clusters.load_config(CONFIG).get_cluster(way), state)
     cluster.start()
     try:
         watch = Watched(None, cluster, state)
         watch.healthy()
         yield watch
     finally:
-        cluster.shut_hosts()
+        cluster.delete_debug_pods()
         cluster.close()
 
 

@@ -7,21 +7,21 @@ from dataclasses import replace
 from functools import partial
 
 from etcdtui.lab import paths
-from etcdtui.lab.members import Monitor, Readiness
-from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LEASES, SECRETS, ApiRefusal, not_found
+from etcdtui.lab.members import LabMemberMonitor, ReadinessProbe
+from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LEASES, SECRETS, LabApiError, make_not_found_error
 from etcdtui.lab.operators import conditions
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.etcd import EtcdOperator
-from etcdtui.lab.operators.rollout import read_status
-from etcdtui.lab.operators.secrets import Keyring
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.operators.rollout import parse_rollout_status
+from etcdtui.lab.operators.secrets import CertificateSecrets
+from etcdtui.lab.timing import LabDelays
 from tests.rig.layout import API, NODES, PLAN
 from tests.rig.nodes import REVISION, write_etcd_pod
 from tests.rig.openshift import RESOURCE, ask, request
 from tests.waiting import until
 
 STEP_INTERVAL_SECONDS = 1.0
-PACE = replace(Pace(), install=1.0, settle=3.0, report=3.0, renew=3.0, sign=0.5)
+PACE = replace(LabDelays(), install=1.0, settle=3.0, report=3.0, renew=3.0, sign=0.5)
 CLUSTER_OPERATORS = "clusteroperators"
 COLLECTIONS = {
     CLUSTER_OPERATORS: "/apis/config.openshift.io/v1/clusteroperators",
@@ -52,7 +52,7 @@ class ApiObjects:
     def change(self, resource, name, how):
         before = self.find(resource, name)
         if before is None:
-            raise not_found(resource, name)
+            raise make_not_found_error(resource, name)
         after = how(before)
         return before if after == before else request(f"{API}{COLLECTIONS[resource]}/{name}", after, "PUT")
 
@@ -83,7 +83,10 @@ class EtcdPods:
             return NodeState(node, None, False, not_ready_since=not_ready_since)
         containers = {status["name"]: status for status in pod["status"].get("containerStatuses", ())}
         etcd = containers.get("etcd", {})
-        runs = "running" in etcd.get("state", {}) and node.at(f"{paths.MANIFESTS}/etcd-pod.yaml").exists()
+        runs = (
+            "running" in etcd.get("state", {})
+            and node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").exists()
+        )
         serves = runs and self._readiness.is_ready(node.name, etcd["containerID"])
         is_restore_pod = all(container["name"] != "etcdctl" for container in pod["spec"]["containers"])
         return NodeState(
@@ -102,27 +105,29 @@ class EtcdPods:
     def start_installer(self, node):
         if node.name not in self._ready_nodes:
             return False
-        self._pairs = self._keyring.pairs(node)  # now: the API may be gone when it writes them
+        self._pairs = self._keyring.get_certificates(node)  # now: the API may be gone when it writes them
         return True
 
     def finish_installer(self, node, revision, all_nodes):
         for kind, pair in self._pairs.items():
-            pair.write(*node.certificate(kind))
+            pair.write(*node.get_certificate_paths(kind))
         write_etcd_pod(node, revision, founding=False)
 
 
 def start(authority):
     """Take over the running cluster, and operate it until the rig ends."""
-    objects, monitor = ApiObjects(), Monitor()
-    keyring = Keyring(objects, authority)
+    objects, monitor = ApiObjects(), LabMemberMonitor()
+    keyring = CertificateSecrets(objects, authority)
     for node, kind in keyring.list_missing(NODES):
-        keyring.issue(node, kind)
-    keyring.collect(NODES)
+        keyring.issue_secret(node, kind)
+    keyring.update_all_certs(NODES)
     for node in NODES:
         monitor.watch(node)
-    until(lambda: all(monitor.healthy(node.name) for node in NODES))
-    operator = EtcdOperator(objects, monitor, EtcdPods(keyring, Readiness(monitor)), keyring, PLAN.era, PACE)
-    operator.adopt(REVISION)
+    until(lambda: all(monitor.is_healthy(node.name) for node in NODES))
+    operator = EtcdOperator(
+        objects, monitor, EtcdPods(keyring, ReadinessProbe(monitor)), keyring, PLAN.release, PACE
+    )
+    operator.write_initial_status(REVISION)
     threading.Thread(target=operate, args=(operator, objects), daemon=True).start()
 
 
@@ -132,7 +137,7 @@ def operate(operator, objects):
         operator.step()
         reported = ask(RESOURCE).get("status", {}).get("conditions", summarized)
         if reported != summarized:
-            with suppress(ApiRefusal, OSError):
+            with suppress(LabApiError, OSError):
                 objects.change(CLUSTER_OPERATORS, "etcd", partial(summarize, reported))
                 summarized = reported
         time.sleep(STEP_INTERVAL_SECONDS)
@@ -140,7 +145,7 @@ def operate(operator, objects):
 
 def summarize(reported, cluster_operator):
     merged = conditions.merge_reports(
-        cluster_operator["status"]["conditions"], conditions.summarize(reported)
+        cluster_operator["status"]["conditions"], conditions.summarize_conditions(reported)
     )
     return {**cluster_operator, "status": {"conditions": merged}}
 
@@ -154,6 +159,6 @@ def is_settled():
     true_types = {
         condition["type"]: condition["message"] for condition in summary if condition["status"] == "True"
     }
-    return read_status(resource).done and true_types == {
+    return parse_rollout_status(resource).is_done and true_types == {
         "Available": "EtcdMembersAvailable: 3 members are available"
     }

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from etcdtui.lab.paths import Node, Plan
-from etcdtui.lab.releases import ERAS
+from etcdtui.lab.paths import LabLayout, LabNode
+from etcdtui.lab.releases import LAB_RELEASES
 
 FILES = Path(__file__).parent / "files"
 BUILD = Path(__file__).parents[2] / "build"
@@ -16,9 +16,9 @@ UP = BUILD / "rig/up"  # all that a running rig writes
 BALANCER = "192.0.2.1"
 API = f"https://{BALANCER}:6443"
 NODES = tuple(
-    Node(f"master-{n}", UP / f"master-{n}/root", 2379, 2380, 9978, 22, address=f"192.0.2.1{n}")
+    LabNode(f"master-{n}", UP / f"master-{n}/root", 2379, 2380, 9978, 22, address=f"192.0.2.1{n}")
     for n in range(3)
 )
-PLAN = Plan(UP, "rig", NODES, 6443, "core", "3.5", ERAS["newest"])
-IMAGE = f"localhost/etcd:v{PLAN.version}"
+PLAN = LabLayout(UP, "rig", NODES, 6443, "core", "3.5", LAB_RELEASES["newest"])
+IMAGE = f"localhost/etcd:v{PLAN.etcd_version}"
 QUOTA = 128 * 2**20

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import yaml
 
-from etcdtui.lab import paths, tree
+from etcdtui.lab import host_files, paths
 from etcdtui.lab.hosts import manifests
-from etcdtui.lab.hosts.certificates import write_private
+from etcdtui.lab.hosts.certificates import write_private_file
 from tests.rig.control_plane import list_api_options, run, write_kubeconfig
 from tests.rig.layout import (
     API,
@@ -30,7 +30,7 @@ from tests.rig.layout import (
 )
 
 PKI = "/etc/kubernetes/pki"
-REVISION = manifests.REVISIONS["etcd-pod"]
+REVISION = manifests.INITIAL_REVISIONS["etcd-pod"]
 # These would change the machine, or wait for its hardware.
 MASKED = "sysctl", "binfmt", "modules-load", "random-seed", "remount-fs", "pstore", "firstboot", "repart"
 # As OpenShift sets them for slow platforms.
@@ -96,9 +96,9 @@ def mount_root(node):
     run("mount", "-t", "overlay", "root", f"-olowerdir={DEBIAN},upperdir={upper},workdir={work}", node.root)
     # The overlays of containers cannot lie on another one.
     run("cp", "-a", DEBIAN / "var", var)
-    run("mount", "--bind", var, node.at("/var"))
+    run("mount", "--bind", var, node.local_path("/var"))
     for folder in (KUBERNETES, ETCD, MONITORING, UP / "image"):
-        run("mount", "--bind", "--mkdir", "-o", "ro", folder, node.at(f"/opt/{folder.name}"))
+        run("mount", "--bind", "--mkdir", "-o", "ro", folder, node.local_path(f"/opt/{folder.name}"))
 
 
 def write(node, path, text):
@@ -107,39 +107,49 @@ def write(node, path, text):
     for key, value in values.items():
         text = text.replace(f"@{key}@", value)
     # Made elsewhere: the kubelet would run a second file among its manifests.
-    part = node.at("/etc/part")
-    write_private(part, text.encode(), 0o755 if text.startswith("#!") else 0o644)
-    node.at(path).parent.mkdir(parents=True, exist_ok=True)
-    part.replace(node.at(path))
+    part = node.local_path("/etc/part")
+    write_private_file(part, text.encode(), 0o755 if text.startswith("#!") else 0o644)
+    node.local_path(path).parent.mkdir(parents=True, exist_ok=True)
+    part.replace(node.local_path(path))
 
 
 def install_system(node, host_key, authorized):
     for path, text in yaml.safe_load((FILES / "node.yaml").read_text()).items():
         write(node, path, text)
     for unit in (*(f"systemd-{name}.service" for name in MASKED), "timers.target"):
-        node.at(f"/etc/systemd/system/{unit}").symlink_to("/dev/null")
-    run("ln", "-sf", "bash", node.at("/usr/bin/sh"))
-    node.at("/home").rmdir()
-    node.at("/var/home").mkdir()
-    node.at("/home").symlink_to("var/home")
+        node.local_path(f"/etc/systemd/system/{unit}").symlink_to("/dev/null")
+    run("ln", "-sf", "bash", node.local_path("/usr/bin/sh"))
+    node.local_path("/home").rmdir()
+    node.local_path("/var/home").mkdir()
+    node.local_path("/home").symlink_to("var/home")
     for user in ("core", "second", "unprivileged"):
         run("chroot", node.root, "/usr/sbin/useradd", "-m", "-K", "HOME_MODE=0700", "-s", "/bin/bash", user)
-    write_private(node.at("/etc/ssh/host_key"), host_key)
+    write_private_file(node.local_path("/etc/ssh/host_key"), host_key)
     write(node, "/etc/ssh/authorized_keys", authorized)
     write(node, "/opt/crictl/__main__.py", (FILES / "containerd_crictl.py").read_text())
-    write(node, "/opt/crictl/crictl.py", (Path(tree.__file__).parent / "files/crictl.py").read_text())
+    write(node, "/opt/crictl/crictl.py", (Path(host_files.__file__).parent / "files/crictl.py").read_text())
 
 
 def install_etcd(node, authority):
-    write(node, paths.QUOTA, str(QUOTA))
-    write_private(node.ca, authority.pem, 0o644)
-    for kind in paths.KINDS:
-        tree.issue(node, authority, kind).write(*node.certificate(kind))
-    write(node, f"{paths.SCRIPTS}/etcd.env", manifests.etcd_env(PLAN, node).replace(str(node.root), ""))
-    write(node, f"{paths.SCRIPTS}/etcd-common-tools", tree.script(PLAN.era, "etcd-common-tools"))
-    for name, source in PLAN.era.scripts.items():
-        script = tree.script(PLAN.era, source).replace('"${LAB_SUDO-}" != "yes"', '"${EUID}" != 0')
-        write(node, f"{paths.BIN}/{name}", script)
+    write(node, paths.QUOTA_MARKER, str(QUOTA))
+    write_private_file(node.ca_file, authority.pem, 0o644)
+    for kind in paths.CERTIFICATE_KINDS:
+        host_files.issue_etcd_certificate(node, authority, kind).write(*node.get_certificate_paths(kind))
+    write(
+        node,
+        f"{paths.SCRIPTS_DIR}/etcd.env",
+        manifests.format_etcd_env(PLAN, node).replace(str(node.root), ""),
+    )
+    write(
+        node,
+        f"{paths.SCRIPTS_DIR}/etcd-common-tools",
+        host_files.load_release_script(PLAN.release, "etcd-common-tools"),
+    )
+    for name, source in PLAN.release.scripts.items():
+        script = host_files.load_release_script(PLAN.release, source).replace(
+            '"${LAB_SUDO-}" != "yes"', '"${EUID}" != 0'
+        )
+        write(node, f"{paths.BIN_DIR}/{name}", script)
     write_etcd_pod(node, REVISION, founding=True)
 
 
@@ -147,7 +157,7 @@ def adapt_pod(pod):
     """One of the lab's etcd pods, for a genuine kubelet."""
     for container in pod["spec"]["containers"]:
         container["securityContext"] = {"privileged": True}
-        container["volumeMounts"] = [m for m in container["volumeMounts"] if m["mountPath"] != paths.BIN]
+        container["volumeMounts"] = [m for m in container["volumeMounts"] if m["mountPath"] != paths.BIN_DIR]
         for variable in container["env"]:
             variable["value"] = TIMING.get(variable["name"], variable["value"])
         if container["name"] != "etcd":
@@ -156,26 +166,35 @@ def adapt_pod(pod):
 
 
 def write_etcd_pod(node, revision, *, founding):
-    for name, pod in manifests.restore_pods(PLAN, node, revision).items():
-        for folder in (f"{paths.RESOURCES}/etcd-pod-{revision}", paths.HOST_CERTIFICATES):
+    for name, pod in manifests.build_restore_pods(PLAN, node, revision).items():
+        for folder in (f"{paths.RESOURCES_DIR}/etcd-pod-{revision}", paths.HOST_CERTIFICATES_DIR):
             write(node, f"{folder}/configmaps/restore-etcd-pod/{name}.yaml", yaml.safe_dump(adapt_pod(pod)))
-    pod = adapt_pod(manifests.etcd_pod(PLAN, node, revision, founding=founding))
+    pod = adapt_pod(manifests.build_etcd_pod(PLAN, node, revision, new_cluster=founding))
     command = next(c["command"] for c in pod["spec"]["containers"] if c["name"] == "etcd")
     command[-1] = RESTARTS + command[-1]
     write_pod(node, "etcd-pod", pod)
 
 
 def write_pod(node, name, pod):
-    for folder in (f"{paths.RESOURCES}/{name}-{pod['metadata']['labels']['revision']}", paths.MANIFESTS):
+    for folder in (
+        f"{paths.RESOURCES_DIR}/{name}-{pod['metadata']['labels']['revision']}",
+        paths.MANIFESTS_DIR,
+    ):
         write(node, f"{folder}/{name}.yaml", yaml.safe_dump(pod))
 
 
 def install_kubernetes(node, authority):
-    shutil.copytree(UP / "pki", node.at(PKI))
-    local = f"{paths.RESOURCES}/kube-apiserver-certs/secrets/node-kubeconfigs/localhost.kubeconfig"
-    write_kubeconfig(node.at(local), "https://localhost:6443", authority, "system:admin", "system:masters")
+    shutil.copytree(UP / "pki", node.local_path(PKI))
+    local = f"{paths.RESOURCES_DIR}/kube-apiserver-certs/secrets/node-kubeconfigs/localhost.kubeconfig"
     write_kubeconfig(
-        node.at(f"{PKI}/kubelet.kubeconfig"), API, authority, f"system:node:{node.name}", "system:nodes"
+        node.local_path(local), "https://localhost:6443", authority, "system:admin", "system:masters"
+    )
+    write_kubeconfig(
+        node.local_path(f"{PKI}/kubelet.kubeconfig"),
+        API,
+        authority,
+        f"system:node:{node.name}",
+        "system:nodes",
     )
     options = {
         "kube-apiserver": [*list_api_options(PKI, PLAN.client_urls), f"--advertise-address={node.address}"]
@@ -184,8 +203,8 @@ def install_kubernetes(node, authority):
         alone = [f"--kubeconfig={local}", "--leader-elect=false", "--secure-port=0"]
         options |= {"kube-controller-manager": alone, "kube-scheduler": alone}
     shared = {"programs": "/opt/kubernetes", "configuration": "/etc/kubernetes"}
-    for name in manifests.COMPANIONS:
-        pod = manifests.companion_pod(name, manifests.REVISIONS[name])
+    for name in manifests.COMPANION_PODS:
+        pod = manifests.build_companion_pod(name, manifests.INITIAL_REVISIONS[name])
         program = pod["metadata"]["name"]
         command = [f"/opt/kubernetes/bin/{program}", *options[program]] if program in options else IDLE
         mounts = [{"name": key, "mountPath": path} for key, path in shared.items()]

@@ -8,8 +8,8 @@ import time
 import urllib.request
 import uuid
 
-from etcdtui.lab.hosts.manifests import COMPANIONS
-from etcdtui.lab.metadata import condition, written
+from etcdtui.lab.hosts.manifests import COMPANION_PODS
+from etcdtui.lab.metadata import build_condition, format_timestamp
 from tests.rig.layout import API, NODES, PLAN, UP
 
 GROUPS = {
@@ -19,7 +19,7 @@ GROUPS = {
     "Infrastructure": "config.openshift.io",
 }
 RESOURCE = f"{API}/apis/operator.openshift.io/v1/etcds/cluster"
-BORN = written(time.time() - 30 * 86400)  # a backup of a new cluster asks a question
+BORN = format_timestamp(time.time() - 30 * 86400)  # a backup of a new cluster asks a question
 
 
 def make_object(version, kind, name, metadata=None, **fields):
@@ -51,14 +51,14 @@ def install(kubectl):
         "default",
         "openshift-etcd",
         "openshift-etcd-operator",
-        *(namespace for namespace, _ in COMPANIONS.values()),
+        *(namespace for namespace, _ in COMPANION_PODS.values()),
     )
     kubectl.apply(*map(make_namespace, namespaces), *map(define_kind, GROUPS))
     kubectl("wait", "--for=jsonpath={.status.conditions[1].status}=True", "--timeout=120s", "crd", "--all")
-    release = {"version": PLAN.era.openshift}
+    release = {"version": PLAN.release.openshift_version}
     history = [{**release, "state": "Completed", "completionTime": BORN}]
     stable = [
-        condition(kind, kind == "Available", "AsExpected", "", BORN)
+        build_condition(kind, kind == "Available", "AsExpected", "", BORN)
         for kind in ("Available", "Progressing", "Degraded")
     ]
     kubectl.apply(
@@ -67,7 +67,7 @@ def install(kubectl):
         make("Infrastructure", "cluster", controlPlaneTopology="HighlyAvailable", platform="None"),
         *(
             make("ClusterOperator", pod.removesuffix("-pod"), conditions=stable)
-            for pod in ("etcd", *COMPANIONS)
+            for pod in ("etcd", *COMPANION_PODS)
         ),
     )
 
@@ -114,4 +114,4 @@ def is_serving(node):
 def are_pods_ready():
     pods = ask(f"{API}/api/v1/namespaces/openshift-etcd/pods?labelSelector=app=etcd").get("items", ())
     ready = [c for pod in pods for c in pod["status"].get("containerStatuses", ()) if c["ready"]]
-    return len(ready) == len(NODES) * len(PLAN.era.containers)
+    return len(ready) == len(NODES) * len(PLAN.release.containers)

@@ -5,13 +5,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdtui.errors import Conflict, DatabaseFull, Forbidden, KubeletSilent, PodMissing, Unreachable
-from etcdtui.lab.paths import LOOPBACK, free_ports
-from etcdtui.openshift.api_objects import collect
-from etcdtui.openshift.operators import SECRETS, secret_path
-from etcdtui.remote.kubernetes.api import Api
+from etcdtui.errors import Conflict, DatabaseFull, Forbidden, KubeletUnreachable, PodMissing, Unreachable
+from etcdtui.lab.paths import LOOPBACK, find_free_ports
+from etcdtui.openshift.api_objects import collect_api_facts
+from etcdtui.openshift.operators import SECRETS_PATH, build_secret_path
+from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.debug_pod import DebugPod
-from etcdtui.remote.kubernetes.exec import Container
+from etcdtui.remote.kubernetes.pod_exec import ExecTarget
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
 from tests.rig import openshift
 from tests.rig.api_server import start_api_server
@@ -32,11 +32,11 @@ def server(tmp_path_factory):
         start_api_server(tmp_path_factory.mktemp("api"), quota=16 * 2**20) as (kubectl, etcd),
         ExitStack() as stack,
     ):
-        (kubelet,) = free_ports(1)
+        (kubelet,) = find_free_ports(1)
         openshift.install(kubectl)
         for namespace in ("default", "openshift-etcd"):
             kubectl("create", "serviceaccount", "-n", namespace, "default")
-        api = Api(str(kubectl.kubeconfig))
+        api = ApiClient(str(kubectl.kubeconfig))
         api.load()
         stack.callback(api.close)
         status = {
@@ -50,20 +50,20 @@ def server(tmp_path_factory):
 
 
 def test_first_reading_of_the_platform_misses_nothing(server):
-    facts = collect(server.api.get_list, server.api.get)
-    assert (facts.version, facts.missing) == (PLAN.era.openshift, ())
+    facts = collect_api_facts(server.api.get_list, server.api.get)
+    assert (facts.version, facts.unreadable_parts) == (PLAN.release.openshift_version, ())
 
 
 def test_list_of_several_pages_is_complete(server, monkeypatch):
-    monkeypatch.setattr("etcdtui.remote.kubernetes.api.PAGE", 2)
+    monkeypatch.setattr("etcdtui.remote.kubernetes.api_client.LIST_PAGE_SIZE", 2)
     names = [item["metadata"]["name"] for item in server.api.get_list("/api/v1/namespaces")]
     assert names == [item["metadata"]["name"] for item in server.kubectl.get("namespaces")["items"]]
 
 
 def test_secret_of_etcd_is_read_without_its_key(server):
     secret = make_object("v1", "Secret", "etcd-peer-m0", stringData={"tls.key": "private"})
-    uid = server.api.create(SECRETS, secret)["metadata"]["uid"]
-    found = server.api.get(secret_path("etcd-peer-m0"))
+    uid = server.api.create(SECRETS_PATH, secret)["metadata"]["uid"]
+    found = server.api.get(build_secret_path("etcd-peer-m0"))
     assert found["metadata"]["uid"] == uid and found["metadata"]["creationTimestamp"] and "data" not in found
 
 
@@ -77,18 +77,18 @@ def test_write_of_an_outdated_object_is_a_conflict(server):
 
 
 def test_forbidden_read_names_the_right(server, tmp_path):
-    api = Api(str(server.kubectl.log_in("default", "default", tmp_path / "kubeconfig")))
+    api = ApiClient(str(server.kubectl.log_in("default", "default", tmp_path / "kubeconfig")))
     api.load()
     with pytest.raises(Forbidden) as refusal:
         api.get_list(MAPS)
     api.close()
-    assert refusal.value.right == "list configmaps -n default"
+    assert refusal.value.permission == "list configmaps -n default"
 
 
 @pytest.mark.parametrize("method", ["run", "stream"])
-@pytest.mark.parametrize(("pod", "error"), [("etcd-m0", KubeletSilent), ("etcd-m1", PodMissing)])
+@pytest.mark.parametrize(("pod", "error"), [("etcd-m0", KubeletUnreachable), ("etcd-m1", PodMissing)])
 def test_command_that_cannot_start_raises_its_cause(server, method, pod, error):
-    runner = PodRunner(Container("m0", "openshift-etcd", pod, "etcdctl"), lambda: server.api)
+    runner = PodRunner(ExecTarget("m0", "openshift-etcd", pod, "etcdctl"), lambda: server.api)
     with pytest.raises(error):
         getattr(runner, method)(("true",), timeout=GIVE_UP)
 
@@ -98,5 +98,5 @@ def test_debug_pod_under_nospace_fails_with_the_reason_of_etcd(server):
     put = (ETCD / "etcdctl", f"--endpoints={server.etcd}", "put", "/filler")
     assert not all(run(*put, stdin="x" * 2**20, check=False) for _ in range(100))
     with pytest.raises(Unreachable, match="database space exceeded") as caught:
-        DebugPod("m0", "m0", "/jobs", lambda: server.api).runner()
+        DebugPod("m0", "m0", "/jobs", lambda: server.api).ensure_runner()
     assert isinstance(caught.value.__cause__, DatabaseFull)

@@ -5,9 +5,9 @@ from contextlib import closing
 import pytest
 
 from etcdtui.openshift import debug_pod
-from etcdtui.remote.kubernetes.api import Api
+from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.debug_pod import DebugPod
-from etcdtui.remote.kubernetes.own_pods import sweep
+from etcdtui.remote.kubernetes.own_pods import delete_stale_pods
 from tests import manual_objects
 from tests.rig.driving import etcdtui, kill_at, kubectl, list_debug_pods, sudo, wait
 from tests.rig.layout import IMAGE, NODES, PLAN
@@ -21,7 +21,7 @@ JOBS = "/var/tmp/etcdtui"
 
 
 def list_snapshots(node):
-    return list(node.at("/home/core/backup").glob("snapshot_*.db"))
+    return list(node.local_path("/home/core/backup").glob("snapshot_*.db"))
 
 
 def leave_folder(owner):
@@ -57,11 +57,11 @@ def test_backup_killed_through_the_api_resumes_and_leaves_no_pod(tmp_path):
 
 def test_sweep_after_a_killed_run_spares_the_pod_in_use():
     kill_at("bring", "api", *BACKUP)
-    with closing(Api(str(PLAN.kubeconfig))) as api:
+    with closing(ApiClient(str(PLAN.kubeconfig))) as api:
         api.load()
         pod = DebugPod(NODE.name, NODE.name, JOBS, lambda: api)
-        runner = pod.runner()
-        assert sweep(api) == [NODE.name]
+        runner = pod.ensure_runner()
+        assert delete_stale_pods(api) == [NODE.name]
         assert runner.run(("true",), timeout=GIVE_UP).ok
         pod.remove()
     assert list_debug_pods() == []
@@ -81,7 +81,7 @@ def test_cronjob_on_changing_nodes_leaves_neither_snapshots_nor_pods_piling_up(t
     kubectl.apply(*manual_objects.objects())
     kubectl("delete", "cronjob", "-n", "etcdtui", "backup")
     wait(lambda: kubectl("get", "serviceaccount", "-n", "etcdtui", "default", check=False))
-    left = debug_pod.manifest(NODE.name, IMAGE, JOBS, "1000@backup-killed 1 0", "left")
+    left = debug_pod.build_manifest(NODE.name, IMAGE, JOBS, "1000@backup-killed 1 0", "left")
     left["metadata"]["namespace"] = "etcdtui"
     left["spec"]["containers"][0]["command"] = ["true"]
     kubectl.apply(left)

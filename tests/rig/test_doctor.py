@@ -82,15 +82,15 @@ def test_doctor_names_each_broken_thing_and_nothing_on_sound_nodes(tmp_path, und
     etcdtui(None, "backup", "--host", last.name, *config)
     etcdtui(None, "rehearse", "last", "--etcd-dir", ETCD, *config)
 
-    watched = (nas, *(node.at(folder) for node in NODES for folder in (JOBS, BACKUPS)))
+    watched = (nas, *(node.local_path(folder) for node in NODES for folder in (JOBS, BACKUPS)))
     before = list_files(*watched)
     assert list_complaints(config, 0) == {}
     by_api = list_complaints(write_config(tmp_path, key.to_public(), reach="api"), 0)
     assert set(by_api) == {("ssh", "not-configured"), ("scripts", "needs-write")}
     assert (list_files(*watched), list_debug_pods()) == (before, [])
 
-    rewrite(undo, NODES[0].at("/etc/ssh/authorized_keys"), "")
-    rewrite(undo, NODES[1].at("/etc/sudoers.d/rig"), "core ALL=(ALL) ALL\n")
+    rewrite(undo, NODES[0].local_path("/etc/ssh/authorized_keys"), "")
+    rewrite(undo, NODES[1].local_path("/etc/sudoers.d/rig"), "core ALL=(ALL) ALL\n")
     sudo(last, f"mv {SCRIPT} {SCRIPT}.away")
     undo.callback(sudo, last, f"mv {SCRIPT}.away {SCRIPT}")
     sudo(last, f"mount -t tmpfs -o size=2m,mode=700 full {JOBS}")

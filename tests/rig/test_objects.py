@@ -89,7 +89,9 @@ def test_every_stored_object_equals_what_the_api_server_prints(server):
         served = index(server.kubectl.get(kinds, "-A", "--show-managed-fields")["items"])
         stored = list(read_objects(server.snapshot, server.resources, lambda name: is_selected(name, "", "")))
         assert [
-            (each.key, each.problem, each.unknown) for each in stored if each.problem or each.unknown
+            (each.key, each.problem, each.unknown_fields)
+            for each in stored
+            if each.problem or each.unknown_fields
         ] == []
         ours = index(each.body for each in stored)
         return list_versions(ours) == list_versions(served) and (ours, served)

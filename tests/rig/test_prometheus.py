@@ -9,14 +9,14 @@ import pytest
 import yaml
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.measurements.history import Figure, History
-from etcdtui.model.cluster.measurements.recorded import HOUR, STEPS
-from etcdtui.model.findings.all_rules import find
-from etcdtui.model.findings.codes import Code
-from etcdtui.model.problems import Fault
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.measurements.history import GraphMetric, MetricHistory
+from etcdtui.model.cluster.measurements.prometheus_data import HOUR, STEP_SECONDS_BY_SPAN
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster import Cluster
-from etcdtui.openshift.prometheus import FIGURES, NAMESPACE, PODS, SCRAPE
+from etcdtui.openshift.prometheus import AVAILABLE_METRICS, NAMESPACE, PODS, SCRAPE_INTERVAL
 from tests.rig import nodes, openshift
 from tests.rig.driving import etcdctl, kubectl, read_statuses, wait
 from tests.rig.layout import IMAGE, NODES, PLAN, QUOTA
@@ -37,7 +37,9 @@ RULES = [
 def start_prometheus():
     """With the labels that OpenShift gives to etcd's series."""
     tls = {"ca_file": "/pki/ca.crt", "cert_file": "/pki/api.crt", "key_file": "/pki/api.key"}
-    targets = [{"targets": [f"{n.address}:{n.client}"], "labels": {"pod": f"etcd-{n.name}"}} for n in NODES]
+    targets = [
+        {"targets": [f"{n.address}:{n.client_port}"], "labels": {"pod": f"etcd-{n.name}"}} for n in NODES
+    ]
     settings = {
         "global": {"scrape_interval": "3s", "evaluation_interval": "3s"},
         "rule_files": ["rules.yaml"],
@@ -54,7 +56,7 @@ def start_prometheus():
         "settings": ("/etc/prometheus", "/settings"),
         "pki": (nodes.PKI, "/pki"),
     }
-    libraries = ":".join(f"{ROOT}/{path.relative_to(NODE.at(ROOT))}" for path in list_libraries())
+    libraries = ":".join(f"{ROOT}/{path.relative_to(NODE.local_path(ROOT))}" for path in list_libraries())
     options = ["--config.file=/settings/settings.yaml", "--web.listen-address=127.0.0.1:9090"]
     container = {
         "name": "prometheus",
@@ -82,7 +84,10 @@ def start_prometheus():
 
 
 def list_libraries():
-    return [*NODE.at(ROOT).glob("usr/lib/*-linux-gnu"), *NODE.at(ROOT).glob("lib/*-linux-gnu")]
+    return [
+        *NODE.local_path(ROOT).glob("usr/lib/*-linux-gnu"),
+        *NODE.local_path(ROOT).glob("lib/*-linux-gnu"),
+    ]
 
 
 @pytest.fixture
@@ -104,7 +109,7 @@ def watch(kubeconfig, folder):
     config = ClusterConfig("rig", discover=True, kubeconfig=str(kubeconfig), reach="api", read_only=True)
     cluster = Cluster(config, folder)
     cluster.start()
-    cluster.follow_prometheus()
+    cluster.start_prometheus_polling()
     try:
         yield cluster
     finally:
@@ -125,14 +130,16 @@ def read_whole(cluster, span, winner, moved):
     """The span's history, once it has every line and that election."""
 
     def read():
-        past = cluster.view().recorded.get_span(span).value or History()
+        past = cluster.view().prometheus.get_history(span).value or MetricHistory()
         is_marked = any(event.subject == winner and event.at >= moved for event in past.events)
-        if is_marked and set(past.series) == {(figure, name) for figure in FIGURES for name in NAMES}:
+        if is_marked and set(past.series) == {
+            (figure, name) for figure in AVAILABLE_METRICS for name in NAMES
+        }:
             return past
         cluster.refresh()
         return None
 
-    cluster.look_back(span)
+    cluster.set_history_span(span)
     return wait(read)
 
 
@@ -145,21 +152,27 @@ def test_prometheus_tells_what_happened_before_the_start(prometheus, tmp_path):
         "create", "clusterrolebinding", "viewer", "--clusterrole=viewer", "--serviceaccount=default:viewer"
     )
     with watch(kubectl.log_in("default", "viewer", tmp_path / "kubeconfig"), tmp_path / "viewer") as cluster:
-        wait(lambda: (problem := cluster.view().recorded.alerts.problem) and problem.fault is Fault.RIGHTS)
+        wait(
+            lambda: (
+                (problem := cluster.view().prometheus.alerts.problem) and problem.fault is Fault.PERMISSION
+            )
+        )
 
-    wait(lambda: query(f"etcd_server_is_leader offset {SCRAPE + 1}s == 1"))
+    wait(lambda: query(f"etcd_server_is_leader offset {SCRAPE_INTERVAL + 1}s == 1"))
     moved, winner = time.time(), move_leader()
     wait(lambda: len(query('ALERTS{alertname="etcdHighFsyncDurations",alertstate="firing"}')) == len(NODES))
     with watch(PLAN.kubeconfig, tmp_path / "admin") as cluster:
-        for span in STEPS:
+        for span in STEP_SECONDS_BY_SPAN:
             past = read_whole(cluster, span, winner, moved)
             for name in NAMES:
-                assert 0 < past.series[Figure.FSYNC, name].points[-1][1] < 10
-                assert 2**16 < past.series[Figure.DATABASE, name].points[-1][1] < 2 * QUOTA
+                assert 0 < past.series[GraphMetric.FSYNC, name].points[-1][1] < 10
+                assert 2**16 < past.series[GraphMetric.DATABASE, name].points[-1][1] < 2 * QUOTA
         view = cluster.view()
-        assert view.recorded.get_span(HOUR).value.began < view.started
-        (alert,) = view.recorded.alerts.value
+        assert view.prometheus.get_history(HOUR).value.began < view.started
+        (alert,) = view.prometheus.alerts.value
     assert (alert.name, alert.severity, list(alert.members)) == ("etcdHighFsyncDurations", "critical", NAMES)
-    assert began - SCRAPE < alert.since < view.started
+    assert began - SCRAPE_INTERVAL < alert.since < view.started
     alone = replace(view, endpoints=())  # a slow disk of this machine would be the alert's cause
-    assert Code.ALERT_FIRING in [finding.code for finding in find(alone, judge(alone))]
+    assert FindingCode.ALERT_FIRING in [
+        finding.code for finding in collect_findings(alone, assess_cluster_health(alone))
+    ]

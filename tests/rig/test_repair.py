@@ -5,10 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from etcdtui.lab.paths import MANIFESTS
+from etcdtui.lab.paths import MANIFESTS_DIR
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.unreachable_rules import STARTUP
-from etcdtui.openshift.api_objects import ETCD, OPERATORS, PODS, VERSION
+from etcdtui.model.diagnosis.unreachable_rules import STARTUP_PROBE_SECONDS
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, OPERATORS_PATH, PODS_PATH
 from tests.rig import openshift
 from tests.rig.driving import FIND_ETCD, WAYS, etcdtui, kubectl, list_debug_pods, sudo, wait
 from tests.rig.hosted_etcd import run_hosted_etcd
@@ -26,10 +26,10 @@ def is_api_steady():
     paths = (
         "/api/v1/nodes/master-0",
         "/api/v1/namespaces/default/limitranges",  # read when a pod is admitted
-        f"{PODS}/etcd-master-0",
-        ETCD,
-        OPERATORS,
-        VERSION,
+        f"{PODS_PATH}/etcd-master-0",
+        ETCD_PATH,
+        OPERATORS_PATH,
+        CLUSTER_VERSION_PATH,
     )
     urls = [f"https://{node.address}:6443{path}" for node in NODES for path in paths]
     with ThreadPoolExecutor(len(urls)) as pool:
@@ -50,7 +50,7 @@ def assert_repaired():
 def test_fix_restarts_a_frozen_etcd_and_not_that_of_another_pod(way):
     frozen = sudo(NODE, FIND_ETCD)
     if way == "api":  # it cannot tell a young etcd that is silent from one that starts
-        wait(lambda: int(sudo(NODE, f"ps -o etimes= -p {frozen}")) > STARTUP)
+        wait(lambda: int(sudo(NODE, f"ps -o etimes= -p {frozen}")) > STARTUP_PROBE_SECONDS)
     with run_hosted_etcd(NODE):
         sudo(NODE, f"kill -STOP {frozen}")
         if way == "api":  # until the API servers give up that member, a repair may have to be begun twice
@@ -64,7 +64,7 @@ def test_fix_restarts_a_frozen_etcd_and_not_that_of_another_pod(way):
 
 @pytest.mark.parametrize("way", [*WAYS, None], ids=[*WAYS, "kubeconfig alone"])
 def test_fix_puts_back_a_moved_manifest(way):
-    sudo(NODE, f"mv {MANIFESTS}/etcd-pod.yaml /root")
+    sudo(NODE, f"mv {MANIFESTS_DIR}/etcd-pod.yaml /root")
     wait(
         lambda: (
             kubectl(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdtui.lab.paths import DATABASE
+from etcdtui.lab.paths import DATABASE_FILE
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.service import Operations
 from tests.live.guiding import replaced
@@ -19,7 +19,7 @@ NODE = NODES[1]
 def test_member_with_damaged_data_is_removed_and_joins_with_a_new_id(way, tmp_path):
     before = read_member_ids()
     with run_hosted_etcd(NODE), watch_rig(way, tmp_path) as watch:
-        sudo(NODE, f"rm {DATABASE}; head -c 1M /dev/urandom >{DATABASE}; kill -KILL $({FIND_ETCD})")
+        sudo(NODE, f"rm {DATABASE_FILE}; head -c 1M /dev/urandom >{DATABASE_FILE}; kill -KILL $({FIND_ETCD})")
         watch.until(lambda seen: (pod := seen.member(NODE.name).pod) and pod.restarts > 1 and pod.waiting)
         # Unlike OpenShift's, this pod has no readiness probe.
         replaced(watch, tmp_path, name=NODE.name, flickers=True)
@@ -32,5 +32,5 @@ def test_restore_plan_warns_about_the_etcd_of_another_pod(tmp_path):
     etcdtui("api", "backup")
     with run_hosted_etcd(NODE), watch_rig("ssh", tmp_path) as watch:
         operations = Operations(watch.cluster, tmp_path)
-        plan = operations.plan(RestoreRequest(operations.look_for_restore()))
+        plan = operations.plan(RestoreRequest(operations.survey_for_restore()))
     assert f"the pod {NAMESPACE}/{POD} on {NODE.name}," in plan.warning

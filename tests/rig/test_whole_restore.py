@@ -23,18 +23,18 @@ def test_restore_makes_the_api_serve_the_objects_of_the_backup(tmp_path):
 
     def restart_kubelet():
         """Through an old connection it may wait six minutes for an API server, before it starts the pod."""
-        host = plan.decided.recovery.host
+        host = plan.decision.recovery.host
         sudo(next(node for node in NODES if node.name == host), "systemctl restart kubelet")
 
     with watch_rig("ssh", tmp_path) as watch:
         operations = Operations(watch.cluster, tmp_path)
-        plan = operations.plan(RestoreRequest(operations.look_for_restore()))
+        plan = operations.plan(RestoreRequest(operations.survey_for_restore()))
         guided = Guided(
             watch, plan, Journal(tmp_path / "journal"), {("restore", StepState.DONE): restart_kubelet}
         )
         finished = guided.run()
         assert finished.ending is Ending.DONE, guided.told
-        assert finished.left == ""
+        assert finished.incomplete == ""
         assert_settled(watch)
     for node in NODES:
         names = wait(partial(kubectl, f"--server=https://{node.address}:6443", "get", "cm", check=False))

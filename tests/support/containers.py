@@ -4,24 +4,24 @@ import json
 import subprocess
 from dataclasses import asdict
 
-from etcdtui.lab import paths, tree
+from etcdtui.lab import host_files, paths
 from etcdtui.lab.hosts.kubelet import ContainerState
 from etcdtui.openshift.paths import Layout
 
 
 class ContainerHost:
     def __init__(self, directory, monkeypatch):
-        plan = paths.plan(directory, nodes=1, identity="x", user="root", version="3.5.1")
+        plan = paths.create_layout(directory, node_count=1, identity="x", user="root", etcd_version="3.5.1")
         self.node = plan.nodes[0]
         directory.mkdir(exist_ok=True)
-        system_path, link_programs = tree.system_path(plan)  # without this machine's etcdctl
+        system_path, link_programs = host_files.prepare_system_path(plan)  # without this machine's etcdctl
         link_programs()
-        tree.write_host(plan, self.node, system_path)
+        host_files.write_host_files(plan, self.node, system_path)
         self.layout = Layout(root=str(self.node.root), sudo=())
         self.containers = []
         tools = directory / "tools"
         tools.mkdir()
-        (tools / "crictl").symlink_to(self.node.at(f"{paths.BIN}/crictl"))
+        (tools / "crictl").symlink_to(self.node.local_path(f"{paths.BIN_DIR}/crictl"))
         monkeypatch.setenv("PATH", f"{tools}:{system_path}")
         monkeypatch.setenv("LAB_SUDO", "yes")
 
@@ -31,9 +31,9 @@ class ContainerHost:
         container = ContainerState(container_id, name, pod, namespace, "image", "running", **fields)
         self.containers.insert(0, container)
         lines = (f"{c.id} {c.state} {c.name} {c.pod} {c.namespace}\n" for c in self.containers)
-        self.node.at(paths.CONTAINERS).write_text("".join(lines))
+        self.node.local_path(paths.CONTAINERS_FILE).write_text("".join(lines))
         state = {"containers": [asdict(container) for container in self.containers]}
-        self.node.at(paths.KUBELET_STATE).write_text(json.dumps(state))
+        self.node.local_path(paths.KUBELET_STATE_FILE).write_text(json.dumps(state))
         return container_id
 
     def run(self, argv):

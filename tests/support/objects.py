@@ -9,7 +9,7 @@ from base64 import b64encode
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from etcdtui.etcd.snapshot.verify_resources import PODS
+from etcdtui.etcd.snapshot.resources_archive import STATIC_PODS
 from tests.bench import made_snapshot
 from tests.snapshotfiles import resealed
 
@@ -64,7 +64,7 @@ def encrypt(key, value, cipher, name, secret):
 
 
 def write_resources(folder, config=None):
-    files = {f"{pod}-pod-1/{pod}-pod.yaml": b"kind: Pod" for pod in PODS}
+    files = {f"{pod}-pod-1/{pod}-pod.yaml": b"kind: Pod" for pod in STATIC_PODS}
     if config is not None:
         files["kube-apiserver-pod-1/secrets/encryption-config/encryption-config"] = config
     path = folder / f"static_kuberesources_{STAMP}.tar.gz"

@@ -10,26 +10,26 @@ from types import SimpleNamespace
 
 from etcdtui.errors import NotFound, Unreachable
 from etcdtui.lab import paths
-from etcdtui.lab.api.writes import merge
-from etcdtui.lab.hosts.certificates import Authority
-from etcdtui.lab.members import Member as LabMember
-from etcdtui.lab.metadata import written
-from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LEASES, SECRETS, Store
+from etcdtui.lab.api.writes import apply_merge_patch
+from etcdtui.lab.hosts.certificates import CertificateAuthority
+from etcdtui.lab.members import LabMember
+from etcdtui.lab.metadata import format_timestamp
+from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LEASES, SECRETS, LabObjectStore
 from etcdtui.lab.operators import conditions
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.etcd import EtcdOperator
-from etcdtui.lab.operators.rollout import read_status
-from etcdtui.lab.operators.secrets import Keyring
-from etcdtui.lab.releases import ERAS
-from etcdtui.lab.timing import Pace
-from etcdtui.model.members import MemberList
-from etcdtui.model.readings import Reading
+from etcdtui.lab.operators.rollout import parse_rollout_status
+from etcdtui.lab.operators.secrets import CertificateSecrets
+from etcdtui.lab.releases import LAB_RELEASES
+from etcdtui.lab.timing import LabDelays
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift import api_objects, quorum_guard
-from etcdtui.openshift.operators import secret_names
+from etcdtui.openshift.operators import list_node_secret_names
 from etcdtui.procedures.engine.procedure import LocalWork
 from tests import views
 
-REAL_PACE = Pace(install=30, settle=9, sign=20, report=50, renew=26, takeover=170)
+REAL_PACE = LabDelays(install=30, settle=9, sign=20, report=50, renew=26, takeover=170)
 START_SECONDS = 20  # until a new etcd container answers
 FIRST_REVISION = 7
 RESOURCES = {"etcds": ETCDS, "secrets": SECRETS, "configmaps": CONFIG_MAPS, "leases": LEASES}
@@ -37,13 +37,13 @@ NAMES = views.NAMES
 ONE, TWO, THREE = NAMES
 
 
-class DatedStore(Store):
+class DatedStore(LabObjectStore):
     def __init__(self, clock):
         super().__init__()
         self._clock = clock
 
     def create(self, resource, document):
-        metadata = {**document["metadata"], "creationTimestamp": written(self._clock())}
+        metadata = {**document["metadata"], "creationTimestamp": format_timestamp(self._clock())}
         return super().create(resource, {**document, "metadata": metadata})
 
 
@@ -53,7 +53,7 @@ class OperatedCluster:
     def __init__(self, release="newest", pace=REAL_PACE):
         self.time = views.NOW
         self.hosts = {
-            name: paths.Node(name, Path("/nowhere"), 2379, 2380, 9978, 22, address=f"192.168.50.{number}")
+            name: paths.LabNode(name, Path("/nowhere"), 2379, 2380, 9978, 22, address=f"192.168.50.{number}")
             for number, name in enumerate(NAMES, 10)
         }
         self.node_names, self.dead = list(NAMES), set()
@@ -65,12 +65,12 @@ class OperatedCluster:
         self.store = DatedStore(self.now)
         spec = {"observedConfig": {"controlPlane": {"replicas": 3}}}
         self.store.create(ETCDS, {"metadata": {"name": "cluster"}, "spec": spec})
-        keyring = Keyring(self.store, Authority("signer"))
+        keyring = CertificateSecrets(self.store, CertificateAuthority("signer"))
         for node, kind in keyring.list_missing(list(self.hosts.values())):
-            keyring.issue(node, kind)
-        keyring.collect(list(self.hosts.values()))
-        self.operator = EtcdOperator(self.store, self, self, keyring, ERAS[release], pace, self.now)
-        self.operator.adopt(FIRST_REVISION)
+            keyring.issue_secret(node, kind)
+        keyring.update_all_certs(list(self.hosts.values()))
+        self.operator = EtcdOperator(self.store, self, self, keyring, LAB_RELEASES[release], pace, self.now)
+        self.operator.write_initial_status(FIRST_REVISION)
         self.advance(1)
 
     # -- time
@@ -109,12 +109,12 @@ class OperatedCluster:
             cancelled = threading.Event()
             cancelled.wait = lambda seconds: self.advance(5)
             report = SimpleNamespace(
-                say=texts.append, cancelled=cancelled, waited=lambda: None, before_change=lambda: None
+                log=texts.append, cancelled=cancelled, waited=lambda: None, check_before_change=lambda: None
             )
             result = step.action.run(self, report)
-            if not result.allowed or not step.verify:
+            if not result.allowed or not step.goal:
                 return result, texts
-        results = self.wait_for(step.verify.check)
+        results = self.wait_for(step.goal.check)
         return results[-1], [*texts, *(result.reason for result in results)]
 
     # -- what happens to it
@@ -135,11 +135,14 @@ class OperatedCluster:
         self.node_names = sorted({*self.node_names, name})
 
     def delete_secrets(self, name):
-        for secret in secret_names(name):
+        for secret in list_node_secret_names(name):
             self.store.delete(SECRETS, secret)
 
     def turn_guard(self, *, off):
-        self.patch(api_objects.ETCD, quorum_guard.off() if off else quorum_guard.on(None))
+        self.patch(
+            api_objects.ETCD_PATH,
+            quorum_guard.build_disable_patch() if off else quorum_guard.build_enable_patch(None),
+        )
 
     def restore(self, *, dead=()):
         """The first node runs a restore pod alone, after an outage. The others are stopped, or ``dead``."""
@@ -151,7 +154,7 @@ class OperatedCluster:
 
     @property
     def rollout(self):
-        return read_status(self.store.find(ETCDS, "cluster"))
+        return parse_rollout_status(self.store.find(ETCDS, "cluster"))
 
     def condition(self, kind):
         found = self.store.find(ETCDS, "cluster")["status"]["conditions"]
@@ -161,7 +164,7 @@ class OperatedCluster:
         """Whether the operator does nothing more, and all three run its usual pod."""
         before = (self.rollout, len(self.events))
         self.advance(900)
-        same = before == (self.rollout, len(self.events)) and len(self.members()) == len(NAMES)
+        same = before == (self.rollout, len(self.events)) and len(self.list_members()) == len(NAMES)
         return same and all(self.pods[name][0] == self.rollout.latest for name in NAMES)
 
     # -- etcd and the pods, for the operator
@@ -172,12 +175,12 @@ class OperatedCluster:
     def _runs(self, name):
         return name in self.pods and name not in self.dead and self.time - self.pods[name][1] >= START_SECONDS
 
-    def members(self):
+    def list_members(self):
         voters = [member for member in self.member_list if not member.learner]
         return tuple(self.member_list) if 2 * sum(self._runs(m.name) for m in voters) > len(voters) else ()
 
-    def well(self, member):
-        return not member.learner and self._runs(member.name) and bool(self.members())
+    def is_member_healthy(self, member):
+        return not member.learner and self._runs(member.name) and bool(self.list_members())
 
     def post(self, name, path, body):
         if path.endswith("/add"):
@@ -191,14 +194,14 @@ class OperatedCluster:
         return {}
 
     def read_nodes(self):
-        healthy = {member.name for member in self.member_list if self.well(member)}
+        healthy = {member.name for member in self.member_list if self.is_member_healthy(member)}
         return tuple(
             NodeState(
                 self.hosts[name],
                 self.pods[name][0] if name in self.pods else None,
                 name in healthy,
                 awaits_member=self._runs(name),
-                not_ready_since=written(views.NOW) if name in self.dead else "",
+                not_ready_since=format_timestamp(views.NOW) if name in self.dead else "",
             )
             for name in self.node_names
         )
@@ -212,17 +215,17 @@ class OperatedCluster:
 
     # -- the API and the view, for the product
 
-    def objects(self):
+    def get_api_client(self):
         return self
 
-    def fact(self, step, name):
+    def get_fact(self, step, name):
         return None
 
-    def look_again(self, timeout):
+    def refresh_view(self, timeout):
         return self.view()
 
     def _require_api(self):
-        if not self.api_is_up or not self.members():
+        if not self.api_is_up or not self.list_members():
             raise Unreachable("The API does not answer.")
 
     def get(self, path):
@@ -233,7 +236,9 @@ class OperatedCluster:
         if found is None:
             raise NotFound(f"The API has no {path}.")
         if plural == "leases":  # the operator writes the time of this machine
-            found["spec"]["renewTime"] = written(self._date_lease(found["metadata"]["resourceVersion"]))
+            found["spec"]["renewTime"] = format_timestamp(
+                self._date_lease(found["metadata"]["resourceVersion"])
+            )
         return found
 
     def _date_lease(self, version):
@@ -243,17 +248,17 @@ class OperatedCluster:
 
     def patch(self, path, body):
         self._require_api()
-        return self.store.change(ETCDS, "cluster", lambda resource: merge(resource, body))
+        return self.store.update(ETCDS, "cluster", lambda resource: apply_merge_patch(resource, body))
 
     def get_list(self, path, query=()):
         self._require_api()
-        if path == api_objects.NODES:
+        if path == api_objects.NODES_PATH:
             return [self._describe_node(name) for name in self.node_names]
-        if path == api_objects.PODS:
+        if path == api_objects.PODS_PATH:
             return [self._describe_pod(state) for state in self.read_nodes() if state.name in self.pods]
-        if path != api_objects.OPERATORS:
+        if path != api_objects.OPERATORS_PATH:
             return []
-        summary = conditions.summarize(self.get(api_objects.ETCD)["status"]["conditions"])
+        summary = conditions.summarize_conditions(self.get(api_objects.ETCD_PATH)["status"]["conditions"])
         by_name = {"etcd": conditions.merge_reports([], summary)}
         for name, kind in self.other_operators.items():
             true_types = (kind,) if kind == "Degraded" else (kind, "Available")
@@ -277,15 +282,17 @@ class OperatedCluster:
 
     def view(self):
         members, endpoints = [], []
-        leader_id = next((int(m.id, 16) for m in self.member_list if self.well(m)), 0)
+        leader_id = next((int(m.id, 16) for m in self.member_list if self.is_member_healthy(m)), 0)
         for member in self.member_list:
             number, member_id = NAMES.index(member.name) + 1, int(member.id, 16)
             members.append(views.member(number, id=member_id, learner=member.learner))
             status = views.status(number, member_id=member_id, leader_id=leader_id)
             up = views.endpoint(number, member_id=member_id, status=Reading(status, views.NOW))
-            endpoints.append(up if self.well(member) else replace(views.gone(number), member_id=member_id))
+            endpoints.append(
+                up if self.is_member_healthy(member) else replace(views.gone(number), member_id=member_id)
+            )
         try:
-            api = Reading(api_objects.collect(self.get_list, self.get), views.NOW)
+            api = Reading(api_objects.collect_api_facts(self.get_list, self.get), views.NOW)
         except Unreachable:
             api = Reading()
         listing = Reading(MemberList(0xC1, tuple(members), leader_id), views.NOW)

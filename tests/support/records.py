@@ -5,29 +5,29 @@ from pathlib import Path
 
 import msgspec
 
-from etcdtui.config.operator_process import Who
+from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.registry import rebuild
+from etcdtui.procedures.registry import rebuild_procedure
 
 RELEASED = Path(__file__).parents[1] / "data" / "released"
 
 
-def store(decided):
+def store(decision):
     """A decision as the parameters of a header."""
-    return json.loads(json.dumps(msgspec.to_builtins(decided)))
+    return json.loads(json.dumps(msgspec.to_builtins(decision)))
 
 
 def make_record(
     kind, parameters, entries=(), *, run_id="restore-1", title="Restore prod", steps=(), schema=2
 ):
-    who, path = Who("kim", "laptop", 1), Path("/nowhere")
+    who, path = OperatorProcess("kim", "laptop", 1), Path("/nowhere")
     return RunRecord(
         run_id, kind, "prod", title, parameters, steps, 1.0, who, "1", tuple(entries), path, 0, schema
     )
 
 
 def record_plan(made, entries=()):
-    header = made.header()
+    header = made.make_header()
     return make_record(
         made.kind, store(header.parameters), entries, run_id=made.id, title=made.title, steps=header.steps
     )
@@ -38,7 +38,7 @@ def rebuild_from_record(made, *, without=()):
     run = record_plan(made)
     for name in without:
         del run.parameters[name]
-    return rebuild(run)
+    return rebuild_procedure(run)
 
 
 def read_released_headers(commit):

@@ -7,9 +7,9 @@ from copy import deepcopy
 from itertools import count
 
 from etcdtui.errors import AlreadyExists, NotFound
-from etcdtui.model.backups.contents import key_name
+from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.openshift.objects.backup_objects import StoredObject
-from etcdtui.procedures.recover.bodies import refer_to
+from etcdtui.procedures.recover.object_bodies import make_object_ref
 
 PASSWORD = "correct horse battery"
 KINDS = {
@@ -45,9 +45,9 @@ def make_volume(policy="Retain", claim="data", metadata=None):
 
 
 def store(body):
-    ref = refer_to(body)
+    ref = make_object_ref(body)
     key = "/".join(filter(None, ("/kubernetes.io", f"{ref.kind.lower()}s", ref.namespace, ref.name)))
-    return StoredObject(key, key_name(key), body)
+    return StoredObject(key, parse_object_name(key), body)
 
 
 NAMESPACE = make("Namespace", "shop")
@@ -67,7 +67,7 @@ def find_root(version):
 
 
 def find_path(body):
-    ref = refer_to(body)
+    ref = make_object_ref(body)
     place = f"/namespaces/{ref.namespace}" if ref.namespace else ""
     return f"{find_root(ref.version)}{place}/{ref.kind.lower()}s/{ref.name}"
 
@@ -97,12 +97,12 @@ class StoringApi:
         self.reads += 1
         return [body for at, body in self.objects.items() if at.rpartition("/")[0] == path]
 
-    def create(self, path, body, *, dry=False):
+    def create(self, path, body, *, dry_run=False):
         assert find_path(body) == f"{path}/{body['metadata']['name']}"
         self.admit(body)
         if find_path(body) in self.objects:
             raise AlreadyExists(path)
-        if not dry:
+        if not dry_run:
             self.objects[find_path(body)] = body | {
                 "metadata": body["metadata"] | {"uid": f"new-{next(self._uids)}"}
             }

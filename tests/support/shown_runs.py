@@ -6,18 +6,18 @@ from collections.abc import Iterable
 
 from etcdtui.procedures.engine.events import Event
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.ui.procedure.run_state import ShownRun
-from etcdtui.ui.rendering.styled_text import Line, as_text
+from etcdtui.ui.procedure.run_state import DisplayedRun
+from etcdtui.ui.rendering.styled_text import Line, to_plain_text
 
 
-def replay(procedure: Procedure, events: Iterable[Event]) -> ShownRun:
-    run = ShownRun(procedure, lambda: 1.0)
+def replay(procedure: Procedure, events: Iterable[Event]) -> DisplayedRun:
+    run = DisplayedRun(procedure, lambda: 1.0)
     run.start()
     for event in events:
-        run.apply(event)
+        run.apply_event(event)
     return run
 
 
 def join_lines(lines: Iterable[Line]) -> str:
     """Their text with single spaces, however it was wrapped."""
-    return " ".join(word for line in lines for word in as_text(line).split())
+    return " ".join(word for line in lines for word in to_plain_text(line).split())

@@ -6,41 +6,41 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from etcdtui.errors import NotFound, Unreachable
-from etcdtui.etcd.log_signatures import recognise
-from etcdtui.model.advice.surviving_data import Position
+from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.model.advice.surviving_data import DataPosition
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
-    OPERATORS,
+    CONTROL_PLANE_OPERATORS,
     DiskSpace,
     NodeFacts,
     NodeUpdate,
     OperatorFacts,
-    OperatorWord,
+    OperatorMemberReport,
     PodFacts,
 )
 from etcdtui.model.cluster.probe import (
-    ContainerSeen,
-    DataSeen,
-    HostSeen,
-    MachineSeen,
-    Page,
+    ConnectionAttempt,
+    ContainerInfo,
+    DataDirectoryInfo,
+    HealthResponse,
+    HostInspection,
+    MachineInfo,
+    MemberProbeResult,
     Port,
-    Probe,
-    Shown,
-    Try,
+    ServerCertificate,
 )
-from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.members import MemberList
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
-from etcdtui.remote.etcd_data import OnDisk
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.remote.etcd_data import DatabaseOnDisk
 from tests.procedures import FakeRunner, FakeWorld
 from tests.views import MIB, NOW, api, endpoint, gone, healthy, host, leaderless, member, status
 
-RUNS = ContainerSeen("4f2a", "running", process="S", started=NOW - 9000)
-FINE = HostSeen("", "", 0.0, True, "/m", True, (RUNS,), "active")
+RUNS = ContainerInfo("4f2a", "running", process_state="S", started=NOW - 9000)
+FINE = HostInspection("", "", 0.0, True, "/m", True, (RUNS,), "active")
 STOPPED = replace(RUNS, state="exited", exit_code=0)
 SILENT = Problem(Fault.SILENT, "No answer.")
 LATE = LatencySeries((0.3,) * 6)
@@ -54,10 +54,10 @@ class Trouble:
 
     cause: Cause
     fault: Fault | None = Fault.REFUSED
-    own: HostSeen | None = FINE
+    own: HostInspection | None = FINE
     returns: bool | None = True
     verified: int = 0  # openssl's code for its certificate
-    machine: MachineSeen | None = None
+    machine: MachineInfo | None = None
 
     @property
     def votes(self) -> bool:
@@ -67,41 +67,45 @@ class Trouble:
 
 def crash(cause: Cause, line: str, returns: bool | None = True) -> Trouble:
     ended = replace(STOPPED, exit_code=2, attempt=5, last_lines=(line,))
-    own = replace(FINE, containers=(replace(ended, signatures=recognise([line], running=False)),))
+    own = replace(FINE, containers=(replace(ended, signatures=find_signatures([line], running=False)),))
     return Trouble(cause, own=own, returns=returns)
 
 
 TROUBLES = {
-    "none": Trouble(Cause.NOTHING, None),
-    "stopped": Trouble(Cause.PROCESS_ENDED, own=replace(FINE, containers=(STOPPED,), kubelet="inactive")),
-    "manifest": Trouble(Cause.MANIFEST_AWAY, own=replace(FINE, containers=(STOPPED,), manifest=False)),
-    "frozen": Trouble(Cause.FROZEN, Fault.SILENT, replace(FINE, containers=(replace(RUNS, process="T"),))),
+    "none": Trouble(Cause.HEALTHY, None),
+    "stopped": Trouble(Cause.PROCESS_EXITED, own=replace(FINE, containers=(STOPPED,), kubelet="inactive")),
+    "manifest": Trouble(Cause.MANIFEST_MISSING, own=replace(FINE, containers=(STOPPED,), has_manifest=False)),
+    "frozen": Trouble(
+        Cause.FROZEN, Fault.SILENT, replace(FINE, containers=(replace(RUNS, process_state="T"),))
+    ),
     "hung": Trouble(Cause.HUNG, Fault.SILENT),
     "starting": Trouble(Cause.STARTING, own=replace(FINE, containers=(replace(RUNS, started=NOW - 5),))),
     "defragmenting": Trouble(
-        Cause.DEFRAGMENTING, Fault.SILENT, replace(FINE, data=DataSeen("/d", True, MIB, 1, NOW - 2, NOW - 40))
+        Cause.DEFRAGMENTING,
+        Fault.SILENT,
+        replace(FINE, data=DataDirectoryInfo("/d", True, MIB, 1, NOW - 2, NOW - 40)),
     ),
     "disk full": Trouble(
         Cause.DISK_FULL, own=replace(FINE, containers=(STOPPED,), disk=DiskSpace("/var", 100 * MIB, 0))
     ),
-    "expired": Trouble(Cause.EXPIRED, Fault.TLS, verified=10),
-    "untrusted": Trouble(Cause.UNTRUSTED, Fault.TLS, verified=20),
+    "expired": Trouble(Cause.CERTIFICATE_EXPIRED, Fault.TLS, verified=10),
+    "untrusted": Trouble(Cause.CERTIFICATE_UNTRUSTED, Fault.TLS, verified=20),
     "kubelet": Trouble(Cause.KUBELET_STOPPED, None, replace(FINE, kubelet="inactive")),
-    "clock": Trouble(Cause.CLOCK, None, replace(FINE, clock_offset=90.0)),
+    "clock": Trouble(Cause.CLOCK_SKEW, None, replace(FINE, clock_offset=90.0)),
     "port": crash(Cause.PORT_TAKEN, "listen tcp 0.0.0.0:2380: bind: address already in use"),
-    "memory": crash(Cause.MEMORY, "fatal error: runtime: out of memory"),
-    "file system": crash(Cause.FILESYSTEM, "read member/snap/db: input/output error", None),
+    "memory": crash(Cause.OUT_OF_MEMORY, "fatal error: runtime: out of memory"),
+    "file system": crash(Cause.FILESYSTEM_ERROR, "read member/snap/db: input/output error", None),
     "panic": crash(Cause.CRASH_LOOP, "panic: runtime error: invalid memory address or nil pointer", None),
-    "wal": crash(Cause.DAMAGED, "walpb: crc mismatch", False),
-    "wal missing": crash(Cause.DAMAGED, "wal: file not found", False),
-    "snap": crash(Cause.DAMAGED, "failed to recover v3 backend from snapshot", False),
-    "db": crash(Cause.DAMAGED, "panic: freepages: failed to get all reachable pages", False),
-    "wiped": crash(Cause.WIPED, "member a3 has already been bootstrapped", False),
+    "wal": crash(Cause.DATA_DAMAGED, "walpb: crc mismatch", False),
+    "wal missing": crash(Cause.DATA_DAMAGED, "wal: file not found", False),
+    "snap": crash(Cause.DATA_DAMAGED, "failed to recover v3 backend from snapshot", False),
+    "db": crash(Cause.DATA_DAMAGED, "panic: freepages: failed to get all reachable pages", False),
+    "wiped": crash(Cause.DATA_WIPED, "member a3 has already been bootstrapped", False),
     "diverged": crash(Cause.DIVERGED, "found data inconsistency with peers", False),
     "removed": crash(Cause.REMOVED, "the member has been permanently removed from the cluster", False),
     "off": Trouble(Cause.NODE_DOWN, Fault.SILENT, None, None),
     "machine gone": Trouble(
-        Cause.MACHINE_GONE, Fault.SILENT, None, False, machine=MachineSeen("m", "Failed")
+        Cause.MACHINE_GONE, Fault.SILENT, None, False, machine=MachineInfo("m", "Failed")
     ),
 }
 ALARMS = {
@@ -126,7 +130,7 @@ class Situation:
     third: str = "none"
     alarm: str = "none"
     update: str = "none"
-    reach: Reach = Reach.SSH
+    reach: AccessMethod = AccessMethod.SSH
     learner: bool = False
     slow: tuple[int, ...] = ()  # members that answer late
 
@@ -144,7 +148,7 @@ class TroubledWorld(FakeWorld):
 
     def __init__(self, situation: Situation) -> None:
         self.situation = situation
-        self.reach = situation.reach if situation.quorum else Reach.SSH
+        self.reach = situation.reach if situation.quorum else AccessMethod.SSH
         super().__init__(self._build_view(), *(_make_runner(f"masternode{n}") for n in (1, 2, 3)))
 
     def _build_view(self) -> ClusterView:
@@ -160,7 +164,7 @@ class TroubledWorld(FakeWorld):
     def _build_endpoint(self, number: int, trouble: Trouble) -> EndpointView:
         if trouble.fault is not None:
             failed = gone(number, trouble.fault)
-            return replace(failed, status=replace(failed.status, since=NOW - 600))
+            return replace(failed, status=replace(failed.status, failing_since=NOW - 600))
         if not self.situation.quorum:
             return leaderless(number)
         found = endpoint(
@@ -169,7 +173,7 @@ class TroubledWorld(FakeWorld):
         return replace(found, serializable=LATE, diskless=LATE) if number in self.situation.slow else found
 
     def _build_host(self, number: int, trouble: Trouble) -> HostView:
-        found = host(number, reach=self.reach)
+        found = host(number, access_method=self.reach)
         return found if trouble.own else replace(found, link=Reading(0.001, NOW - 600, SILENT, NOW - 600))
 
     def _build_api(self) -> Any:
@@ -189,41 +193,47 @@ class TroubledWorld(FakeWorld):
             pods=tuple(
                 PodFacts(f"etcd-{name}", name, 3 if t.fault else 4, 4, "Running") for name, t in named.items()
             ),
-            operators=tuple(OperatorFacts(name, True, update == "rollout", False) for name in OPERATORS),
-            word=OperatorWord(
+            operators=tuple(
+                OperatorFacts(name, True, update == "rollout", False) for name in CONTROL_PLANE_OPERATORS
+            ),
+            member_report=OperatorMemberReport(
                 well, listed, ", ".join([f"{well} of {listed} members are available", *failed])
             ),
         )
 
-    def examine(self, member_id: int, hear: object) -> Probe:
+    def probe_member(self, member_id: int, on_progress: object) -> MemberProbeResult:
         troubles = self.situation.troubles
         name, trouble = f"masternode{member_id - 0xA0}", troubles.get(member_id - 0xA0)
         if trouble is None:
-            return Probe(NOW, took=0.5)
-        tried = Try("", Port.CLIENT, f"{name}:2379", connected=True, health=Page(200))
+            return MemberProbeResult(NOW, duration=0.5)
+        tried = ConnectionAttempt("", Port.CLIENT, f"{name}:2379", connected=True, health=HealthResponse(200))
         if trouble.fault is not None:
             connected = trouble.own is not None and trouble.fault is not Fault.REFUSED
             tried = replace(
                 tried, connected=connected, health=None, problem=Problem(trouble.fault, "Failed.")
             )
         if trouble.verified:
-            shown = Shown(f"CN = {name}", "CN = somebody", NOW - 9000, NOW - 3600, (name,))
-            tried = replace(tried, certificate=shown, verified=trouble.verified)
+            shown = ServerCertificate(f"CN = {name}", "CN = somebody", NOW - 9000, NOW - 3600, (name,))
+            tried = replace(tried, certificate=shown, verify_code=trouble.verified)
         tries = tuple(replace(tried, host=f"masternode{n}") for n, one in troubles.items() if one.own)
-        own = trouble.own and replace(trouble.own, name=name, hostname=name, whole=self.reach.whole)
-        return Probe(NOW, tries, own, None if own else SILENT, took=0.5, machine=trouble.machine)
+        own = trouble.own and replace(
+            trouble.own, name=name, hostname=name, has_host_access=self.reach.has_host_access
+        )
+        return MemberProbeResult(
+            NOW, tries, own, None if own else SILENT, duration=0.5, machine=trouble.machine
+        )
 
-    def objects(self) -> Any:
+    def get_api_client(self) -> Any:
         return _Api(self.situation.quorum)
 
-    def read_position(self, runner: FakeRunner, sudo: object, folder: str) -> OnDisk:
+    def read_position(self, runner: FakeRunner, sudo: object, folder: str) -> DatabaseOnDisk:
         """The database is readable whatever else is damaged: the worst case for the advice on a restore."""
         trouble = self.situation.troubles[int(runner.host[-1])]
         if trouble.own is None:
             raise Unreachable(f"{runner.host} does not answer.")
-        if trouble.cause is Cause.WIPED:
+        if trouble.cause is Cause.DATA_WIPED:
             raise NotFound("There is no database.")
-        return OnDisk(Position(1000, 900, 7, (0xA1, 0xA2, 0xA3)), MIB, NOW - 600)
+        return DatabaseOnDisk(DataPosition(1000, 900, 7, (0xA1, 0xA2, 0xA3)), MIB, NOW - 600)
 
 
 @dataclass
@@ -245,8 +255,8 @@ class _Api:
     def get_list(self, path: str) -> list[dict[str, Any]]:
         return []
 
-    def delete(self, path: str, *, dry: bool) -> dict[str, Any]:
-        assert dry, "a plan changes nothing"
+    def delete(self, path: str, *, dry_run: bool) -> dict[str, Any]:
+        assert dry_run, "a plan changes nothing"
         return {}
 
 

@@ -13,8 +13,8 @@ import re
 import sys
 from pathlib import Path
 
-from etcdtui.openshift.objects.table import TABLE
-from etcdtui.openshift.objects.values import SPECIAL
+from etcdtui.openshift.objects.field_table import TABLE_PATH
+from etcdtui.openshift.objects.values import SPECIAL_TYPE_READERS
 from tests.tools.go_types import GoType, Program
 
 API = re.compile(r"(k8s\.io|github\.com/openshift)/api/\w+/v\w+$")
@@ -42,7 +42,7 @@ def describe_type(go: GoType, table: Table, seen: set[GoType]) -> str:
     if go.kind == "struct":
         if "MarshalJSON" not in go.methods:
             return add_message(go, table, seen)
-        assert go.name in SPECIAL, f"{go.package}.{go.name} has a JSON form of its own"
+        assert go.name in SPECIAL_TYPE_READERS, f"{go.package}.{go.name} has a JSON form of its own"
         return go.name
     assert go.kind != "other", go.name
     return go.kind
@@ -90,7 +90,7 @@ def main(source: str, *programs: str) -> None:
         seen: set[GoType] = set()
         for go in filter(is_kind, Program(Path(path)).list_types()):
             add_message(go, table, seen)
-    TABLE.write_text(HEAD.format(source) + "\n".join(write_lines(table)) + "\n", encoding="utf-8")
+    TABLE_PATH.write_text(HEAD.format(source) + "\n".join(write_lines(table)) + "\n", encoding="utf-8")
 
 
 if __name__ == "__main__":

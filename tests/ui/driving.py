@@ -18,7 +18,7 @@ from textual import active_app, events
 from textual.pilot import Pilot
 
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.ui.app import EtcdTui
 from tests.ui.fakes import FakeCluster, FakeProcedures, healthy
 from tests.ui.frames import frame
@@ -70,9 +70,9 @@ class Driven:
         """Show a new view of the cluster."""
         self.cluster.shown = view
         self.time[0] += 1
-        before = self.app._painted
+        before = self.app._last_update_at
         self.cluster.on_change()
-        await self.until(lambda: self.app._painted != before)
+        await self.until(lambda: self.app._last_update_at != before)
 
     @property
     def text(self) -> str:
@@ -150,7 +150,7 @@ async def driven(
         cluster.shown = view
     procedures = procedures or FakeProcedures()
     now = [1000.0]
-    app = EtcdTui(cluster, procedures, find, clock=lambda: now[0], tick=3600.0)
+    app = EtcdTui(cluster, procedures, collect_findings, clock=lambda: now[0], tick=3600.0)
     async with app.run_test(size=size, notifications=True, tooltips=True) as pilot:
         out = Driven(app, pilot, cluster, procedures, now)
         await out.until(lambda: app.state is not None)

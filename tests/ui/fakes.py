@@ -8,8 +8,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from etcdtui.errors import EtcdTuiError, HostKeyUnknown, NotAllowed
-from etcdtui.model.backups.host_files import FoundFile
-from etcdtui.model.cluster.key_hashes import Comparison, compare
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.key_hashes import HashComparison, compare_key_hashes
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
     ApiFacts,
@@ -17,15 +18,14 @@ from etcdtui.model.cluster.platform import (
     DiskSpace,
     HostFacts,
     NodeFacts,
-    OperatorWord,
+    OperatorMemberReport,
     PodFacts,
 )
-from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView, Transport
-from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
-from etcdtui.model.space import Space
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView, HostView
+from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
@@ -34,17 +34,16 @@ from etcdtui.procedures.interruptions import UnclearRun
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.planning import PlanRequest
-from etcdtui.procedures.replace.guard_debt import GuardReminder
+from etcdtui.procedures.replace.guard_reminder import GuardReminder
 from etcdtui.procedures.reports import incident
 from etcdtui.procedures.reports.incident import Incident
-from etcdtui.procedures.restore import plan as restore
-from etcdtui.procedures.restore import quorum_plan as quorum
-from etcdtui.procedures.restore.options import Offer, offer
+from etcdtui.procedures.restore import plan, quorum_plan
+from etcdtui.procedures.restore.options import RestoreOptions, build_restore_options
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.restore.survey_data import Hear, SurveyProgress
-from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
+from etcdtui.procedures.restore.survey_data import SurveyProgress, SurveyProgressCallback
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.procedures import Decision
 from tests.waiting import HANGS
 
@@ -61,7 +60,7 @@ def wave(base: float, count: int = 60) -> LatencySeries:
 
 def backup_files(
     host: str, days: Sequence[int], *, directory: str = "/home/core/assets/backup"
-) -> list[FoundFile]:
+) -> list[ListedFile]:
     out = []
     for day in days:
         stamp = f"2026-11-{day:02d}_020000"
@@ -69,7 +68,7 @@ def backup_files(
             (f"snapshot_{stamp}.db", 92 * MIB + 32),
             (f"static_kuberesources_{stamp}.tar.gz", 71_680),
         ):
-            out.append(FoundFile(host, directory, name, size, NOW - (23 - day) * DAY - 5 * 3600))
+            out.append(ListedFile(host, directory, name, size, NOW - (23 - day) * DAY - 5 * 3600))
     return out
 
 
@@ -85,7 +84,7 @@ def host_facts(name: str, days: Sequence[int] = ()) -> HostFacts:
         ),
         backup_directory="/home/core/assets/backup",
         backups=tuple(backup_files(name, days)),
-        backup_script=True,
+        has_backup_script=True,
         etcdctl="path",
         openssl=True,
     )
@@ -126,7 +125,7 @@ def healthy(
             wave(0.0019 + n * 0.0004),
             wave(0.0007),
             Reading(DiskMetrics(0.0041 - n * 0.0002, 0.007, 0.002, 3, 8192 * MIB, 600.0), now - 4),
-            Transport.PIPE,
+            EndpointTransport.PIPE,
         )
         for n, member in enumerate(members)
     )
@@ -161,7 +160,9 @@ def api_facts(names: Sequence[str]) -> ApiFacts:
         cluster_id="8f1c",
         nodes=tuple(NodeFacts(name, f"10.0.0.{n + 1}", True) for n, name in enumerate(names)),
         pods=tuple(PodFacts(f"etcd-{name}", name, 4, 4, "Running") for name in names),
-        word=OperatorWord(len(names), len(names), f"{len(names)} members are available", NOW - 4000),
+        member_report=OperatorMemberReport(
+            len(names), len(names), f"{len(names)} members are available", NOW - 4000
+        ),
     )
 
 
@@ -249,13 +250,13 @@ def by_etcdctl(places: Sequence[int] = (0, 1, 2)) -> ClusterView:
         view = with_endpoint(
             view,
             place,
-            way=Transport.ETCDCTL,
+            transport=EndpointTransport.ETCDCTL,
             reads=Reading(ReadTimes(0.0431, None), view.now - 2),
             linearizable=LatencySeries(),
             serializable=LatencySeries(),
             metrics=Reading(),
         )
-    first = replace(view.hosts[0], missing=("there is no openssl",))
+    first = replace(view.hosts[0], missing_tools=("there is no openssl",))
     return replace(view, hosts=(first, *view.hosts[1:]))
 
 
@@ -272,7 +273,7 @@ def old_news() -> ClusterView:
         link=Reading(0.012, view.now - 240, gone, view.now - 230),
         facts=Reading(hosts[0].facts.value, view.now - 240, gone, view.now - 230),
     )
-    return replace(view, api=api, hosts=tuple(hosts), speaking="masternode2")
+    return replace(view, api=api, hosts=tuple(hosts), query_host="masternode2")
 
 
 def unknown_key(key: HostKeyUnknown, place: int = 0) -> ClusterView:
@@ -281,7 +282,7 @@ def unknown_key(key: HostKeyUnknown, place: int = 0) -> ClusterView:
     problem = Problem(Fault.HOST_KEY, key.message, key.hint, host_key=key.fingerprint)
     hosts = list(view.hosts)
     hosts[place] = replace(hosts[place], link=Reading(None, None, problem, view.now - 20), facts=Reading())
-    return replace(view, hosts=tuple(hosts), speaking=hosts[place - 1].name)
+    return replace(view, hosts=tuple(hosts), query_host=hosts[place - 1].name)
 
 
 def only_api() -> ClusterView:
@@ -294,7 +295,7 @@ def only_api() -> ClusterView:
         replace(h, link=Reading(None, None, problem, view.now - 20), facts=Reading()) for h in view.hosts
     )
     endpoints = tuple(EndpointView(e.url, e.member_id) for e in view.endpoints)
-    return replace(view, hosts=hosts, endpoints=endpoints, speaking="")
+    return replace(view, hosts=hosts, endpoints=endpoints, query_host="")
 
 
 def just_started() -> ClusterView:
@@ -325,7 +326,10 @@ def nasty() -> ClusterView:
             replace(endpoint, status=Reading(told, view.now - 0.4))
             if n % 2
             else replace(
-                endpoint, status=Reading(told, view.now - 9, Problem(Fault.ODD, bad, bad), view.now - 9)
+                endpoint,
+                status=Reading(
+                    told, view.now - 9, Problem(Fault.UNEXPECTED_RESPONSE, bad, bad), view.now - 9
+                ),
             )
         )
     hosts = tuple(
@@ -365,7 +369,7 @@ class FakeCluster:
     colour: str = "red"
     read_only: bool = False
     hang: threading.Event | None = None  # canonical_health and close block until it is set
-    space: Space | EtcdTuiError = field(default_factory=lambda: Space(0, 0, ()))
+    space: SpaceUsage | EtcdTuiError = field(default_factory=lambda: SpaceUsage(0, 0, ()))
     health: tuple[str, str, str] | EtcdTuiError = (
         "masternode1",
         "source /etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts/etcd-common-tools\n"
@@ -376,8 +380,8 @@ class FakeCluster:
         "https://10.0.0.3:2379 is unhealthy: failed to commit proposal: context deadline exceeded [/red]\n"
         "exit 1",
     )
-    probe: Probe = field(default_factory=lambda: Probe(began=NOW, took=0.4))
-    heard: Probe | None = None  # partial probe result
+    probe: MemberProbeResult = field(default_factory=lambda: MemberProbeResult(started_at=NOW, duration=0.4))
+    heard: MemberProbeResult | None = None  # partial probe result
     log: list[CommandRecord] = field(default_factory=list)
     keys: list[HostKeyUnknown] = field(default_factory=list)
     calls: list[str] = field(default_factory=list)
@@ -397,10 +401,10 @@ class FakeCluster:
     def refresh(self) -> None:
         self.calls.append("refresh")
 
-    def look_back(self, seconds: float) -> None:
+    def set_history_span(self, seconds: float) -> None:
         self.calls.append(f"look back {seconds:g}")
 
-    def canonical_health(self) -> tuple[str, str, str]:
+    def run_etcdctl_health(self) -> tuple[str, str, str]:
         self.calls.append("health")
         if self.hang is not None:
             self.hang.wait(HANGS)
@@ -410,22 +414,24 @@ class FakeCluster:
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
-    ) -> Space:
+    ) -> SpaceUsage:
         self.calls.append("space")
         if isinstance(self.space, EtcdTuiError):
             raise self.space
         return self.space
 
-    def profile(self) -> None:
+    def collect_profile(self) -> None:
         pass
 
     def read_audit(self) -> None:
         self.calls.append("audit")
 
-    def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
+    def probe_member(
+        self, member_id: int, on_progress: Callable[[MemberProbeResult], None]
+    ) -> MemberProbeResult:
         self.calls.append(f"examine {member_id:x}")
         if self.heard is not None:
-            hear(self.heard)
+            on_progress(self.heard)
         if self.hang is not None:
             self.hang.wait(HANGS)
         return self.probe
@@ -470,11 +476,11 @@ def backup_plan(*, phrase: bool = False) -> Procedure:
                 "cluster-backup.sh saves the snapshot and the static pod resources that belong to it.",
                 HostJob(
                     ("sudo", "-n", "/usr/local/bin/cluster-backup.sh", "/home/core/assets/backup"),
-                    expected=92 * MIB,
+                    expected_bytes=92 * MIB,
                 ),
                 "masternode2",
                 gate,
-                cancel="Stops the script on masternode2 and removes what it has written so far.",
+                cancel_note="Stops the script on masternode2 and removes what it has written so far.",
             ),
             Step(
                 "verify",
@@ -496,7 +502,7 @@ class FakeHandle:
     emit: Callable[[Event], None]
     answers: list[UserAnswer] = field(default_factory=list)
     cancelled: bool = False
-    running: bool = True
+    is_running: bool = True
 
     def answer(self, answer: UserAnswer) -> None:
         self.answers.append(answer)
@@ -507,13 +513,13 @@ class FakeHandle:
 
 @dataclass
 class FakeInterrupted:
-    sentence: str = "A backup of prod was interrupted 14 min ago at step 2 of 3 (take the backup)."
-    truth: str = "The job has ended with exit code 0; both files are there."
-    recorded: bool = False
+    message: str = "A backup of prod was interrupted 14 min ago at step 2 of 3 (take the backup)."
+    current_state: str = "The job has ended with exit code 0; both files are there."
+    state_from_record: bool = False
     details: tuple[str, ...] = ("07:00:01 started", "07:00:02 step take: running")
     id: str = "backup-1"
-    puts_back: bool = False
-    locked: bool = False
+    can_undo: bool = False
+    holds_lock: bool = False
 
 
 @dataclass
@@ -530,7 +536,7 @@ class FakeProcedures:
     closed: bool = False
     asked: list[object] = field(default_factory=list)  # requests for plans, and what else was looked for
     owed: list[GuardReminder] = field(default_factory=list)
-    hashes: Comparison | EtcdTuiError = field(default_factory=lambda: compare(0, ()))
+    hashes: HashComparison | EtcdTuiError = field(default_factory=lambda: compare_key_hashes(0, ()))
     hang: threading.Event | None = None  # compare_hashes blocks until it is set
     journal: list[RunRecord] | EtcdTuiError = field(default_factory=list)
     folder: Path | None = None  # folder for incident files
@@ -547,78 +553,82 @@ class FakeProcedures:
             raise self.refusal
         stamp = "20260921-143000"
         if isinstance(request, RestoreRequest):
-            looked, backup, host = request.looked, request.backup, request.host
-            return restore.plan(
+            looked, backup, host = request.survey, request.backup, request.host
+            return plan.plan_restore(
                 looked, lambda name: Layout(), procedure_id="restore-1", stamp=stamp, backup=backup, host=host
             )
         if isinstance(request, QuorumRequest):
-            looked, host = request.looked, request.host
-            return quorum.plan(looked, lambda name: Layout(), procedure_id="quorum-1", stamp=stamp, host=host)
+            looked, host = request.survey, request.host
+            return quorum_plan.plan_quorum_restore(
+                looked, lambda name: Layout(), procedure_id="quorum-1", stamp=stamp, host=host
+            )
         return self.planned
 
-    def offer_restore(self, hear: Hear) -> Offer:
+    def load_restore_options(self, on_progress: SurveyProgressCallback) -> RestoreOptions:
         self.asked.append("look for a restore")
         for one in self.seen:
-            hear(one)
+            on_progress(one)
         if self.hang is not None:
             self.hang.wait(HANGS)
         if isinstance(self.found, EtcdTuiError):
             raise self.found
         assert self.found is not None
-        return offer(self.found, self.begun)
+        return build_restore_options(self.found, self.begun)
 
-    def keep_restore_plan(self, cluster: str, text: str) -> Path:
+    def save_restore_plan(self, cluster: str, text: str) -> Path:
         if self.folder is None:
             raise EtcdTuiError("The plan cannot be written into /state on this machine: full.")
-        return report_files.keep(self.folder, cluster, text, NOW, what="plan", suffix="txt")
+        return report_files.save_report(self.folder, cluster, text, NOW, report_kind="plan", suffix="txt")
 
-    def to_put_back(self, run_id: str = "") -> RunRecord | None:
+    def find_restore_to_undo(self, run_id: str = "") -> RunRecord | None:
         self.asked.append(f"what to put back {run_id}".strip())
         return self.put_back
 
-    def changed_by(self, run_id: str) -> Sequence[str]:
+    def describe_changes(self, run_id: str) -> Sequence[str]:
         return self.changed
 
-    def debts(self) -> Sequence[GuardReminder]:
+    def list_guard_reminders(self) -> Sequence[GuardReminder]:
         return self.owed
 
-    def compare_hashes(self) -> Comparison:
+    def compare_hashes(self) -> HashComparison:
         if self.hang is not None:
             self.hang.wait(HANGS)
         if isinstance(self.hashes, EtcdTuiError):
             raise self.hashes
         return self.hashes
 
-    def runs(self) -> Sequence[RunRecord]:
+    def list_runs(self) -> Sequence[RunRecord]:
         if isinstance(self.journal, EtcdTuiError):
             raise self.journal
         return self.journal
 
-    def keep_incident(self, told: Incident) -> Path:
+    def save_incident(self, told: Incident) -> Path:
         if self.folder is None:
             raise EtcdTuiError("The incident cannot be written into /state on this machine: full.")
         runs = self.journal if isinstance(self.journal, list) else []
-        return report_files.keep(self.folder, told.view.name, incident.markdown(told, runs), told.view.now)
+        return report_files.save_report(
+            self.folder, told.view.name, incident.format_markdown(told, runs), told.view.now
+        )
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None]) -> FakeHandle:
         self.ran.append(procedure)
         self.handle = FakeHandle(emit)
         return self.handle
 
-    def interrupted(self) -> Sequence[FakeInterrupted]:
+    def list_interrupted_runs(self) -> Sequence[FakeInterrupted]:
         return self.earlier
 
-    def unattributed(self) -> Sequence[UnclearRun]:
+    def list_unattributed_runs(self) -> Sequence[UnclearRun]:
         return self.unclear
 
     def resume(self, run: FakeInterrupted) -> Procedure:
         return self.planned
 
-    def settled(self, run: FakeInterrupted) -> Sequence[StepChanged]:
+    def list_completed_steps(self, run: FakeInterrupted) -> Sequence[StepChanged]:
         return self.past
 
     def abandon(self, run: FakeInterrupted, reason: str) -> None:
-        self.abandoned.append((run.sentence, reason))
+        self.abandoned.append((run.message, reason))
 
     def close(self) -> None:
         self.closed = True
@@ -628,7 +638,7 @@ def to_the_gate() -> list[Event]:
     return [
         StepChanged("check", StepState.RUNNING),
         StepChanged("check", StepState.DONE, "3 of 3 voters are well; masternode1 leads."),
-        StepChanged("take", StepState.WAITING, "", (Choice.GO, Choice.STOP)),
+        StepChanged("take", StepState.WAITING, "", (UserChoice.PROCEED, UserChoice.STOP)),
     ]
 
 
@@ -650,7 +660,7 @@ def stuck() -> list[Event]:
             "verify",
             StepState.FAILED,
             "Waited 30 s for both files; saw only the snapshot.",
-            (Choice.RETRY, Choice.WAIT, Choice.SKIP, Choice.STOP),
+            (UserChoice.RETRY, UserChoice.WAIT, UserChoice.SKIP, UserChoice.STOP),
         )
     ]
 

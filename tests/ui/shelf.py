@@ -10,14 +10,14 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd.snapshot.contents import Contents, Entry
-from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.model.backups.host_files import BackupSet, FoundFile
-from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
+from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.model.backups.host_files import BackupSet, ListedFile
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import Member
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from tests.recorded import VERSIONS
 from tests.shelved import placed
 from tests.ui.fakes import NOW, FakeCluster, healthy
@@ -35,10 +35,10 @@ def members(view: ClusterView) -> tuple[Member, ...]:
 def copied(copy: BackupCopy, place: Location, directory: str, **changes: object) -> BackupCopy:
     """The same files in another location."""
     files = tuple(
-        replace(f, host=place.name, directory=directory, modified=NOW - 3600) for f in copy.set.files
+        replace(f, host=place.name, directory=directory, modified=NOW - 3600) for f in copy.file_set.files
     )
-    made = replace(copy.set, host=place.name, directory=directory, files=files)
-    return replace(copy, place=place, set=made, **changes)  # type: ignore[arg-type]
+    made = replace(copy.file_set, host=place.name, directory=directory, files=files)
+    return replace(copy, location=place, file_set=made, **changes)  # type: ignore[arg-type]
 
 
 def bare(
@@ -49,7 +49,7 @@ def bare(
     names = {"db": f"snapshot_{stamp}{mark}.db", "tar.gz": f"static_kuberesources_{stamp}{mark}.tar.gz"}
     sizes = {"db": 96_468_992 - 480, "tar.gz": 71_680}
     written = datetime.strptime(stamp, "%Y-%m-%d_%H%M%S").replace(tzinfo=UTC).timestamp()
-    files = tuple(FoundFile(place.name, FOLDER, names[k], sizes[k], written) for k in kinds)
+    files = tuple(ListedFile(place.name, FOLDER, names[k], sizes[k], written) for k in kinds)
     return BackupCopy(place, BackupSet(place.name, FOLDER, stamp, files, dirty))
 
 
@@ -75,51 +75,53 @@ def shelves(root: Path) -> ClusterView:
     hosts = []
     for host, sets in zip(view.hosts, on_hosts, strict=True):
         assert host.facts.value is not None
-        facts = replace(host.facts.value, backups=tuple(f for placed_ in sets for f in placed_.set.files))
+        facts = replace(
+            host.facts.value, backups=tuple(f for placed_ in sets for f in placed_.file_set.files)
+        )
         hosts.append(replace(host, facts=Reading(facts, view.now - 6)))
     refused = Problem(Fault.LOGIN, "minio.example.com refuses the key AKIA…: 403 Forbidden.", "Renew it.")
     places = (
-        LocationView(HERE, Reading(here, view.now - 1)),
+        LocationView(LOCAL_MACHINE, Reading(here, view.now - 1)),
         LocationView(NEXUS, Reading(store, view.now - 20)),
         LocationView(MINIO, Reading(None, None, refused, view.now - 7200)),
     )
-    return replace(view, hosts=tuple(hosts), places=places)
+    return replace(view, hosts=tuple(hosts), locations=places)
 
 
 def truthful(view: ClusterView, stamp: str) -> ClusterView:
     """Manifests with the members from the snapshot, in a cluster restored
     since: only one address is the same."""
-    here = next(place for place in view.places if place.place == HERE)
-    (copy,) = (each for each in here.sets.value or () if each.set.stamp == stamp)
-    assert copy.set.snapshot is not None and view.members.value is not None
-    facts = prove(Path(copy.set.directory) / copy.set.snapshot.name).facts
+    here = next(place for place in view.locations if place.location == LOCAL_MACHINE)
+    (copy,) = (each for each in here.copies.value or () if each.file_set.stamp == stamp)
+    assert copy.file_set.snapshot is not None and view.members.value is not None
+    facts = verify_snapshot(Path(copy.file_set.directory) / copy.file_set.snapshot.name).facts
     assert facts is not None
 
     def told(each: BackupCopy) -> BackupCopy:
-        if each.set.stamp != stamp or each.manifest is None:
+        if each.file_set.stamp != stamp or each.manifest is None:
             return each
         return replace(each, manifest=replace(each.manifest, members=facts.members))
 
     places = tuple(
-        replace(place, sets=replace(place.sets, value=tuple(map(told, place.sets.value))))
-        if place.sets.value
+        replace(place, copies=replace(place.copies, value=tuple(map(told, place.copies.value))))
+        if place.copies.value
         else place
-        for place in view.places
+        for place in view.locations
     )
     first, *others = view.members.value.members
     first = replace(first, peer_urls=(*first.peer_urls, *facts.members[0].peer_urls))
     known = replace(view.members.value, members=(first, *others))
-    return replace(view, places=places, members=replace(view.members, value=known))
+    return replace(view, locations=places, members=replace(view.members, value=known))
 
 
 @dataclass
 class Keys:
     """Keys of the running cluster."""
 
-    keys: list[Entry]
+    keys: list[LiveKey]
     error: EtcdTuiError | None = None
 
-    def live(self) -> Iterator[Entry]:
+    def iter_live_keys(self) -> Iterator[LiveKey]:
         return iter(sorted(self.keys, key=lambda entry: entry.revision))
 
     def find_last_revision(self) -> int:
@@ -139,7 +141,7 @@ class ShelfCluster(FakeCluster):
         return nullcontext(self.keys_now)
 
 
-def keys_in(path: Path) -> list[Entry]:
+def keys_in(path: Path) -> list[LiveKey]:
     """Keys of a cluster that has not changed since the snapshot."""
-    with Contents(path) as contents:
-        return list(contents.live())
+    with SnapshotReader(path) as contents:
+        return list(contents.iter_live_keys())

@@ -10,18 +10,18 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed, TimedOut
-from etcdtui.etcd.snapshot.contents import Entry
-from etcdtui.model.backups.host_files import BackupSet, FoundFile
-from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.backups.verification import Check, Outcome
+from etcdtui.etcd.snapshot.contents import LiveKey
+from etcdtui.model.backups.host_files import BackupSet, ListedFile
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
+from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup import rehearsal
 from etcdtui.procedures.backup.download_plan import DownloadRequest
 from etcdtui.procedures.backup.fetch_plan import FetchRequest
 from etcdtui.procedures.planning import PlanRequest
-from etcdtui.ui.commands import find_command, unknown
+from etcdtui.ui.commands import describe_unknown_command, parse_command_line
 from tests.ui import fakes, shelf
 from tests.ui.driving import Driven, driven
 from tests.ui.frames import assert_frame
@@ -46,11 +46,11 @@ def cluster_now(*, error: Exception | None = None) -> ShelfCluster:
     """One that has changed since the backup."""
     keys = shelf.keys_in(snapshot(NEW))
     now = [
-        Entry(k.key, (k.revision[0] + 20, 0), 1) if k.key == WEB.encode() else k
+        LiveKey(k.key, (k.revision[0] + 20, 0), 1) if k.key == WEB.encode() else k
         for k in keys
         if k.key != b"plain"
     ]
-    told = Keys([*now, Entry(b"/kubernetes.io/pods/prod/web-1", (30, 0), 1)], error)  # type: ignore[arg-type]
+    told = Keys([*now, LiveKey(b"/kubernetes.io/pods/prod/web-1", (30, 0), 1)], error)  # type: ignore[arg-type]
     return ShelfCluster(fakes.healthy(), keys_now=told)
 
 
@@ -99,14 +99,14 @@ async def test_a_clone_of_another_openshift_is_of_another_cluster(view: ClusterV
     """Its members are the same; the pane and the details say what the restore would."""
     facts = view.api.value
     assert facts is not None
-    (seen,) = (p for p in view.places if p.place == HERE)
+    (seen,) = (p for p in view.locations if p.location == LOCAL_MACHINE)
     clones = tuple(
         replace(s, manifest=replace(s.manifest, openshift_id="77aa"))
-        for s in seen.sets.value or ()
+        for s in seen.copies.value or ()
         if s.manifest
     )
-    here = LocationView(HERE, Reading(clones, view.now))
-    ours = replace(view, places=(here,), api=Reading(replace(facts, cluster_id="8c1f"), view.now))
+    here = LocationView(LOCAL_MACHINE, Reading(clones, view.now))
+    ours = replace(view, locations=(here,), api=Reading(replace(facts, cluster_id="8c1f"), view.now))
     async with driven(ours, (120, 36)) as it:
         await opened(it, NEW)
         assert "▲ other cluster" in it.text and "never restore it here" in body(it)
@@ -119,25 +119,26 @@ async def test_a_place_that_cannot_be_listed_is_named_and_explained(view: Cluste
     async with driven(view) as it:
         await it.press("3")
         assert "✗ “minio” cannot be listed since 05:00 · enter: why" in it.text
-        assert it.app.dashboard.backups.count == (8, 8), "it is no backup"
+        assert it.app.dashboard.backups.row_counts == (8, 8), "it is no backup"
         await it.press("enter")
-        assert it.screen_name == "Notice"
+        assert it.screen_name == "ErrorScreen"
         assert "403 Forbidden" in it.text and "Renew it." in it.text
         await it.press("escape")
         mended = [
-            p if p.sets.problem is None else LocationView(p.place, Reading((), view.now)) for p in view.places
+            p if p.copies.problem is None else LocationView(p.location, Reading((), view.now))
+            for p in view.locations
         ]
-        await it.look(replace(view, places=tuple(mended)))
+        await it.look(replace(view, locations=tuple(mended)))
         assert "cannot be listed" not in it.text
 
 
 async def test_sorting_and_filtering_know_places_too(view: ClusterView) -> None:
     async with driven(view) as it:
         await it.press("3", "f", "slash", *"other cluster", "enter")
-        assert it.app.dashboard.backups.count == (1, 8)
+        assert it.app.dashboard.backups.row_counts == (1, 8)
         assert "2026-11-20 02:00" in it.text
         await it.press("escape", "escape", *"sssssss", "S")
-        assert it.app.dashboard.backups.count == (8, 8)
+        assert it.app.dashboard.backups.row_counts == (8, 8)
 
 
 async def test_backups_become_old_while_they_are_looked_at(view: ClusterView) -> None:
@@ -154,18 +155,18 @@ async def test_thousands_of_backups_in_several_places(tmp_path: Path) -> None:
 
     def one(stamp: str) -> BackupCopy:
         sizes = {f"snapshot_{stamp}.db": 1056, f"static_kuberesources_{stamp}.tar.gz": 9}
-        files = tuple(FoundFile("here", f"/b/{stamp}", name, size, 0.0) for name, size in sizes.items())
-        return BackupCopy(HERE, BackupSet("here", f"/b/{stamp}", stamp, files))
+        files = tuple(ListedFile("here", f"/b/{stamp}", name, size, 0.0) for name, size in sizes.items())
+        return BackupCopy(LOCAL_MACHINE, BackupSet("here", f"/b/{stamp}", stamp, files))
 
     def place(count: int) -> LocationView:
         stamps = [f"{2000 + n // 300}-{n // 25 % 12 + 1:02}-{n % 25 + 1:02}_020000" for n in range(count)]
-        return LocationView(HERE, Reading(tuple(map(one, stamps)), view.now))
+        return LocationView(LOCAL_MACHINE, Reading(tuple(map(one, stamps)), view.now))
 
-    async with driven(replace(view, places=(place(5000),))) as it:
+    async with driven(replace(view, locations=(place(5000),))) as it:
         table = it.app.dashboard.backups
         await it.press("3")
-        await it.look(replace(view, places=(place(5001),)))
-        assert table.count == (5004, 5004), "and three on hosts"
+        await it.look(replace(view, locations=(place(5001),)))
+        assert table.row_counts == (5004, 5004), "and three on hosts"
         assert len(table._cells) < 500, "only rows that are shown or measured are made"
         await it.press("G", "k")
         assert len(table._cells) < 500
@@ -214,9 +215,9 @@ async def test_what_is_not_here_is_not_looked_into(view: ClusterView) -> None:
         await opened(it, "2026-11-21_020000")
         assert "No readable copy is on this machine." in body(it)
         await it.press("v")
-        assert it.screen_name == "Notice" and "not on this machine" in it.text
+        assert it.screen_name == "ErrorScreen" and "not on this machine" in it.text
         await it.press("escape", "c")
-        await it.until(lambda: it.screen_name == "Notice" and "cannot" in it.text)
+        await it.until(lambda: it.screen_name == "ErrorScreen" and "cannot" in it.text)
 
 
 async def test_what_is_only_in_a_store_is_fetched_from_there(view: ClusterView) -> None:
@@ -243,7 +244,7 @@ async def test_it_is_brought_from_where_it_can_be_had(
     (away,) = (b for b in view.known_backups if b.stamp == "2026-11-19_020000")
     first = view.hosts[0]
     assert first.facts.value is not None
-    there = shelf.copied(away.copies[0], Location(LocationKind.HOST, first.name), shelf.FOLDER).set.files
+    there = shelf.copied(away.copies[0], Location(LocationKind.HOST, first.name), shelf.FOLDER).file_set.files
     facts = replace(first.facts.value, backups=(*first.facts.value.backups, *there))
     problem = Problem(Fault.UNREACHABLE, "masternode1 is gone.") if dead else None
     silent = replace(first, link=replace(first.link, problem=problem), facts=Reading(facts, view.now))
@@ -259,25 +260,25 @@ async def test_it_is_brought_from_where_it_can_be_had(
 @pytest.mark.parametrize(
     ("outcome", "sentence"),
     [
-        (Outcome.OK, "it is what was proven"),
-        (Outcome.FAILED, "it is NOT"),
-        (Outcome.NOT_APPLICABLE, "no etcd"),
+        (CheckOutcome.OK, "it is what was proven"),
+        (CheckOutcome.FAILED, "it is NOT"),
+        (CheckOutcome.NOT_APPLICABLE, "no etcd"),
     ],
 )
 async def test_a_rehearsal_runs_in_the_background_and_tells_its_result(
-    view: ClusterView, outcome: Outcome, sentence: str, monkeypatch: pytest.MonkeyPatch
+    view: ClusterView, outcome: CheckOutcome, sentence: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     go_on = threading.Event()
 
     def rehearse(
-        snapshot: Path, find: object, tell: rehearsal.Tell, cancelled: object
-    ) -> rehearsal.Rehearsed:
+        snapshot: Path, find: object, tell: rehearsal.RehearsalProgress, cancelled: object
+    ) -> rehearsal.RehearsalResult:
         tell("starting etcd 3.5.1", 0, 0)
         assert go_on.wait(GIVE_UP) and snapshot.exists()
-        check = Check("objects", Outcome.OK, "64 objects from everywhere, all the same.")
-        return rehearsal.Rehearsed(snapshot, outcome, f"So {sentence}.", "A hint.", checks=(check,))
+        check = Check("objects", CheckOutcome.OK, "64 objects from everywhere, all the same.")
+        return rehearsal.RehearsalResult(snapshot, outcome, f"So {sentence}.", "A hint.", checks=(check,))
 
-    monkeypatch.setattr(rehearsal, "rehearse", rehearse)
+    monkeypatch.setattr(rehearsal, "rehearse_restore", rehearse)
     async with driven(view) as it:
         await opened(it, NEW)
         await it.press("h")
@@ -320,9 +321,9 @@ async def test_it_stays_up_to_date_and_when_it_is_gone(view: ClusterView) -> Non
     async with driven(view) as it:
         await opened(it, NEW)
         assert "nexus" in body(it)
-        await it.look(replace(view, places=view.places[:1]))
+        await it.look(replace(view, locations=view.locations[:1]))
         assert "nexus" not in body(it), "the copy there is gone"
-        await it.look(replace(view, places=(), hosts=()))
+        await it.look(replace(view, locations=(), hosts=()))
         assert "backups/" in body(it), "what was known last stays"
         assert "no longer listed" in it.text.splitlines()[0]
 
@@ -330,17 +331,17 @@ async def test_it_stays_up_to_date_and_when_it_is_gone(view: ClusterView) -> Non
 @pytest.fixture
 def slow(monkeypatch: pytest.MonkeyPatch) -> Iterator[threading.Event]:
     """Reading hangs until it is let go, and tells then whether it was asked to stop."""
-    from etcdtui.procedures.backup import inspect as looking
+    from etcdtui.procedures.backup import local_backups
 
-    go, real = threading.Event(), looking._opened
+    go, real = threading.Event(), local_backups._open_backup
 
-    def opened_slowly(backup: object, look: looking.ReadProgress, passes: int) -> object:
-        look.at("snapshot.db", 43, 100)
-        while not go.wait(0.01) and not look.stopped():
+    def opened_slowly(backup: object, look: local_backups.ReadProgress, passes: int) -> object:
+        look.update("snapshot.db", 43, 100)
+        while not go.wait(0.01) and not look.is_stopped():
             pass
         return real(backup, look, passes)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(looking, "_opened", opened_slowly)
+    monkeypatch.setattr(local_backups, "_open_backup", opened_slowly)
     yield go
     go.set()
 
@@ -364,9 +365,9 @@ async def test_leaving_ends_what_is_read(view: ClusterView, slow: threading.Even
     async with driven(view) as it:
         await to_backup(it, NEW)
         await it.press("enter")
-        (work,) = it.app.screen._works  # type: ignore[attr-defined]
+        (work,) = it.app.screen._background_tasks  # type: ignore[attr-defined]
         await it.press("escape")
-        assert work.look.stopped()
+        assert work.progress.is_stopped()
         await it.until(lambda: not work.running)
         assert it.screen_name == "DashboardScreen"
 
@@ -397,7 +398,7 @@ async def test_groups_objects_filter_and_back(view: ClusterView) -> None:
         assert "+ 1 added · ~ 1 changed · − 1 removed · 72 unchanged" in it.text
         screen = it.app.screen
         await it.press("slash", *"DEPLOY", "enter")
-        assert screen.groups.count == (1, 1)  # type: ignore[attr-defined]
+        assert screen.groups.row_counts == (1, 1)  # type: ignore[attr-defined]
         await it.press("enter")
         assert "~ changed" in it.text and "web" in it.text
         await it.press("y")
@@ -478,7 +479,7 @@ async def test_words_are_asked_for_and_explained(view: ClusterView) -> None:
         assert it.text.count("– not in it") == 3
         assert it.text.count("– not searched: only on") == 5
         await it.press("slash")
-        assert it.app.focused is it.app.screen.asked  # type: ignore[attr-defined]
+        assert it.app.focused is it.app.screen.query_input  # type: ignore[attr-defined]
         await it.press("escape")
         assert it.screen_name == "DashboardScreen"
 
@@ -492,11 +493,11 @@ async def test_a_backup_that_cannot_be_read_does_not_end_the_search(view: Cluste
 
 
 def test_what_is_typed_behind_a_verb() -> None:
-    command = find_command(":find  deployment prod/web ")
+    command = parse_command_line(":find  deployment prod/web ")
     assert command is not None and (command[0].name, command[1]) == ("find", "deployment prod/web")
-    assert find_command("members now") is None
-    assert unknown("members now") == ":members takes no argument."
-    assert find_command("finx x") is None
+    assert parse_command_line("members now") is None
+    assert describe_unknown_command("members now") == ":members takes no argument."
+    assert parse_command_line("finx x") is None
 
 
 # nothing foreign is believed
@@ -510,17 +511,17 @@ def nasty_shelf() -> ClusterView:
     for number, bad in enumerate(fakes.NASTY):
         stamp = f"2026-11-{number + 1:02}_020000"
         files = tuple(
-            FoundFile("here", f"/b/{bad}", name, size, 0.0, 0o644)
+            ListedFile("here", f"/b/{bad}", name, size, 0.0, 0o644)
             for name, size in ((f"snapshot_{stamp}.db", 1056), (f"static_kuberesources_{stamp}.tar.gz", 9))
         )
         place = Location(LocationKind.STORE, bad)
-        copy = BackupCopy(place, BackupSet(bad, f"/b/{bad}", stamp, files), trouble=bad)
+        copy = BackupCopy(place, BackupSet(bad, f"/b/{bad}", stamp, files), manifest_error=bad)
         sets.append(LocationView(place, Reading((copy,), view.now)))
-        problem = Problem(Fault.ODD, bad, bad)
+        problem = Problem(Fault.UNEXPECTED_RESPONSE, bad, bad)
         sets.append(
             LocationView(Location(LocationKind.STORE, bad[::-1]), Reading(None, None, problem, view.now - 9))
         )
-    return replace(view, places=tuple(sets))
+    return replace(view, locations=tuple(sets))
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
@@ -529,7 +530,7 @@ async def test_nasty_names(size: tuple[int, int]) -> None:
         await it.press("3", "f")
         for _ in range(len(it.app.dashboard.backups.keys)):
             await it.press("enter")
-            assert it.screen_name in ("BackupScreen", "Notice")
+            assert it.screen_name in ("BackupScreen", "ErrorScreen")
             assert "\x1b" not in it.text and "\u202e" not in it.text
             await it.press("escape", "j")
         assert "[/red]" in it.text or "x" * 8 in it.text
@@ -541,7 +542,7 @@ async def test_nasty_names(size: tuple[int, int]) -> None:
 async def test_nasty_keys_in_a_comparison(view: ClusterView) -> None:
     cluster = cluster_now()
     cluster.keys_now.keys += [
-        Entry(f"/registry/pods/{bad}/{bad}".encode(), (40, n), 1) for n, bad in enumerate(fakes.NASTY)
+        LiveKey(f"/registry/pods/{bad}/{bad}".encode(), (40, n), 1) for n, bad in enumerate(fakes.NASTY)
     ]
     async with driven(view, cluster=cluster) as it:
         await to_backup(it, NEW)
@@ -568,10 +569,11 @@ async def test_nasty_manifest(tmp_path: Path) -> None:
         member=bad,
         host=bad,
         resource_revisions=((bad, 1),),
-        checks=tuple(replace(c, name=bad, sentence=bad, details=(bad,)) for c in whole.manifest.checks),
+        checks=tuple(replace(c, name=bad, message=bad, details=(bad,)) for c in whole.manifest.checks),
     )
     view = replace(
-        fakes.healthy(), places=(LocationView(HERE, Reading((replace(whole, manifest=worse),), fakes.NOW)),)
+        fakes.healthy(),
+        locations=(LocationView(LOCAL_MACHINE, Reading((replace(whole, manifest=worse),), fakes.NOW)),),
     )
     async with driven(view, (120, 60)) as it:
         await opened(it, "2026-11-10_020000")

@@ -5,15 +5,26 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.backups.locations import Backup
-from etcdtui.ui.backups.calendar import DAYS, NONE, OFF_CLUSTER, WEAK, by_day, row
-from etcdtui.ui.rendering.styled_text import as_text
+from etcdtui.ui.backups.calendar import (
+    CALENDAR_DAYS,
+    NO_BACKUP_SYMBOL,
+    OFF_CLUSTER_SYMBOL,
+    OTHER_BACKUP_SYMBOL,
+    rate_backups_by_day,
+    render_calendar_line,
+)
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.ui import fakes
 
 
 def test_a_day_without_a_backup_and_days_with_one_on_the_cluster_only() -> None:
     view = fakes.healthy()
-    days = by_day(view.known_backups, view.now)
-    assert len(days) == DAYS and days[-3:] == (WEAK, WEAK, WEAK) and days[-4] == NONE
+    days = rate_backups_by_day(view.known_backups, view.now)
+    assert (
+        len(days) == CALENDAR_DAYS
+        and days[-3:] == (OTHER_BACKUP_SYMBOL, OTHER_BACKUP_SYMBOL, OTHER_BACKUP_SYMBOL)
+        and days[-4] == NO_BACKUP_SYMBOL
+    )
 
 
 def test_the_best_of_a_day_counts() -> None:
@@ -21,21 +32,24 @@ def test_the_best_of_a_day_counts() -> None:
     newest = view.known_backups[0]
 
     class Safe(Backup):
-        off_cluster = True  # type: ignore[assignment]
+        is_off_cluster = True  # type: ignore[assignment]
 
     safe = Safe(newest.stamp, newest.dirty, newest.copies, newest.manifest)
-    assert by_day((newest, safe, newest), view.now)[-1] == OFF_CLUSTER
-    assert by_day((replace(newest, dirty=True),), view.now)[-1] == WEAK
+    assert rate_backups_by_day((newest, safe, newest), view.now)[-1] == OFF_CLUSTER_SYMBOL
+    assert rate_backups_by_day((replace(newest, dirty=True),), view.now)[-1] == OTHER_BACKUP_SYMBOL
 
 
 def test_it_fits_at_80_columns() -> None:
     view = fakes.healthy()
     for width in (76, 90, 120):
-        assert len(as_text(row(by_day(view.known_backups, view.now), width))) <= width
+        assert (
+            len(to_plain_text(render_calendar_line(rate_backups_by_day(view.known_backups, view.now), width)))
+            <= width
+        )
 
 
 def test_a_backup_of_another_cluster_is_none() -> None:
     view = fakes.healthy()
     other = view.known_backups[0]
-    days = by_day(view.known_backups, view.now, lambda backup: backup is not other)
-    assert days[-1] == NONE and days[-2] == WEAK
+    days = rate_backups_by_day(view.known_backups, view.now, lambda backup: backup is not other)
+    assert days[-1] == NO_BACKUP_SYMBOL and days[-2] == OTHER_BACKUP_SYMBOL

@@ -37,7 +37,7 @@ async def test_cluster_that_cannot_be_opened_leaves_the_user_here() -> None:
     async with driven() as it:
         it.app.contexts = FakeContexts()
         await it.press("colon", *"ctx other", "enter")
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert it.app.next_context is None and it.app.return_code is None
 
 
@@ -49,12 +49,12 @@ async def test_switch_is_refused_while_a_procedure_runs() -> None:
         await it.press("enter")
         await it.emit(fakes.at_work())
         await it.press("escape", "colon", *"ctx test", "enter")
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert "Cannot switch" in it.text and it.app.next_context is None
 
 
 async def test_switch_that_is_ready_after_quitting_opens_nothing() -> None:
     async with driven() as it:
         it.app.exit()
-        it.app._leave_for("test")
+        it.app._exit_to_switch("test")
         assert it.app.next_context is None

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from etcdtui.model.advice.database_growth import DAY, Growth
-from etcdtui.ui.members.database_chart import CELLS, history, quota_bar
-from etcdtui.ui.rendering.styled_text import Role, as_text
+from etcdtui.model.advice.database_growth import SECONDS_PER_DAY, DatabaseGrowth
+from etcdtui.ui.members.database_chart import CHART_WIDTH, render_quota_bar, render_size_history
+from etcdtui.ui.rendering.styled_text import Role, to_plain_text
 
 GIB = 1024**3
 
@@ -21,15 +21,17 @@ GIB = 1024**3
     ],
 )
 def test_the_share_of_the_quota(used: int, role: Role, words: str) -> None:
-    line = quota_bar(used, 8 * GIB)
-    assert line[0][1] is role and as_text(line).endswith(words)
-    assert len(line[0][0]) + len(line[1][0]) == CELLS
+    line = render_quota_bar(used, 8 * GIB)
+    assert line[0][1] is role and to_plain_text(line).endswith(words)
+    assert len(line[0][0]) + len(line[1][0]) == CHART_WIDTH
 
 
 def test_the_history_grows_from_left_to_right() -> None:
-    points = tuple((day * DAY, (day + 1) * 100 << 20) for day in range(8))
-    line = history(Growth(points, 8 * GIB))
+    points = tuple((day * SECONDS_PER_DAY, (day + 1) * 100 << 20) for day in range(8))
+    line = render_size_history(DatabaseGrowth(points, 8 * GIB))
     bars = line[0][0]
-    assert len(bars) == CELLS and list(bars) == sorted(bars) and bars[-1] == "█"
-    assert as_text(line).endswith("7 d: 100M → 800M, 100M a day")
-    assert history(Growth(((0.0, 5),), 8 * GIB)) == (), "without a backup there is no history"
+    assert len(bars) == CHART_WIDTH and list(bars) == sorted(bars) and bars[-1] == "█"
+    assert to_plain_text(line).endswith("7 d: 100M → 800M, 100M a day")
+    assert render_size_history(DatabaseGrowth(((0.0, 5),), 8 * GIB)) == (), (
+        "without a backup there is no history"
+    )

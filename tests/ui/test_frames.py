@@ -108,7 +108,7 @@ LOG = [
         *["sudo -n etcdctl member list -w json"] * 2,
         status=0,
         seconds=0.034,
-        reads=True,
+        is_read_only=True,
     ),
     CommandRecord(
         3,
@@ -119,7 +119,7 @@ LOG = [
         status=None,
         seconds=10.0,
         error="The SSH connection to masternode3 broke while a command was running (EOF).",
-        times=12,
+        repeat_count=12,
     ),
     CommandRecord(
         4,

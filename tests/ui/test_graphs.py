@@ -6,36 +6,47 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.measurements.figures import TITLES
-from etcdtui.model.cluster.measurements.history import FAILED, Event, Figure, History, Series
-from etcdtui.model.cluster.measurements.recorded import HOUR, STEPS, FiringAlert, Recorded
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.measurements.history import (
+    FAILED_READ,
+    GraphMetric,
+    MetricHistory,
+    Series,
+    TimelineEvent,
+)
+from etcdtui.model.cluster.measurements.metric_display import METRIC_TITLES
+from etcdtui.model.cluster.measurements.prometheus_data import (
+    HOUR,
+    STEP_SECONDS_BY_SPAN,
+    FiringAlert,
+    PrometheusData,
+)
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
-from etcdtui.ui.dashboard.layout import GRAPHS, arrange
-from etcdtui.ui.graphs.sheet import SPANS, Choice, render
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.ui.dashboard.layout import GRAPHS, arrange_panes
+from etcdtui.ui.graphs.grid import SPAN_SECONDS, GraphOptions, render_graphs
 from etcdtui.ui.rendering.ascii import to_ascii
-from etcdtui.ui.rendering.styled_text import as_text
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
 from tests.ui import fakes
 from tests.ui.driving import driven
 from tests.ui.frames import assert_frame
 
-USUAL = dict(zip(Figure, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
+USUAL = dict(zip(GraphMetric, (0.002, 0.004, 0.007, 0.003, 40.0, 2.0**30), strict=True))
 
 
 def make_view() -> ClusterView:
     """masternode3 gets slow, is silent from 40 to 20 seconds ago, and masternode2 is elected."""
-    view, history = fakes.healthy(), History()
+    view, history = fakes.healthy(), MetricHistory()
     for ago in range(100, -1, -2):
         for number in (1, 2, 3):
             for figure, usual in USUAL.items():
                 value = usual * number * (30 if number == 3 and ago < 60 and usual < 1 else 1)
-                if number == 3 and 20 <= ago <= 40 and figure is Figure.READ:
-                    value = FAILED
-                history = history.add(figure, f"masternode{number}", view.now - ago, value)
-    return replace(view, history=history.add_events([Event(view.now - 38, True, "masternode2")]))
+                if number == 3 and 20 <= ago <= 40 and figure is GraphMetric.READ:
+                    value = FAILED_READ
+                history = history.add_sample(figure, f"masternode{number}", view.now - ago, value)
+    return replace(view, history=history.add_events([TimelineEvent(view.now - 38, True, "masternode2")]))
 
 
 def add_past(view: ClusterView, *spans: float, name: str = "etcdHighFsyncDurations") -> ClusterView:
@@ -44,20 +55,25 @@ def add_past(view: ClusterView, *spans: float, name: str = "etcdHighFsyncDuratio
     for span in spans:
         series = {}
         for number in (1, 2, 3):
-            for figure in tuple(Figure)[1:]:
-                slow = 50 if number == 3 and figure is Figure.FSYNC else 1
+            for figure in tuple(GraphMetric)[1:]:
+                slow = 50 if number == 3 and figure is GraphMetric.FSYNC else 1
                 points = tuple(
                     (view.now - ago, USUAL[figure] * number * (slow if ago < 2400 else 1))
-                    for ago in range(int(span), -1, -STEPS[span])
+                    for ago in range(int(span), -1, -STEP_SECONDS_BY_SPAN[span])
                 )
-                series[figure, f"masternode{number}"] = Series(STEPS[span], points)
-        read[span] = Reading(History(series, (Event(view.now - 1800, True, "masternode1"),)), view.now)
+                series[figure, f"masternode{number}"] = Series(STEP_SECONDS_BY_SPAN[span], points)
+        read[span] = Reading(
+            MetricHistory(series, (TimelineEvent(view.now - 1800, True, "masternode1"),)), view.now
+        )
     alerts = (FiringAlert(view.now - 2340, name, "warning", ("masternode3",)),)
-    return replace(view, recorded=Recorded(Reading(alerts, view.now), read))
+    return replace(view, prometheus=PrometheusData(Reading(alerts, view.now), read))
 
 
-def draw(view: ClusterView, choice: Choice, width: int = 76, height: int = 19) -> list[str]:
-    return [as_text(line).rstrip() for line in render(ScreenState(view, judge(view)), choice, width, height)]
+def draw(view: ClusterView, choice: GraphOptions, width: int = 76, height: int = 19) -> list[str]:
+    return [
+        to_plain_text(line).rstrip()
+        for line in render_graphs(ScreenState(view, assess_cluster_health(view)), choice, width, height)
+    ]
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
@@ -82,11 +98,11 @@ async def test_lines_are_digits_without_colour(monkeypatch: pytest.MonkeyPatch) 
 async def test_arrows_reach_every_figure_and_t_every_span() -> None:
     async with driven(make_view()) as it:
         await it.press("2", "f")
-        for title in TITLES.values():
+        for title in METRIC_TITLES.values():
             assert title in it.text
             await it.press("right")
         await it.press("left")
-        assert TITLES[Figure.DATABASE] in it.text
+        assert METRIC_TITLES[GraphMetric.DATABASE] in it.text
         for span in ("10 min", "1 h", "2 min"):
             await it.press("t")
             assert f"(last {span})" in it.text
@@ -106,48 +122,67 @@ async def test_started_procedure_is_marked() -> None:
     async with driven(make_view()) as it:
         await it.press("b")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert len(it.app.look().view.history.events) == 1  # a plan alone is nothing
+        assert len(it.app.read_current_state().view.history.events) == 1  # a plan alone is nothing
         await it.press("enter")
-        assert it.app.look().view.history.events[-1] == Event(fakes.NOW, False, fakes.backup_plan().title)
+        assert it.app.read_current_state().view.history.events[-1] == TimelineEvent(
+            fakes.NOW, False, fakes.backup_plan().title
+        )
 
 
 def test_one_peak_survives_in_an_hour_and_a_gap_stays_empty() -> None:
-    view, history = fakes.healthy(), History()
+    view, history = fakes.healthy(), MetricHistory()
     for ago in (*range(3000, 2000, -2), *range(1000, 0, -2)):
-        history = history.add(Figure.READ, "masternode1", view.now - ago, 1.0 if ago == 500 else 0.001)
-    lines = draw(replace(view, history=history), Choice(Figure.READ, SPANS[-1], colour=False))
+        history = history.add_sample(
+            GraphMetric.READ, "masternode1", view.now - ago, 1.0 if ago == 500 else 0.001
+        )
+    lines = draw(
+        replace(view, history=history), GraphOptions(GraphMetric.READ, SPAN_SECONDS[-1], colour=False)
+    )
     top, bottom = (next(line[7:-1] for line in lines if line.startswith(f"{n:5}┤")) for n in (1000, 1))
     assert top.strip() == "1" and " " * 15 in bottom.strip()
 
 
 def test_outdated_value_is_not_shown_as_the_last() -> None:
     view = make_view()
-    lines = draw(replace(view, now=view.now + 60), Choice(Figure.FSYNC, SPANS[0], colour=True))
+    lines = draw(
+        replace(view, now=view.now + 60), GraphOptions(GraphMetric.FSYNC, SPAN_SECONDS[0], colour=True)
+    )
     assert lines[1].endswith("1:–  2:–  3:–")
-    lines = draw(replace(fakes.one_down(), history=view.history), Choice(Figure.FSYNC, SPANS[0], colour=True))
+    lines = draw(
+        replace(fakes.one_down(), history=view.history),
+        GraphOptions(GraphMetric.FSYNC, SPAN_SECONDS[0], colour=True),
+    )
     assert lines[1].endswith("1:4  2:8  3:–")
 
 
 @pytest.mark.parametrize("size", [(1, 1), (20, 5), (36, 9), (76, 19), (116, 30), (300, 90)])
-@pytest.mark.parametrize("value", [0.0, 1e-9, 1e12, FAILED])
+@pytest.mark.parametrize("value", [0.0, 1e-9, 1e12, FAILED_READ])
 def test_graphs_fit_any_size_with_any_value(size: tuple[int, int], value: float) -> None:
-    view, history = fakes.nasty(), History()
-    for figure in Figure:
-        told = 1.0 if value == FAILED and figure is not Figure.READ else value
-        history = history.add(figure, "former\x1b[31m", view.now, told)
-    for figure in (Figure.READ, Figure.REQUESTS, Figure.DATABASE):
-        lines = draw(replace(view, history=history), Choice(figure, SPANS[0], colour=True), *size)
+    view, history = fakes.nasty(), MetricHistory()
+    for figure in GraphMetric:
+        told = 1.0 if value == FAILED_READ and figure is not GraphMetric.READ else value
+        history = history.add_sample(figure, "former\x1b[31m", view.now, told)
+    for figure in (GraphMetric.READ, GraphMetric.REQUESTS, GraphMetric.DATABASE):
+        lines = draw(
+            replace(view, history=history), GraphOptions(figure, SPAN_SECONDS[0], colour=True), *size
+        )
         assert "\x1b" not in "".join(lines)
         assert size[0] < 30 or (len(lines) <= size[1] and max(map(len, lines)) <= size[0])
 
 
 def test_graphs_give_way_to_urgent_findings() -> None:
-    shown = [arrange(160, 48, members=3, latency=6, selected=4, urgent=lines).shown for lines in (4, 30)]
+    shown = [
+        arrange_panes(160, 48, member_lines=3, latency_lines=6, selected=4, urgent_lines=lines).visible_panes
+        for lines in (4, 30)
+    ]
     assert [GRAPHS in panes for panes in shown] == [True, False]
 
 
 def test_first_screen_has_no_graphs_of_many_members() -> None:
-    shown = [arrange(160, 60, members=n, latency=n + 2, selected=4, count=n).shown for n in (5, 6)]
+    shown = [
+        arrange_panes(160, 60, member_lines=n, latency_lines=n + 2, selected=4, member_count=n).visible_panes
+        for n in (5, 6)
+    ]
     assert [GRAPHS in panes for panes in shown] == [True, False]
 
 
@@ -166,24 +201,29 @@ async def test_graphs_open_with_the_hour_from_prometheus_and_t_asks_for_more() -
 
 def test_silent_prometheus_takes_one_line_and_its_alerts_go() -> None:
     view = add_past(make_view())
-    failed = view.recorded.alerts.failed(Problem(Fault.ODD, "Why.\x1b[31m " * 30), view.now)
-    lines = draw(replace(view, recorded=Recorded(failed)), Choice(Figure.FSYNC, SPANS[0], colour=True))
+    failed = view.prometheus.alerts.with_problem(
+        Problem(Fault.UNEXPECTED_RESPONSE, "Why.\x1b[31m " * 30), view.now
+    )
+    lines = draw(
+        replace(view, prometheus=PrometheusData(failed)),
+        GraphOptions(GraphMetric.FSYNC, SPAN_SECONDS[0], colour=True),
+    )
     assert [line.startswith("Why.") for line in lines] == [False] * 18 + [True]
     assert "etcdHigh" not in "".join(lines) and "\x1b" not in "".join(lines)
 
 
 @pytest.mark.parametrize("size", [(36, 9), (36, 11), (76, 19), (156, 46)])
-@pytest.mark.parametrize("span", [120, *STEPS])
+@pytest.mark.parametrize("span", [120, *STEP_SECONDS_BY_SPAN])
 def test_figures_from_prometheus_alone_fit(size: tuple[int, int], span: float) -> None:
-    view = add_past(fakes.healthy(), *STEPS, name="etcd\x1b[31m" * 50)
-    lines = draw(view, Choice(Figure.FSYNC, span, colour=False), *size)
+    view = add_past(fakes.healthy(), *STEP_SECONDS_BY_SPAN, name="etcd\x1b[31m" * 50)
+    lines = draw(view, GraphOptions(GraphMetric.FSYNC, span, colour=False), *size)
     assert len(lines) <= size[1] and max(map(len, lines)) <= size[0]
     assert ("333" in "".join(lines) or size[0] < 76) and "\x1b" not in "".join(lines)
 
 
 async def test_first_screen_shows_the_hour_only_while_an_alert_fires() -> None:
     view = add_past(make_view(), HOUR)
-    quiet = replace(view, recorded=replace(view.recorded, alerts=Reading((), view.now)))
+    quiet = replace(view, prometheus=replace(view.prometheus, alerts=Reading((), view.now)))
     async with driven(view, (160, 50)) as it:
         assert "(last 1 h)" in it.text
         await it.look(quiet)

@@ -10,15 +10,15 @@ import pytest
 from etcdtui.errors import HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.locations import LocationView
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.ui.app import EtcdTui
-from etcdtui.ui.bindings import DASHBOARD, shown
-from etcdtui.ui.commands import find_name, unknown
-from etcdtui.ui.widgets.footer import KeyLine
+from etcdtui.ui.commands import describe_unknown_command, find_command_by_name
+from etcdtui.ui.keys import DASHBOARD, format_keys
+from etcdtui.ui.widgets.footer import KeyFooter
 from tests.ui import fakes, shelf
 from tests.ui.driving import burst, driven, until
 from tests.ui.frames import frame
@@ -76,7 +76,7 @@ async def test_the_cursor_stays_with_its_member() -> None:
         before = table.cursor_key
         await it.look(fakes.healthy(("masternode1", "masternode2", "masternode3", "zzz", "yyy")))
         assert table.cursor_key == before
-        assert table.count == (5, 5)
+        assert table.row_counts == (5, 5)
         await it.press("greater_than_sign", "S")
         assert table.keys[0].endswith("a4"), "sorted by name, turned"
         assert table.cursor_key == before
@@ -97,17 +97,17 @@ async def test_sorting_shows_its_column() -> None:
 async def test_filter_and_escape() -> None:
     async with driven() as it:
         await it.press("slash", *"node2")
-        assert it.app.dashboard.members.count == (1, 3)
+        assert it.app.dashboard.members.row_counts == (1, 3)
         assert "1 of 3" in it.text
         await it.press("enter")
         assert it.app.focused is it.app.dashboard.members
-        assert it.app.dashboard.members.count == (1, 3)
+        assert it.app.dashboard.members.row_counts == (1, 3)
         await it.press("escape")
-        assert it.app.dashboard.members.count == (3, 3)
+        assert it.app.dashboard.members.row_counts == (3, 3)
         await it.press("slash", *"[/nothing", "enter")
         assert "Nothing here contains" in it.text
         await it.press("slash", "escape")
-        assert it.app.dashboard.members.count == (3, 3)
+        assert it.app.dashboard.members.row_counts == (3, 3)
 
 
 async def test_maximise_and_back() -> None:
@@ -159,7 +159,7 @@ async def test_copy(keys: tuple[str, ...], part: str) -> None:
 
 async def test_screens_open_once_and_escape_goes_back() -> None:
     async with driven() as it:
-        for key, name in (("H", "HealthScreen"), ("at", "LogScreen"), ("question_mark", "HelpScreen")):
+        for key, name in (("H", "HealthScreen"), ("at", "CommandLogScreen"), ("question_mark", "HelpScreen")):
             await it.press(key, key)
             assert it.screen_name == name
             assert len(it.app.screen_stack) == 2
@@ -173,7 +173,7 @@ async def test_a_key_in_the_footer_explains_itself_and_can_be_clicked() -> None:
     async with driven() as it:
         place = (it.text.splitlines()[-1].index("Help"), 23)
         await it.pilot.hover(offset=place)
-        assert it.app.screen.query_one(KeyLine).tooltip == "All keys, or a page of the manual"
+        assert it.app.screen.query_one(KeyFooter).tooltip == "All keys, or a page of the manual"
         await it.pilot.click(offset=place)
         await it.until(lambda: it.screen_name == "HelpScreen")
 
@@ -181,7 +181,7 @@ async def test_a_key_in_the_footer_explains_itself_and_can_be_clicked() -> None:
 async def test_the_keys_of_a_closed_screen_are_left_alone() -> None:
     async with driven() as it:
         await it.press("3", "enter")
-        line = it.app.screen.query_one(KeyLine)
+        line = it.app.screen.query_one(KeyFooter)
         await it.press("escape")
         await it.until(lambda: not line.is_attached)
         line.update_keys()
@@ -196,7 +196,7 @@ async def test_command_line() -> None:
         await it.press("escape", "colon", *"backups", "enter")
         assert it.app.focused is it.app.dashboard.backups
         await it.press("colon", *"aud", "tab", "enter")
-        assert it.screen_name == "LogScreen"
+        assert it.screen_name == "CommandLogScreen"
         await it.press("colon", *"members", "enter")
         assert it.app.focused is it.app.dashboard.members
         await it.press("colon", *"[/red]", "enter")
@@ -210,11 +210,11 @@ async def test_colon_q_leaves() -> None:
 
 
 def test_verbs_are_found() -> None:
-    assert find_name("q").name == "quit"  # type: ignore[union-attr]
-    assert find_name(":mem").name == "members"  # type: ignore[union-attr]
-    assert find_name("backup").name == "backup"  # type: ignore[union-attr]
-    assert find_name("") is None
-    assert "There is no command" in unknown("zzzz")
+    assert find_command_by_name("q").name == "quit"  # type: ignore[union-attr]
+    assert find_command_by_name(":mem").name == "members"  # type: ignore[union-attr]
+    assert find_command_by_name("backup").name == "backup"  # type: ignore[union-attr]
+    assert find_command_by_name("") is None
+    assert "There is no command" in describe_unknown_command("zzzz")
 
 
 async def test_palette_has_the_verbs() -> None:
@@ -223,7 +223,7 @@ async def test_palette_has_the_verbs() -> None:
         await it.press(*"command that ran")
         await it.until(lambda: "Commands that ran on the hosts" in it.text)
         await it.press("enter")
-        await it.until(lambda: it.screen_name == "LogScreen")
+        await it.until(lambda: it.screen_name == "CommandLogScreen")
 
 
 async def test_the_real_findings_are_shown() -> None:
@@ -258,7 +258,7 @@ async def test_a_refusal_is_read_in_full() -> None:
     procedures = fakes.FakeProcedures(refusal=NotAllowed(words, "Wait for a leader."))
     async with driven(procedures=procedures) as it:
         await it.press("b")
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert it.text.count("[/red]") == 6
         assert "Wait for a leader." in it.text
         await it.press("escape")
@@ -349,7 +349,7 @@ async def test_trusting_a_host_key() -> None:
 
 
 def test_every_key_is_told_once_and_explained() -> None:
-    keys = [shown(binding) for binding in DASHBOARD]
+    keys = [format_keys(binding) for binding in DASHBOARD]
     assert len(keys) == len(set(keys))
     assert all(binding.tooltip for binding in DASHBOARD)
     assert sum(1 for binding in DASHBOARD if binding.show) <= 6
@@ -366,7 +366,7 @@ async def test_keys_of_one_burst_follow_each_other() -> None:
 async def test_a_filter_typed_at_once_is_a_filter(keys: str, left: int) -> None:
     async with driven() as it:
         burst(it.app, keys)
-        await it.until(lambda: it.app.dashboard.members.count == (left, 3))
+        await it.until(lambda: it.app.dashboard.members.row_counts == (left, 3))
         await it.until(lambda: it.app.focused is it.app.dashboard.members)
         assert it.screen_name == "DashboardScreen", "no letter of it acted as a key"
 
@@ -399,10 +399,11 @@ async def test_findings_come_and_go_while_another_pane_covers_them() -> None:
         await it.press("3")
         assert not findings.size, "at 80x24 the backups stand in their place"
         some = [
-            Finding(Code.LEARNER, f"{n}", Severity.ADVICE, f"finding {n}", "seen", "look") for n in range(9)
+            Finding(FindingCode.LEARNER, f"{n}", Severity.ADVICE, f"finding {n}", "seen", "look")
+            for n in range(9)
         ]
         for left in (9, 2, 1, 0, 2):
-            findings.show(some[:left])
+            findings.show_findings(some[:left])
             await it.settle()
         await it.press("4")
         assert "finding 1" in it.text and "finding 2" not in it.text
@@ -425,7 +426,7 @@ async def test_a_command_plans_its_request_unless_read_only(line: str, asked: st
     for read_only, expected in ((False, [asked]), (True, [])):
         async with driven(cluster=fakes.FakeCluster(fakes.healthy(), read_only=read_only)) as it:
             await it.press("colon", *line, "enter")
-            await it.until(lambda: it.screen_name in ("ProcedureScreen", "Notice"))
+            await it.until(lambda: it.screen_name in ("ProcedureScreen", "ErrorScreen"))
             assert [type(request).__name__ for request in it.procedures.asked] == expected
 
 
@@ -450,7 +451,8 @@ async def test_read_only_may_ask_about_maintenance_but_not_thin_out() -> None:
 async def test_the_footer_has_the_upload_key_only_when_a_store_lacks_a_backup(tmp_path: Path) -> None:
     owing = shelf.shelves(tmp_path)
     empty = [
-        LocationView(p.place, Reading((), p.sets.at)) if p.place == shelf.NEXUS else p for p in owing.places
+        LocationView(p.location, Reading((), p.copies.read_at)) if p.location == shelf.NEXUS else p
+        for p in owing.locations
     ]
     async with driven() as it:
         assert "u Upload" not in it.text
@@ -460,7 +462,7 @@ async def test_the_footer_has_the_upload_key_only_when_a_store_lacks_a_backup(tm
         )  # its plan says that nothing is missing
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         await it.press("escape")
-        await it.look(replace(owing, places=tuple(empty)))
+        await it.look(replace(owing, locations=tuple(empty)))
         await it.until(lambda: "u Upload" in it.text)
         await it.look(fakes.healthy())
         await it.until(lambda: "u Upload" not in it.text)
@@ -471,7 +473,7 @@ async def test_the_footer_has_the_upload_key_only_when_a_store_lacks_a_backup(tm
     [("snapshot", "backup"), ("requests", "csr"), ("logs", "logs"), ("describe", "diagnose"), ("@", None)],
 )
 def test_aliases(typed: str, found: str | None) -> None:
-    command = find_name(typed)
+    command = find_command_by_name(typed)
     assert (command.name if command else None) == found
 
 
@@ -490,7 +492,7 @@ def test_every_released_name_and_prefix_finds_the_same_command() -> None:
         exact = [names for names in released if word in names]
         meant = exact or [names for names in released if any(name.startswith(word) for name in names)]
         if len(meant) == 1:
-            command = find_name(word)
+            command = find_command_by_name(word)
             assert command is not None and meant[0][0] in (command.name, *command.aliases), word
 
 
@@ -507,7 +509,11 @@ def test_every_released_name_and_prefix_finds_the_same_command() -> None:
 )
 def test_only_what_is_near_is_suggested(typed: str, meant: str | None) -> None:
     """A harmless word never leads to a command that changes the cluster."""
-    assert (f"Did you mean :{meant}?" in unknown(typed)) if meant else ("Did you mean" not in unknown(typed))
+    assert (
+        (f"Did you mean :{meant}?" in describe_unknown_command(typed))
+        if meant
+        else ("Did you mean" not in describe_unknown_command(typed))
+    )
 
 
 async def test_the_cursor_begins_on_the_failed_member_and_stays_where_it_is_put() -> None:
@@ -545,7 +551,7 @@ async def test_what_an_empty_list_says_is_painted_when_it_changes() -> None:
         await it.press("3")
         table.set_rows(())
         await it.settle()
-        table.empty = "Nothing differs."
+        table.empty_text = "Nothing differs."
         table.set_rows(())
         await it.until(lambda: "Nothing differs." in it.text)
 
@@ -573,7 +579,7 @@ async def test_what_forbids_a_maintenance_for_certain_is_told_without_a_plan(
 ) -> None:
     async with driven(view) as it:
         await it.press(*keys)
-        assert it.screen_name == "Notice"
+        assert it.screen_name == "ErrorScreen"
         said = " ".join(it.text.replace("│", " ").split())
         assert decision in said and step in said[said.index(decision) :]
         assert it.procedures.asked == []

@@ -12,10 +12,10 @@ from dataclasses import replace
 import pytest
 from textual.widget import Widget
 
-from etcdtui.model.backups.host_files import FoundFile
+from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
-from etcdtui.ui.app import SHORTEST, EtcdTui
+from etcdtui.model.sources.readings import Reading
+from etcdtui.ui.app import MIN_UPDATE_INTERVAL, EtcdTui
 from tests.ui import fakes
 from tests.ui.driving import driven, until
 from tests.waiting import SOON, soon
@@ -45,9 +45,9 @@ async def test_the_screen_below_is_up_to_date_when_the_one_above_closes() -> Non
         await it.press("question_mark")
         await it.look(fakes.healthy())
         members = it.app.dashboard.members
-        assert any("down" in text for row in members._all for text, _ in members._row_cells(row))
+        assert any("down" in text for row in members._all_rows for text, _ in members._get_row_cells(row))
         it.app.pop_screen()
-        assert not any("down" in text for row in members._all for text, _ in members._row_cells(row))
+        assert not any("down" in text for row in members._all_rows for text, _ in members._get_row_cells(row))
 
 
 async def test_leaving_does_not_wait_for_what_hangs() -> None:
@@ -105,7 +105,7 @@ async def test_a_flood_of_news_becomes_few_pictures() -> None:
             thread.join()
         await until(pilot, lambda: looks)
         await pilot.pause(0.5)
-        assert 1 <= len(looks) <= 2 * (1 + (time.monotonic() - began) / SHORTEST)
+        assert 1 <= len(looks) <= 2 * (1 + (time.monotonic() - began) / MIN_UPDATE_INTERVAL)
 
 
 async def test_the_same_picture_is_not_painted_again(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -133,11 +133,11 @@ async def test_widgets_that_went_are_forgotten() -> None:
 
 def many(count: int) -> ClusterView:
     view = fakes.healthy()
-    files: list[FoundFile] = []
+    files: list[ListedFile] = []
     for n in range(count):
         stamp = f"20{10 + n // 336:02d}-{1 + n // 28 % 12:02d}-{1 + n % 28:02d}_020000"
-        files.append(FoundFile("masternode1", "/b", f"snapshot_{stamp}.db", 92 * fakes.MIB + 32, 0.0))
-        files.append(FoundFile("masternode1", "/b", f"static_kuberesources_{stamp}.tar.gz", 70_000, 0.0))
+        files.append(ListedFile("masternode1", "/b", f"snapshot_{stamp}.db", 92 * fakes.MIB + 32, 0.0))
+        files.append(ListedFile("masternode1", "/b", f"static_kuberesources_{stamp}.tar.gz", 70_000, 0.0))
     host = view.hosts[0]
     facts = replace(host.facts.value, backups=tuple(files))  # type: ignore[type-var]
     return replace(view, hosts=(replace(host, facts=Reading(facts, view.now)), *view.hosts[1:]))
@@ -146,9 +146,9 @@ def many(count: int) -> ClusterView:
 async def test_five_thousand_backups() -> None:
     async with driven(many(5000)) as it:
         table = it.app.dashboard.backups
-        assert table.count[1] == 5001
+        assert table.row_counts[1] == 5001
         await it.press("3", "G", "g", "pagedown", "s", "slash", *"2015-07", "enter")
-        assert table.count[0] == 28
+        assert table.row_counts[0] == 28
 
 
 def test_the_first_frame_needs_no_ssh_and_no_kubernetes() -> None:
@@ -179,7 +179,7 @@ async def test_the_cluster_starts_after_the_first_frame() -> None:
 @pytest.mark.logs_exception("ValueError")
 async def test_a_defect_in_a_call_is_told_and_ends_nothing() -> None:
     class Broken(fakes.FakeCluster):
-        def canonical_health(self) -> tuple[str, str, str]:
+        def run_etcdctl_health(self) -> tuple[str, str, str]:
             raise ValueError("odd [/red]")
 
     async with driven(cluster=Broken(fakes.healthy())) as it:

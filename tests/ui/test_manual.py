@@ -10,23 +10,23 @@ from rich.cells import cell_len
 from textual.binding import Binding
 from textual.content import Content
 
-from etcdtui.manual.pages import page, pages
-from etcdtui.ui import bindings
+from etcdtui.manual.pages import find_page, list_pages
+from etcdtui.ui import keys
 from etcdtui.ui.commands import COMMANDS
 from etcdtui.ui.documents.page_text import PageLayout
 from tests.ui.driving import Driven, driven, until
 
-TOPICS = [each.topic for each in pages()]
+TOPICS = [each.topic for each in list_pages()]
 HIGH = (80, 36)
 
 
 async def test_every_page_opens_by_its_name() -> None:
     async with driven() as it:
         await it.press("colon", *"help", "space", *"backup", "enter")
-        await it.until(lambda: page("backup").title in it.text)
+        await it.until(lambda: find_page("backup").title in it.text)
         for topic in TOPICS:
             it.app.action_help(topic)
-            await until(it.pilot, lambda: page(topic).title in it.text)  # noqa: B023
+            await until(it.pilot, lambda: find_page(topic).title in it.text)  # noqa: B023
             it.app.pop_screen()
 
 
@@ -53,13 +53,13 @@ async def test_a_link_shows_its_section(topic: str, link: str, leads_to: str) ->
         it.app.action_help(topic)
         await it.until(lambda: link in it.text)
         await click(it, link)
-        await it.until(lambda: link.capitalize() in it.text and page(leads_to).title not in it.text)
+        await it.until(lambda: link.capitalize() in it.text and find_page(leads_to).title not in it.text)
 
 
 async def test_a_web_address_is_copied() -> None:
     async with driven(size=HIGH) as it:
         it.app.action_help("stores")
-        await it.until(lambda: page("stores").title in it.text)
+        await it.until(lambda: find_page("stores").title in it.text)
         await it.press("G")
         await click(it, "age: ")
         assert it.app.clipboard == "https://age-encryption.org"
@@ -75,9 +75,9 @@ async def click(it: Driven, words: str) -> None:
 @pytest.mark.parametrize("width", [60, 77, 157])
 def test_lines_wrap_and_lose_nothing(width: int) -> None:
     for topic in TOPICS:
-        shown = laid_out(page(topic).text, width)
+        shown = laid_out(find_page(topic).text, width)
         assert max(map(cell_len, shown.splitlines())) <= width, topic
-        told = re.sub(r"\]\([^)]*\)|^```.*", "", page(topic).text, flags=re.MULTILINE)
+        told = re.sub(r"\]\([^)]*\)|^```.*", "", find_page(topic).text, flags=re.MULTILINE)
         assert not Counter(filter(str.isalnum, told)) - Counter(shown), topic
 
 
@@ -87,7 +87,7 @@ def test_markdown_is_shown_without_its_signs() -> None:
 
 
 def laid_out(markdown: str, width: int) -> str:
-    return PageLayout(markdown, lambda code, _: Content(code)).at(width).plain
+    return PageLayout(markdown, lambda code, _: Content(code)).lay_out(width).plain
 
 
 async def test_an_unknown_page_names_another_one() -> None:
@@ -98,16 +98,16 @@ async def test_an_unknown_page_names_another_one() -> None:
 
 @pytest.mark.parametrize("topic", TOPICS)
 async def test_keys_and_commands_exist(topic: str) -> None:
-    text = page(topic).text
+    text = find_page(topic).text
     verbs = {command.name for command in COMMANDS}
     assert set(re.findall(r"`:([a-z]+)", text)) <= verbs
-    known = {word for found in _bindings() for word in bindings.shown(found).split()}
-    known |= {word for keys, _ in bindings.LISTS for word in keys.split()} | {"ctrl+p"}
+    known = {word for found in _bindings() for word in keys.format_keys(found).split()}
+    known |= {word for keys, _ in keys.LISTS for word in keys.split()} | {"ctrl+p"}
     for table in re.findall(r"^\| key .*?(?=^$|\Z)", text, re.DOTALL | re.MULTILINE):
         for cell in re.findall(r"^\| *(`[^|]+) *\|", table, re.MULTILINE):
             assert set(re.findall(r"`([^`]+)`", cell)) <= known, cell
 
 
 def _bindings() -> list[Binding]:
-    lists = [value for value in vars(bindings).values() if isinstance(value, list)]
+    lists = [value for value in vars(keys).values() if isinstance(value, list)]
     return [found for each in lists for found in each if isinstance(found, Binding)]

@@ -8,16 +8,16 @@ import pytest
 from textual import events
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.cluster.platform import OperatorWord
-from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Probe, Signature
+from etcdtui.model.cluster.platform import OperatorMemberReport
+from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, LogSignature, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import MemberList
-from etcdtui.model.readings import Reading
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.member.leadership import LeadershipRequest
-from etcdtui.procedures.node_csrs.plan import CsrRequest
-from etcdtui.procedures.replace.plan import ReplaceRequest
-from etcdtui.ui.members.marks import Mark, Marks, foot
-from etcdtui.ui.rendering.styled_text import as_text
+from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.ui.members.marks import Mark, MarkedMembers, render_mark_verdicts
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.ui import fakes
 from tests.ui.driving import Driven, driven
 from tests.ui.frames import assert_frame
@@ -27,27 +27,30 @@ pytestmark = pytest.mark.long
 
 THIRD = 0xA3
 SAFE = "Safe to remove masternode3: quorum is kept."
-DAMAGED = Probe(
-    took=0.1,
-    own=HostSeen(
+DAMAGED = MemberProbeResult(
+    duration=0.1,
+    own_host=HostInspection(
         "masternode3",
-        manifest=True,
-        runtime=True,
+        has_manifest=True,
+        runtime_responded=True,
         containers=(
-            ContainerSeen(
+            ContainerInfo(
                 "c1",
                 "exited",
                 attempt=5,
                 exit_code=2,
-                signatures=(Signature("damaged", "its database is damaged", "panic: freepages", 90),),
+                signatures=(LogSignature("damaged", "its database is damaged", "panic: freepages", 90),),
             ),
         ),
     ),
 )
 STOPPED = replace(
     DAMAGED,
-    own=HostSeen(
-        "masternode3", manifest=True, runtime=True, containers=(ContainerSeen("c1", "exited", 0, 143),)
+    own_host=HostInspection(
+        "masternode3",
+        has_manifest=True,
+        runtime_responded=True,
+        containers=(ContainerInfo("c1", "exited", 0, 143),),
     ),
 )
 
@@ -55,21 +58,21 @@ STOPPED = replace(
 @pytest.fixture(autouse=True)
 def damaged(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nothing less than a replacement helps the member that failed."""
-    monkeypatch.setattr(fakes.FakeCluster, "examine", lambda self, member_id, hear: DAMAGED)
+    monkeypatch.setattr(fakes.FakeCluster, "probe_member", lambda self, member_id, on_progress: DAMAGED)
 
 
 def one_down() -> ClusterView:
     """The operator has noticed it, too."""
     view = fakes.one_down()
     assert view.api.value is not None
-    told = OperatorWord(2, 3, "2 of 3 members are available, masternode3 is unhealthy", view.now - 20)
-    return replace(view, api=replace(view.api, value=replace(view.api.value, word=told)))
+    told = OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy", view.now - 20)
+    return replace(view, api=replace(view.api, value=replace(view.api.value, member_report=told)))
 
 
-def marked(view: ClusterView, *ids: int) -> Marks:
-    marks = Marks()
+def marked(view: ClusterView, *ids: int) -> MarkedMembers:
+    marks = MarkedMembers()
     for one in ids:
-        marks.turn(one, next(m.label for m in view.members.value.members if m.id == one))  # type: ignore[union-attr]
+        marks.toggle(one, next(m.label for m in view.members.value.members if m.id == one))  # type: ignore[union-attr]
     return marks
 
 
@@ -110,7 +113,7 @@ async def test_mark_and_verdict_at_every_size(size: tuple[int, int]) -> None:
 
 
 async def test_a_member_that_only_stopped_is_better_started(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(fakes.FakeCluster, "examine", lambda self, member_id, hear: STOPPED)
+    monkeypatch.setattr(fakes.FakeCluster, "probe_member", lambda self, member_id, on_progress: STOPPED)
     down = one_down()
     assert down.api.value is not None
     pods = tuple(replace(pod, waiting="", restarts=0) for pod in down.api.value.pods)
@@ -198,7 +201,7 @@ async def test_several_are_marked_and_one_goes_first() -> None:
         await it.press("X")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         assert it.procedures.asked == [ReplaceRequest(0xA3, (0xA3, 0xA1))]
-        said = it.app.control.run.procedure.reasons[-1]  # type: ignore[union-attr]
+        said = it.app.controller.run.procedure.reasons[-1]  # type: ignore[union-attr]
         assert said == "One at a time: masternode1 waits until masternode3 is replaced."
 
 
@@ -248,7 +251,7 @@ async def test_what_the_guide_refuses_is_told() -> None:
     async with driven(one_down(), procedures=procedures) as it:
         await mark_the_third(it)
         await it.press("X")
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert "masternode3 answers after all." in it.text
 
 
@@ -303,7 +306,7 @@ async def test_read_only_by_command(line: str, words: str) -> None:
     cluster = fakes.FakeCluster(one_down(), read_only=True)
     async with driven(cluster=cluster) as it:
         await it.press("colon", *line, "enter")
-        assert it.screen_name == "Notice"
+        assert it.screen_name == "ErrorScreen"
         assert "prod is read-only here." in it.text
         assert all(word in it.text for word in ("Not done:", *words.split()))
         assert it.procedures.asked == []
@@ -376,7 +379,7 @@ def test_the_first_that_may_go_comes_first() -> None:
     view = one_down()
 
     def order(*ids: int) -> list[int]:
-        return [mark.member_id for mark in marked(view, *ids).judged(view, view.now)]
+        return [mark.member_id for mark in marked(view, *ids).judge_all(view, view.now)]
 
     assert order(0xA1, 0xA3, 0xA2) == [0xA3, 0xA1, 0xA2]
     assert order(0xA1, 0xA2) == [0xA1, 0xA2], "nobody may go: as they were marked"
@@ -386,22 +389,22 @@ def test_a_marked_member_is_examined_once_at_a_time() -> None:
     """Of two probes the older could end last, and its result would stay."""
     view = one_down()
     marks = marked(view, THIRD)
-    assert marks.to_examine(marks.judged(view, view.now), 100.0) == [THIRD]
-    marks.examined(THIRD, DAMAGED)
-    judged = marks.judged(view, view.now)
-    assert marks.to_examine(judged, 120.0) == [THIRD]
-    assert marks.to_examine(judged, 140.0) == []
-    marks.turn(THIRD, "masternode3")
-    marks.turn(THIRD, "masternode3")
-    marks.examined(THIRD, STOPPED)
-    assert marks.to_examine(marks.judged(view, view.now), 141.0) == [THIRD]
+    assert marks.claim_due_probes(marks.judge_all(view, view.now), 100.0) == [THIRD]
+    marks.record_probe(THIRD, DAMAGED)
+    judged = marks.judge_all(view, view.now)
+    assert marks.claim_due_probes(judged, 120.0) == [THIRD]
+    assert marks.claim_due_probes(judged, 140.0) == []
+    marks.toggle(THIRD, "masternode3")
+    marks.toggle(THIRD, "masternode3")
+    marks.record_probe(THIRD, STOPPED)
+    assert marks.claim_due_probes(marks.judge_all(view, view.now), 141.0) == [THIRD]
 
 
 def test_where_nobody_may_go_each_is_refused_for_its_own_reason() -> None:
     view = fakes.no_quorum()
-    judged = marked(view, 0xA1, 0xA2).judged(view, view.now)
-    assert [mark.word for mark in judged] == ["refused", "refused"]
-    assert all("no quorum" in mark.judgement.sentence for mark in judged), "nobody waits for one who stays"
+    judged = marked(view, 0xA1, 0xA2).judge_all(view, view.now)
+    assert [mark.verdict_label for mark in judged] == ["refused", "refused"]
+    assert all("no quorum" in mark.judgement.message for mark in judged), "nobody waits for one who stays"
 
 
 def test_nobody_is_asked_to_mark_whom_he_has_marked_already() -> None:
@@ -411,22 +414,22 @@ def test_nobody_is_asked_to_mark_whom_he_has_marked_already() -> None:
     view = replace(
         down,
         now=NOW,
-        api=Reading(replace(down.api.value, word=None), NOW - 3),
+        api=Reading(replace(down.api.value, member_report=None), NOW - 3),
         members=Reading(MemberList(0xC1, tuple(five), 0xA1), NOW - 1),
         endpoints=(endpoint(1), endpoint(2), endpoint(3), gone(4), gone(5)),
     )
 
     def judged(*ids: int) -> tuple[Mark, ...]:
         marks = marked(view, *ids)
-        marks.examined(0xA4, DAMAGED)
-        return marks.judged(view, view.now)
+        marks.record_probe(0xA4, DAMAGED)
+        return marks.judge_all(view, view.now)
 
     (alone,) = judged(0xA4)
-    assert "Mark masternode5, too" in alone.judgement.sentence
+    assert "Mark masternode5, too" in alone.judgement.message
     first, second = judged(0xA4, 0xA5)
-    assert "Mark masternode5" not in first.judgement.sentence
-    assert "masternode5 is removed right after it" in first.judgement.sentence
-    assert second.word == "waits"
+    assert "Mark masternode5" not in first.judgement.message
+    assert "masternode5 is removed right after it" in first.judgement.message
+    assert second.verdict_label == "waits"
 
 
 @pytest.mark.parametrize("width", [20, 40, 76, 200])
@@ -434,16 +437,16 @@ def test_nobody_is_asked_to_mark_whom_he_has_marked_already() -> None:
 def test_what_decides_is_never_cut(width: int, most: int) -> None:
     view = one_down()
     marks = marked(view, 0xA3)
-    marks.examined(0xA3, DAMAGED)
-    lines = foot(marks.judged(view, view.now), width, most)
+    marks.record_probe(0xA3, DAMAGED)
+    lines = render_mark_verdicts(marks.judge_all(view, view.now), width, most)
     assert 0 < len(lines) <= most
-    shown = " ".join(" ".join(as_text(line) for line in lines).split())
+    shown = " ".join(" ".join(to_plain_text(line) for line in lines).split())
     assert "allowed" in shown or "Safe to remove masternode3" in shown
-    assert all(len(as_text(line)) <= width for line in lines)
+    assert all(len(to_plain_text(line)) <= width for line in lines)
 
 
 def test_verdicts_without_room_are_named_and_say_where_the_reasons_are() -> None:
     view = fakes.no_quorum()
-    judged = marked(view, 0xA2, 0xA3).judged(view, view.now)
-    (line,) = foot(judged, 76, 1)
-    assert "refused: masternode2, masternode3  :marks: why" in as_text(line)
+    judged = marked(view, 0xA2, 0xA3).judge_all(view, view.now)
+    (line,) = render_mark_verdicts(judged, 76, 1)
+    assert "refused: masternode2, masternode3  :marks: why" in to_plain_text(line)

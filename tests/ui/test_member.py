@@ -6,12 +6,21 @@ import threading
 from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd.log_signatures import recognise
+from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.cluster.platform import DiskSpace
-from etcdtui.model.cluster.probe import ContainerSeen, DataSeen, HostSeen, Page, Port, Probe, Shown, Try
-from etcdtui.model.problems import Fault, Problem
+from etcdtui.model.cluster.probe import (
+    ConnectionAttempt,
+    ContainerInfo,
+    DataDirectoryInfo,
+    HealthResponse,
+    HostInspection,
+    MemberProbeResult,
+    Port,
+    ServerCertificate,
+)
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.repair.member_plan import RepairRequest
-from etcdtui.ui.members.screen import STALE
+from etcdtui.ui.members.screen import STALE_DIAGNOSIS_SECONDS
 from tests.ui.driving import driven
 from tests.ui.fakes import NOW, FakeCluster, FakeProcedures, healthy, no_quorum, one_down
 from tests.ui.frames import assert_frame
@@ -25,24 +34,28 @@ PANIC = (
 )
 
 
-def tries(hosts: tuple[str, ...] = HOSTS, problem: Problem | None = REFUSED) -> tuple[Try, ...]:
-    shown = Shown(
+def tries(hosts: tuple[str, ...] = HOSTS, problem: Problem | None = REFUSED) -> tuple[ConnectionAttempt, ...]:
+    shown = ServerCertificate(
         "CN = it", "CN = openshift-etcd_etcd-signer", NOW - 9e6, NOW + 9e7, ("masternode3", "10.0.0.3")
     )
     made = []
     for host in hosts:
         for port, number in ((Port.CLIENT, 2379), (Port.PEER, 2380)):
-            tried = Try(host, port, f"10.0.0.3:{number}", problem=problem)
+            tried = ConnectionAttempt(host, port, f"10.0.0.3:{number}", problem=problem)
             if problem is None:
-                tried = replace(tried, connected=True, certificate=shown, verified=0, verdict="ok")
+                tried = replace(tried, connected=True, certificate=shown, verify_code=0, verify_message="ok")
                 if port is Port.CLIENT:
-                    tried = replace(tried, health=Page(200, '{"health":"true"}'), readyz=Page(200, "ok"))
+                    tried = replace(
+                        tried,
+                        health=HealthResponse(200, '{"health":"true"}'),
+                        readyz=HealthResponse(200, "ok"),
+                    )
             made.append(tried)
     return tuple(made)
 
 
-def own(container: ContainerSeen) -> HostSeen:
-    return HostSeen(
+def own(container: ContainerInfo) -> HostInspection:
+    return HostInspection(
         "masternode3",
         "masternode3",
         0.02,
@@ -51,18 +64,20 @@ def own(container: ContainerSeen) -> HostSeen:
         True,
         (container,),
         "active",
-        DataSeen("/var/lib/etcd", True, 92 << 20, 5),
+        DataDirectoryInfo("/var/lib/etcd", True, 92 << 20, 5),
         DiskSpace("/var/lib/etcd", 120 * GIB, 80 * GIB, 60_000_000),
     )
 
 
-RUNNING = ContainerSeen("c0ffee", "running", 0, None, NOW - 86400, process="S")
-CRASHED = ContainerSeen(
-    "c0ffee", "exited", 7, 2, NOW - 20, last_lines=PANIC[1:], signatures=recognise(PANIC, running=False)
+RUNNING = ContainerInfo("c0ffee", "running", 0, None, NOW - 86400, process_state="S")
+CRASHED = ContainerInfo(
+    "c0ffee", "exited", 7, 2, NOW - 20, last_lines=PANIC[1:], signatures=find_signatures(PANIC, running=False)
 )
-WELL = Probe(began=NOW, tries=tries(problem=None), own=own(RUNNING), took=0.4)
-WIPED = Probe(began=NOW, tries=tries(), own=own(CRASHED), took=0.4)
-HALF = replace(WIPED, tries=tries(HOSTS[:1]), own=None, took=None, pending=("masternode2", "its own host"))
+WELL = MemberProbeResult(started_at=NOW, attempts=tries(problem=None), own_host=own(RUNNING), duration=0.4)
+WIPED = MemberProbeResult(started_at=NOW, attempts=tries(), own_host=own(CRASHED), duration=0.4)
+HALF = replace(
+    WIPED, attempts=tries(HOSTS[:1]), own_host=None, duration=None, pending=("masternode2", "its own host")
+)
 
 
 async def test_a_crash_loop_at_80x24() -> None:
@@ -127,7 +142,7 @@ async def test_a_repetition_that_takes_long_shows_what_came() -> None:
         cluster.heard = HALF
         await it.press("r")
         await it.until(lambda: cluster.calls.count("examine a3") == 2)
-        it.time[0] += STALE
+        it.time[0] += STALE_DIAGNOSIS_SECONDS
         await it.until(lambda: "waiting for" in it.text)
         hang.set()
 
@@ -140,7 +155,7 @@ async def test_after_another_screen_the_member_is_examined_again() -> None:
         await it.until(lambda: "data was deleted" in it.text)
         await it.press("question_mark")
         await it.until(lambda: it.screen_name != "MemberScreen")
-        it.time[0] += STALE
+        it.time[0] += STALE_DIAGNOSIS_SECONDS
         hang = cluster.hang = threading.Event()
         await it.press("escape")
         await it.until(lambda: cluster.calls.count("examine a3") == 2)
@@ -174,9 +189,9 @@ async def test_the_screen_of_a_member_that_was_replaced_closes_itself() -> None:
 async def test_what_machines_print_is_text() -> None:
     evil = "[bold red]panic: crc mismatch\x1b[2J\x1b]0;owned\x07 [/]"
     lines = (evil,)
-    container = replace(CRASHED, last_lines=lines, signatures=recognise(lines, running=False))
+    container = replace(CRASHED, last_lines=lines, signatures=find_signatures(lines, running=False))
     async with driven(
-        cluster=FakeCluster(one_down(), probe=replace(WIPED, own=own(container))), size=(100, 60)
+        cluster=FakeCluster(one_down(), probe=replace(WIPED, own_host=own(container))), size=(100, 60)
     ) as it:
         await it.press("1", "G", "enter")
         await it.until(lambda: "database corrupt" in it.text)
@@ -235,8 +250,8 @@ async def test_a_command_typed_on_the_page_of_a_member() -> None:
 
 
 async def test_a_command_that_helps_is_copied_alone() -> None:
-    frozen = own(replace(RUNNING, process="T"))
-    async with driven(cluster=FakeCluster(one_down(), probe=replace(WIPED, own=frozen))) as it:
+    frozen = own(replace(RUNNING, process_state="T"))
+    async with driven(cluster=FakeCluster(one_down(), probe=replace(WIPED, own_host=frozen))) as it:
         await it.press("enter")
         await it.until(lambda: "$ sudo crictl stop c0ffee    on masternode3" in it.text)
         await it.press("y")

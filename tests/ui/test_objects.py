@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import ConfigError, NotFound
-from etcdtui.etcd.snapshot.contents import Entry
+from etcdtui.etcd.snapshot.contents import LiveKey
 from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.procedures.recover.plan import RecoverRequest
-from etcdtui.ui.backups.object_text import MOST_LINES, Version, describe_difference, describe_object
+from etcdtui.ui.backups.object_text import MAX_LINES, ObjectVersion, describe_difference, describe_object
 from etcdtui.ui.messages import ObjectChosen
-from etcdtui.ui.rendering.styled_text import as_text
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.bench.made_snapshot import write_values
 from tests.ui import shelf
 from tests.ui.driving import Driven, driven
@@ -52,7 +52,7 @@ class ObjectCluster(ShelfCluster):
 
     served: dict[str, dict[str, Any]] | None = field(default_factory=dict)
 
-    def objects(self) -> ObjectCluster:
+    def get_api_client(self) -> ObjectCluster:
         if self.served is None:
             raise ConfigError("No API is configured for prod.")
         return self
@@ -78,7 +78,7 @@ def cluster(tmp_path: Path) -> ObjectCluster:
         snapshot = tmp_path / f"{stamp}-masternode1" / f"snapshot_{stamp}.db"
         write_values(snapshot, values)
     kept = [entry for entry in shelf.keys_in(snapshot) if entry.text == BROKEN]
-    now = Keys([*kept, Entry(SECRET.encode(), (50, 0), 1), Entry(ADDED.encode(), (51, 0), 1)])
+    now = Keys([*kept, LiveKey(SECRET.encode(), (50, 0), 1), LiveKey(ADDED.encode(), (51, 0), 1)])
     served = {
         "/api/v1": KINDS,
         "/api/v1/namespaces/bank/secrets/login": make_secret(NEW_PASSWORD),
@@ -109,7 +109,7 @@ async def press(it: Driven, *keys: str) -> None:
     """Each key waits until what it began is read."""
     for key in keys:
         await it.press(key)
-        await it.until(lambda: not getattr(it.app.screen, "reading", False))
+        await it.until(lambda: not getattr(it.app.screen, "is_reading", False))
 
 
 async def plan(it: Driven, key: str) -> object:
@@ -154,7 +154,7 @@ async def test_the_command_with_a_namespace_leaves_the_backup_to_the_plan(cluste
 async def test_the_command_without_a_local_backup_says_how_to_get_one() -> None:
     async with driven() as it:
         await it.press("colon", *"recover", "enter")
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert ":backups" in it.text
 
 
@@ -219,14 +219,14 @@ async def test_two_backups_give_the_difference_of_an_object(cluster: ObjectClust
 
 def test_a_changed_key_of_a_route_is_shown_as_changed_and_stays_masked() -> None:
     before, after = (
-        Version("x", {"kind": "Route", "spec": {"tls": {"key": key}}}) for key in ("k-one", "k-two")
+        ObjectVersion("x", {"kind": "Route", "spec": {"tls": {"key": key}}}) for key in ("k-one", "k-two")
     )
-    text = describe_difference(before, after, revealed=False).whole
+    text = describe_difference(before, after, revealed=False).full_text
     assert "(changed)" in text and "k-" not in text
 
 
 def test_a_huge_object_is_cut_on_the_screen_and_whole_in_the_clipboard() -> None:
-    body = make_object("ConfigMap", THEME, data={"rows": "row\n" * 2 * MOST_LINES})
-    text = describe_object(Version("x", body, unknown=("spec.#99",)), revealed=False)
-    assert len(text.paragraphs) == MOST_LINES and text.whole.count("row\n") == 2 * MOST_LINES
-    assert len(text.notes) == 2 and "spec.#99" in as_text(text.notes[0])
+    body = make_object("ConfigMap", THEME, data={"rows": "row\n" * 2 * MAX_LINES})
+    text = describe_object(ObjectVersion("x", body, unknown_fields=("spec.#99",)), revealed=False)
+    assert len(text.paragraphs) == MAX_LINES and text.full_text.count("row\n") == 2 * MAX_LINES
+    assert len(text.notes) == 2 and "spec.#99" in to_plain_text(text.notes[0])

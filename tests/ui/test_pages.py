@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.problems import Fault
-from etcdtui.ui.members.screen import EVERY
+from etcdtui.model.sources.problems import Fault
+from etcdtui.ui.members.screen import PROBE_INTERVAL
 from tests.ui import fakes
 from tests.ui.driving import driven
 
@@ -27,8 +27,8 @@ async def test_a_covered_member_page_asks_no_host() -> None:
         page = it.app.screen
         await it.until(lambda: "checked 0 s ago" in it.text)
         await it.press("question_mark")
-        it.time[0] += 2 * EVERY
-        page._tick()  # type: ignore[attr-defined]
+        it.time[0] += 2 * PROBE_INTERVAL
+        page._refresh_diagnosis()  # type: ignore[attr-defined]
         assert it.cluster.calls.count("examine a3") == 1
         await it.press("escape")
         await it.until(lambda: it.cluster.calls.count("examine a3") == 2)
@@ -54,10 +54,10 @@ async def test_a_page_with_paused_numbers_says_so() -> None:
 async def test_a_finding_that_is_over_says_so() -> None:
     async with driven(fakes.by_etcdctl()) as it:
         finding = next(f for f in it.app.state.findings if f.member_id is None)  # type: ignore[union-attr]
-        it.app.dashboard.findings.point_at(finding.key)
+        it.app.dashboard.findings.move_cursor_to(finding.key)
         await it.press("4", "enter")
         assert it.screen_name == "DocumentScreen" and "no longer true" not in it.text
-        it.app.findings = lambda view, health: ()
+        it.app.collect_findings = lambda view, health: ()
         await it.look(fakes.healthy())
         assert "no longer true" in it.text.splitlines()[0]
 
@@ -85,7 +85,7 @@ async def test_a_click_on_the_header_of_a_table_selects_no_row() -> None:
 
 async def test_what_is_to_be_typed_stands_below_however_many_facts() -> None:
     plan = fakes.backup_plan(phrase=True)
-    take = plan.step("take")
+    take = plan.get_step("take")
     facts = tuple((f"Fact {n}", "A long fact that takes more than one line. " * 3) for n in range(8))
     gate = replace(take.gate, facts=facts, command="etcdctl member remove a3")
     steps = tuple(replace(take, gate=gate) if step is take else step for step in plan.steps)
@@ -149,7 +149,7 @@ async def test_the_pane_that_is_read_stays_when_more_goes_wrong() -> None:
 async def test_a_key_that_a_finding_names_works_on_its_page() -> None:
     async with driven() as it:
         finding = next(f for f in it.app.state.findings if f.next_step.startswith("b: "))  # type: ignore[union-attr]
-        it.app.dashboard.findings.point_at(finding.key)
+        it.app.dashboard.findings.move_cursor_to(finding.key)
         await it.press("4", "enter")
         assert it.screen_name == "DocumentScreen"
         await it.press("b")

@@ -6,22 +6,21 @@ from collections.abc import Callable
 
 import pytest
 
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.procedures.backup.plan import BackupRequest
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.member import leadership, maintenance
-from etcdtui.procedures.replace import plan as replacement
-from etcdtui.procedures.states import Choice, GateKind, StepState
-from etcdtui.ui.widgets.item_list import Listing
+from etcdtui.procedures.replace import replace_plan
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.ui.widgets.item_list import ItemList
 from tests.replacing import DEAD, FakeApi, Situation, one_down
 from tests.ui import fakes
 from tests.ui.driving import driven
 from tests.ui.frames import assert_frame
 from tests.unit.model.advice.test_maintenance import good
-from tests.unit.procedures.backup.test_backup_plan import each
-from tests.unit.procedures.backup.test_backup_plan import plan as backup_plan
-from tests.unit.procedures.backup.test_second_node import asked as three_copies
+from tests.unit.procedures.backup.test_backup_plan import each, plan
+from tests.unit.procedures.backup.test_second_node import asked
 from tests.unit.procedures.replace.test_replace_five import FIVE, FOUR, Five
 from tests.views import NOW, host
 
@@ -29,21 +28,21 @@ ID = "plan-20260921-101112-ab12"
 
 
 def etcdctl() -> object:
-    return Situation().etcdctl()
+    return Situation().find_etcdctl()
 
 
 def replaced(*, crashing: bool) -> Procedure:
-    world = Situation(one_down(crashing=crashing), FakeApi.openshift())
-    return replacement.plan(world.view(), DEAD, world, procedure_id=ID, now=NOW)
+    context = Situation(one_down(crashing=crashing), FakeApi.openshift())
+    return replace_plan.plan_replacement(context.view(), DEAD, context, procedure_id=ID, now=NOW)
 
 
 PLANS: dict[str, Callable[[], Procedure]] = {
-    "backup": backup_plan,
-    "backup-second-node": lambda: three_copies(
-        BackupRequest(), view=each(lambda n: host(n, reach=Reach.API))
+    "backup": plan,
+    "backup-second-node": lambda: asked(
+        BackupRequest(), view=each(lambda n: host(n, access_method=AccessMethod.API))
     ),
-    "maintenance": lambda: maintenance.plan(good(), 0xA1, etcdctl, procedure_id=ID),  # type: ignore[arg-type]
-    "leadership": lambda: leadership.plan(good(), 0xA2, etcdctl, procedure_id=ID),  # type: ignore[arg-type]
+    "maintenance": lambda: maintenance.plan_maintenance(good(), 0xA1, etcdctl, procedure_id=ID),  # type: ignore[arg-type]
+    "leadership": lambda: leadership.plan_leadership_transfer(good(), 0xA2, etcdctl, procedure_id=ID),  # type: ignore[arg-type]
     "replacement": lambda: replaced(crashing=True),
     "replacement-machine": lambda: replaced(crashing=False),
     "replacement-two": lambda: Five().plan(FOUR, marked=[FOUR, FIVE]),
@@ -71,27 +70,35 @@ async def test_each_step_has_one_line(size: tuple[int, int]) -> None:
         await it.press("b")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         await it.press("enter")
-        await it.emit([StepChanged("remove", StepState.WAITING, "Remove it?", (Choice.GO, Choice.STOP))])
+        await it.emit(
+            [StepChanged("remove", StepState.WAITING, "Remove it?", (UserChoice.PROCEED, UserChoice.STOP))]
+        )
         it.time[0] += 59
         it.app.screen.show_run()  # type: ignore[attr-defined]
         await it.settle()
-        steps = it.app.screen.query_one(Listing)
-        assert len(steps._wrapped) == len(steps.items)
+        steps = it.app.screen.query_one(ItemList)
+        assert len(steps._wrapped_lines) == len(steps.items)
         assert "waiting for you  59 s" in it.text
 
 
 async def test_the_gate_before_a_removal_shows_what_decides_and_the_command_alone() -> None:
-    world = Situation(one_down(crashing=True), FakeApi.openshift())
-    made = replacement.plan(world.view(), DEAD, world, procedure_id=ID, now=NOW)
-    step = made.step("remove")
-    assert step.ask is not None
-    gate = step.ask(world)  # type: ignore[arg-type]
+    context = Situation(one_down(crashing=True), FakeApi.openshift())
+    made = replace_plan.plan_replacement(context.view(), DEAD, context, procedure_id=ID, now=NOW)
+    step = made.get_step("remove")
+    assert step.make_gate is not None
+    gate = step.make_gate(context)  # type: ignore[arg-type]
     assert gate.kind is GateKind.PHRASE and gate.phrase == "masternode3"
     async with driven(procedures=fakes.FakeProcedures(made)) as it:
         await it.press("b")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         await it.press("enter")
-        await it.emit([StepChanged("remove", StepState.WAITING, gate.prompt, (Choice.GO, Choice.STOP), gate)])
+        await it.emit(
+            [
+                StepChanged(
+                    "remove", StepState.WAITING, gate.prompt, (UserChoice.PROCEED, UserChoice.STOP), gate
+                )
+            ]
+        )
         assert_frame(it.app, "gate-remove-80x24")
         assert "$ etcdctl member remove a3" in it.text
         await it.press("tab", "d")

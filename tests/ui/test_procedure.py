@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.ui.widgets.item_list import Listing
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.ui.widgets.item_list import ItemList
 from tests.ui import fakes
 from tests.ui.driving import Driven, driven
 
@@ -41,7 +41,7 @@ async def test_the_plan_is_shown_and_nothing_runs() -> None:
         await opened(it)
         assert "masternode2 (follower)" in it.text and "nothing has run" in it.text
         await it.press("j", "d")
-        assert it.screen_name == "DetailsScreen"
+        assert it.screen_name == "StepDetailsScreen"
         assert "sudo -n /usr/local/bin/cluster-backup.sh /home/core/assets/backup" in it.text
         assert "saves the snapshot and the static pod resources" in it.text
         await it.press("escape", "escape")
@@ -66,7 +66,7 @@ async def test_a_confirmation_is_not_passed_by_the_same_keystroke() -> None:
         assert answers(it) == []
         it.time[0] += 1
         await it.press("enter")
-        assert answers(it) == [UserAnswer(Choice.GO, "", "take")]
+        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "", "take")]
         await it.press("enter")
         assert len(answers(it)) == 1, "one answer for one question"
 
@@ -81,7 +81,7 @@ async def test_a_wrong_phrase_is_never_sent() -> None:
         # What was wrong is read once more, and what is typed next takes its place.
         assert it.app.screen.query_one("#typed").value == "Prod"  # type: ignore[attr-defined]
         await it.press(*"prod", "enter")
-        assert answers(it) == [UserAnswer(Choice.GO, "prod", "take")]
+        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
 async def test_what_is_to_be_typed_is_told_where_the_question_is_too_long_for_its_lines() -> None:
@@ -89,7 +89,7 @@ async def test_what_is_to_be_typed_is_told_where_the_question_is_too_long_for_it
         await opened(it)
         await it.press("enter")
         long = "A sentence that goes on and on. " * 15 + "Type prod to remove it."
-        asked = StepChanged("take", StepState.WAITING, long, (Choice.GO, Choice.STOP))
+        asked = StepChanged("take", StepState.WAITING, long, (UserChoice.PROCEED, UserChoice.STOP))
         await it.emit([*fakes.to_the_gate()[:-1], asked])
         assert it.app.screen.query_one("#typed").placeholder == "type prod here"  # type: ignore[attr-defined]
 
@@ -109,7 +109,7 @@ async def test_a_name_that_is_typed_fast_is_not_dropped() -> None:
         await it.press("enter")
         await it.emit(fakes.to_the_gate())
         await it.press(*"prod", "enter")
-        assert answers(it) == [UserAnswer(Choice.GO, "prod", "take")]
+        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
 def typed(it: Driven) -> str:
@@ -141,7 +141,7 @@ async def test_letters_typed_while_the_checks_run_stay_and_confirm_nothing_befor
         assert "have just ended" in it.text
         it.time[0] += 1
         await it.press("enter")
-        assert answers(it) == [UserAnswer(Choice.GO, "prod", "take")]
+        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
 async def test_what_was_typed_for_a_step_that_is_refused_is_not_there_when_it_asks_again() -> None:
@@ -150,7 +150,7 @@ async def test_what_was_typed_for_a_step_that_is_refused_is_not_there_when_it_as
         await it.press("enter")
         await it.emit(checked())
         await it.press(*"prod")
-        ways = (Choice.RETRY, Choice.STOP)
+        ways = (UserChoice.RETRY, UserChoice.STOP)
         await it.emit([StepChanged("take", StepState.FAILED, "masternode3 is down.", ways)])
         assert typed(it) == "nothing is asked for"
         await it.emit(fakes.to_the_gate()[2:])
@@ -159,7 +159,7 @@ async def test_what_was_typed_for_a_step_that_is_refused_is_not_there_when_it_as
 
 async def test_what_will_be_confirmed_is_told_while_the_checks_run_and_enter_says_that_they_do() -> None:
     plan = fakes.backup_plan()
-    take = plan.step("take")
+    take = plan.get_step("take")
     optional = replace(take, gate=replace(take.gate, optional=True, prompt="Take it now?"))
     steps = tuple(optional if step is take else step for step in plan.steps)
     for key in ("enter", "n"):
@@ -171,7 +171,13 @@ async def test_what_will_be_confirmed_is_told_while_the_checks_run_and_enter_say
             await it.press(key)
             assert "still running: nothing has been confirmed" in it.text
             it.time[0] += 1
-            await it.emit([StepChanged("take", StepState.WAITING, "", (Choice.GO, Choice.NO, Choice.STOP))])
+            await it.emit(
+                [
+                    StepChanged(
+                        "take", StepState.WAITING, "", (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
+                    )
+                ]
+            )
             it.time[0] += 1
             await it.press("r")
             assert answers(it) == []
@@ -179,8 +185,8 @@ async def test_what_will_be_confirmed_is_told_while_the_checks_run_and_enter_say
 
 async def test_nothing_is_asked_ahead_where_the_question_depends_on_the_checks() -> None:
     plan = fakes.backup_plan(phrase=True)
-    take = plan.step("take")
-    asks = replace(take, ask=lambda world: take.gate)
+    take = plan.get_step("take")
+    asks = replace(take, make_gate=lambda context: take.gate)
     steps = tuple(asks if step is take else step for step in plan.steps)
     async with driven(procedures=fakes.FakeProcedures(replace(plan, steps=steps))) as it:
         await opened(it)
@@ -216,7 +222,7 @@ async def test_a_space_that_nobody_sees_makes_no_phrase_wrong() -> None:
     async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
         await at_the_gate(it)
         await it.press("space", *"prod", "space", "enter")
-        assert answers(it) == [UserAnswer(Choice.GO, "prod", "take")]
+        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
 async def test_the_step_that_asks_stays_in_sight_where_its_question_takes_lines_from_the_list() -> None:
@@ -226,15 +232,17 @@ async def test_the_step_that_asks_stays_in_sight_where_its_question_takes_lines_
     async with driven(size=(80, 24), procedures=fakes.FakeProcedures(plan)) as it:
         await opened(it)
         await it.press("enter")
-        steps = it.app.screen.query_one(Listing)
+        steps = it.app.screen.query_one(ItemList)
         before = steps.size.height
-        steps.point_at(steps.items[-1].key)
+        steps.move_cursor_to(steps.items[-1].key)
         await it.press()
         await it.emit(fakes.to_the_gate())
         await it.press()
         assert steps.size.height < before
         rows = [
-            row for row, (number, _) in enumerate(steps._wrapped) if steps._place_of[number] == steps.cursor
+            row
+            for row, (number, _) in enumerate(steps._wrapped_lines)
+            if steps._item_indexes[number] == steps.cursor
         ]
         top = steps.scroll_offset.y
         assert top <= rows[0] and rows[-1] < top + steps.size.height
@@ -260,13 +268,13 @@ async def test_a_step_before_which_it_was_stopped_is_not_shown_at_work() -> None
     async with driven() as it:
         await at_the_gate(it)
         await it.press("s")
-        assert answers(it) == [UserAnswer(Choice.STOP, "", "take")]
+        assert answers(it) == [UserAnswer(UserChoice.STOP, "", "take")]
         await it.emit([Finished(Ending.STOPPED, "Stopped before “Take the backup”.")])
         assert "not run" in it.text and "●" not in it.text
 
 
 async def test_retry_wait_and_stop() -> None:
-    for key, choice in (("r", Choice.RETRY), ("w", Choice.WAIT), ("s", Choice.STOP)):
+    for key, choice in (("r", UserChoice.RETRY), ("w", UserChoice.WAIT), ("s", UserChoice.STOP)):
         async with driven() as it:
             await stuck(it)
             await it.press(key)
@@ -292,8 +300,8 @@ async def test_nobody_is_told_to_wait_for_his_own_procedure() -> None:
     """It may wait for him; its lock is on the hosts."""
     async with driven() as it:
         run = fakes.backup_plan().id
-        it.app.findings = lambda view, health: (
-            Finding(Code.LOCK_HELD, f"lock-{run}", Severity.ADVICE, "Running: it."),
+        it.app.collect_findings = lambda view, health: (
+            Finding(FindingCode.LOCK_HELD, f"lock-{run}", Severity.ADVICE, "Running: it."),
         )
         await it.look(fakes.healthy())
         assert "Running: it." in it.text
@@ -323,14 +331,14 @@ async def test_skipping_needs_a_reason() -> None:
         assert answers(it) == []
         assert "A reason is needed" in it.text
         await it.press("escape", "x", *"seen by eye", "enter")
-        assert answers(it) == [UserAnswer(Choice.SKIP, "seen by eye", "verify")]
+        assert answers(it) == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
 
 
 async def test_breaking_the_lock_of_another_needs_a_reason() -> None:
     async with driven() as it:
         await at_the_gate(it)
         said = "john@desk began “Replace m2” on prod 9 min ago; last sign of life 6 min ago."
-        ways = (Choice.BREAK, Choice.RETRY, Choice.STOP)
+        ways = (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
         await it.emit([StepChanged("take", StepState.FAILED, said, ways)])
         it.time[0] += 2
         assert "last sign of life 6 min ago" in it.text and "Break the lock" in it.text
@@ -338,7 +346,7 @@ async def test_breaking_the_lock_of_another_needs_a_reason() -> None:
         assert "Why is this lock broken?" in it.text
         assert answers(it) == []
         await it.press(*"his laptop died", "enter")
-        assert answers(it) == [UserAnswer(Choice.BREAK, "his laptop died", "take")]
+        assert answers(it) == [UserAnswer(UserChoice.BREAK_LOCK, "his laptop died", "take")]
 
 
 async def test_choices_that_are_not_offered_do_nothing() -> None:
@@ -354,7 +362,7 @@ async def test_cancelling_asks_with_the_steps_sentence() -> None:
         await at_the_gate(it)
         await it.emit(fakes.at_work())
         await it.press("c")
-        assert it.screen_name == "AskScreen"
+        assert it.screen_name == "QuestionScreen"
         assert "Stops the script on masternode2" in it.text
         await it.press("enter")
         assert it.screen_name == "ProcedureScreen"
@@ -409,7 +417,7 @@ async def test_leaving_while_it_runs_asks() -> None:
     async with driven() as it:
         await at_the_gate(it)
         await it.press("escape", "q")
-        assert it.screen_name == "AskScreen"
+        assert it.screen_name == "QuestionScreen"
         await it.press("enter")
         assert it.app.is_running
         await it.press("ctrl+q", "l")
@@ -437,7 +445,7 @@ async def test_a_failed_end_stays_to_be_read() -> None:
 async def test_an_interrupted_run_is_asked_about() -> None:
     procedures = fakes.FakeProcedures(earlier=[fakes.FakeInterrupted()])
     async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "interrupted 14 min ago at step 2 of 3" in it.text
         assert "What is true now" in it.text
         await it.press("r")
@@ -455,7 +463,7 @@ async def test_what_was_done_before_it_was_interrupted_is_shown_as_done_before_i
     plan = fakes.backup_plan(phrase=True)  # asked for by the step that is done
     procedures = fakes.FakeProcedures(plan, earlier=[fakes.FakeInterrupted()], past=done)
     async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         await it.press("r")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         assert "✓  1" in it.text and "✓  2" in it.text and "✓  3" not in it.text
@@ -464,15 +472,17 @@ async def test_what_was_done_before_it_was_interrupted_is_shown_as_done_before_i
 
 
 async def test_what_was_known_when_it_was_interrupted_is_not_called_true_now() -> None:
-    earlier = fakes.FakeInterrupted(truth="The last thing known: etcd has no quorum.", recorded=True)
+    earlier = fakes.FakeInterrupted(
+        current_state="The last thing known: etcd has no quorum.", state_from_record=True
+    )
     async with driven(procedures=fakes.FakeProcedures(earlier=[earlier])) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "The last thing known: etcd has no quorum." in it.text and "true now" not in it.text
 
 
 async def test_an_interrupted_run_can_be_left_alone() -> None:
     async with driven(procedures=fakes.FakeProcedures(earlier=[fakes.FakeInterrupted()])) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         await it.press("escape")
         assert it.screen_name == "DashboardScreen"
 
@@ -480,12 +490,12 @@ async def test_an_interrupted_run_can_be_left_alone() -> None:
 async def test_abandoning_needs_a_reason() -> None:
     procedures = fakes.FakeProcedures(earlier=[fakes.FakeInterrupted()])
     async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         await it.press("a")
         await it.press("enter")
         assert it.screen_name == "ReasonScreen" and "A reason is needed" in it.text
         await it.press("escape")
-        assert it.screen_name == "AskScreen", "asked again: nothing was decided"
+        assert it.screen_name == "QuestionScreen", "asked again: nothing was decided"
         await it.press("a", *"done by hand", "enter")
         await it.until(lambda: procedures.abandoned)
         assert procedures.abandoned[0][1] == "done by hand"
@@ -540,7 +550,7 @@ async def test_what_is_to_be_typed_is_never_cut_off() -> None:
             "One at a time: masternode5 only after it. It cannot be undone: masternode4 comes back only as "
             "a new member. You can stop here."
         )
-        await it.emit([StepChanged("take", StepState.WAITING, long, (Choice.GO, Choice.STOP))])
+        await it.emit([StepChanged("take", StepState.WAITING, long, (UserChoice.PROCEED, UserChoice.STOP))])
         assert "You can stop here." in it.text and "Type prod and press enter" in it.text
 
 
@@ -553,11 +563,11 @@ async def test_a_failure_that_can_be_gone_on_with_says_so_and_a_lone_enter_is_en
             "next, then missing manifests are put back. Or stop here, and :undo puts everything back. "
             "cluster-restore.sh on masternode1 ended with exit code 1."
         )
-        await it.emit([StepChanged("take", StepState.FAILED, said, (Choice.GO, Choice.STOP))])
+        await it.emit([StepChanged("take", StepState.FAILED, said, (UserChoice.PROCEED, UserChoice.STOP))])
         it.time[0] += 2
         assert "is checked next" in it.text and "Retry" not in it.text
         await it.press("enter")
-        assert answers(it) == [UserAnswer(Choice.GO, "", "take")]
+        assert answers(it) == [UserAnswer(UserChoice.PROCEED, "", "take")]
 
 
 async def test_the_command_of_a_step_is_copied() -> None:
@@ -570,7 +580,7 @@ async def test_the_command_of_a_step_is_copied() -> None:
 async def test_what_stopping_does_is_read_to_its_end() -> None:
     plan = fakes.backup_plan()
     long = "The way back: sudo mv " + "/etc/kubernetes/a-long-name " * 6 + "/the-end"
-    plan = replace(plan, steps=tuple(replace(step, cancel=long) for step in plan.steps))
+    plan = replace(plan, steps=tuple(replace(step, cancel_note=long) for step in plan.steps))
     async with driven(procedures=fakes.FakeProcedures(plan)) as it:
         await at_the_gate(it)
         await it.emit(fakes.at_work())
@@ -586,7 +596,7 @@ OPERATOR_REPORT = (
     "out of the 3 required by the HAScalingStrategy, so the quorum guard is still blocking the next revision."
 )
 LONG_QUESTION = f"After 10 min the result is still missing: {OPERATOR_REPORT} {'Read its log. ' * 15}".strip()
-ALL_CHOICES = (Choice.WAIT, Choice.RETRY, Choice.SKIP, Choice.STOP)
+ALL_CHOICES = (UserChoice.WAIT, UserChoice.RETRY, UserChoice.SKIP, UserChoice.STOP)
 
 
 @pytest.mark.parametrize(

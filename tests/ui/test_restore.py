@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
-from etcdtui.model.advice.surviving_data import Position, Survivor
+from etcdtui.model.advice.surviving_data import DataPosition, Survivor
 from etcdtui.model.backups.locations import Location, LocationKind
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import Finished
-from etcdtui.procedures.journal.reader import RunRecord, Who
-from etcdtui.procedures.replace.plan import ReplaceRequest
+from etcdtui.procedures.journal.reader import OperatorProcess, RunRecord
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.survey import Survey
@@ -50,7 +50,7 @@ def no_quorum() -> Survey:
 
 def _found() -> tuple[Survivor, ...]:
     one, two, _ = survivors(900, 850, 1, running=frozenset({1}))
-    return one, two, Survivor("masternode3", "masternode3", trouble="masternode3 does not answer.")
+    return one, two, Survivor("masternode3", "masternode3", error="masternode3 does not answer.")
 
 
 def healthy() -> Survey:
@@ -110,10 +110,10 @@ async def test_a_wide_screen_shows_beside_the_list_what_is_known_of_the_backup()
 async def test_while_it_looks_it_says_how_far_it_is_and_can_be_left() -> None:
     hang = threading.Event()
     seen = [
-        SurveyProgress("", "The backups of all places are listed.", over=True),
+        SurveyProgress("", "The backups of all places are listed.", finished=True),
         SurveyProgress("masternode1", "Its data is at revision 900."),
         SurveyProgress(
-            "masternode2", "masternode2 does not answer: no route to host.", over=True, trouble=True
+            "masternode2", "masternode2 does not answer: no route to host.", finished=True, failed=True
         ),
     ]
     procedures = fakes.FakeProcedures(found=no_quorum(), seen=seen, hang=hang)
@@ -122,7 +122,7 @@ async def test_while_it_looks_it_says_how_far_it_is_and_can_be_left() -> None:
         await it.until(lambda: "revision 900" in it.text)
         assert_frame(it.app, "restore-looking-80x24")
         await it.press("enter", "r", "y")
-        assert it.screen_name == "RestoreScreen" and len(procedures.asked) == 1, (
+        assert it.screen_name == "RestoreAdviceScreen" and len(procedures.asked) == 1, (
             "there is nothing to go on with"
         )
         await it.press("escape")
@@ -160,7 +160,7 @@ async def test_a_look_that_fails_is_told_in_place_and_can_be_tried_again() -> No
     async with driven(procedures=procedures) as it:
         await it.press("R")
         await it.until(lambda: "No host answers." in it.text)
-        assert "Look at the network." in it.text and it.screen_name == "RestoreScreen"
+        assert "Look at the network." in it.text and it.screen_name == "RestoreAdviceScreen"
         procedures.found = no_quorum()
         await it.press("r")
         await it.until(lambda: "you lose" in it.text or "No backup" in it.text)
@@ -200,7 +200,7 @@ async def test_what_else_would_do_is_opened_by_its_key() -> None:
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         assert procedures.asked[-1] == ReplaceRequest(0xA3, (0xA3,))
         await it.press("escape")
-        assert it.screen_name == "RestoreScreen"
+        assert it.screen_name == "RestoreAdviceScreen"
 
 
 async def test_a_stopped_member_whose_data_is_there_is_looked_at() -> None:
@@ -217,7 +217,7 @@ async def test_a_quorum_restore_is_planned_by_its_key_where_the_host_has_the_scr
         await advised(it)
         assert "Q Quorum" not in it.text.splitlines()[-1], "no host has quorum-restore.sh"
         await it.press("Q")
-        assert it.screen_name == "RestoreScreen"
+        assert it.screen_name == "RestoreAdviceScreen"
         it.procedures.found = test_restore_quorum.seen(900, 950, 900)
         await it.press("r")
         await it.until(lambda: "Q Quorum" in it.text.splitlines()[-1])
@@ -278,7 +278,7 @@ async def test_a_backup_is_compared_with_the_cluster_and_its_details_are_a_key_a
         await it.press("escape")
         assert it.screen_name == "RestoreBackupScreen"
         await it.press("G", "c")
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert "is not on this machine" in it.text
 
 
@@ -316,7 +316,7 @@ async def test_a_refused_plan_is_told_and_one_can_choose_otherwise() -> None:
 async def test_escape_goes_one_step_back_and_changes_nothing() -> None:
     async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
         await planned(it)
-        for name in ("RestoreHostScreen", "RestoreBackupScreen", "RestoreScreen", "DashboardScreen"):
+        for name in ("RestoreHostScreen", "RestoreBackupScreen", "RestoreAdviceScreen", "DashboardScreen"):
             await it.press("escape")
             assert it.screen_name == name
         assert it.procedures.ran == []
@@ -390,7 +390,7 @@ async def test_it_is_gone_in_read_only_mode() -> None:
         assert it.screen_name == "DashboardScreen" and "read-only" in it.text
         for command in ("restore", "putback"):
             await it.press("colon", *command, "enter")
-            assert it.screen_name == "Notice"
+            assert it.screen_name == "ErrorScreen"
             await it.press("escape")
         assert it.procedures.asked == []
 
@@ -398,7 +398,7 @@ async def test_it_is_gone_in_read_only_mode() -> None:
 async def test_the_command_opens_the_same_page() -> None:
     async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
         await it.press("colon", *"restore", "enter")
-        await it.until(lambda: it.screen_name == "RestoreScreen")
+        await it.until(lambda: it.screen_name == "RestoreAdviceScreen")
 
 
 async def test_the_command_leads_back_to_the_open_page() -> None:
@@ -419,13 +419,13 @@ async def test_foreign_text_is_text_on_every_page() -> None:
         hosts=tuple(replace(h, name=f"{bad}{n}", node=bad) for n, h in enumerate(base.view.hosts)),
     )
     found = tuple(
-        Survivor(f"{bad}{n}", f"{bad}{n}", n == 1, Position(1000, 900 - n, 7), views.NOW - 30, trouble=bad)
+        Survivor(f"{bad}{n}", f"{bad}{n}", n == 1, DataPosition(1000, 900 - n, 7), views.NOW - 30, error=bad)
         for n in range(3)
     )
     reports = {f"{bad}{n}": one for n, one in enumerate(base.reports.values())}
-    nasty = Survey(view, (*found, Survivor(bad, "nowhere", trouble=bad)), reports)
+    nasty = Survey(view, (*found, Survivor(bad, "nowhere", error=bad)), reports)
     procedures = fakes.FakeProcedures(
-        found=nasty, seen=[SurveyProgress(bad, bad), SurveyProgress(f"{bad}1", bad, trouble=True)], begun=bad
+        found=nasty, seen=[SurveyProgress(bad, bad), SurveyProgress(f"{bad}1", bad, failed=True)], begun=bad
     )
     async with driven(procedures=procedures) as it:
         await advised(it)
@@ -445,14 +445,16 @@ async def test_foreign_text_is_text_on_every_page() -> None:
 
 
 def run(folder: Path, *, ending: str = "", abandoned: bool = False) -> RunRecord:
-    from etcdtui.procedures.journal.reader import Entry
+    from etcdtui.procedures.journal.reader import JournalEntry
 
     entries = []
     if ending:
-        entries.append(Entry("restore-1", views.NOW, "finished", "", {"ending": ending, "sentence": "So."}))
+        entries.append(
+            JournalEntry("restore-1", views.NOW, "finished", "", {"ending": ending, "sentence": "So."})
+        )
     if abandoned:
-        entries.append(Entry("restore-1", views.NOW, "abandoned", "", {"reason": "Wrong one."}))
-    who = Who("kim", "elsewhere", 1, "")
+        entries.append(JournalEntry("restore-1", views.NOW, "abandoned", "", {"reason": "Wrong one."}))
+    who = OperatorProcess("kim", "elsewhere", 1, "")
     return RunRecord(
         *("restore-1", "restore", "prod", "Restore prod", {}, (), views.NOW - 60, who, "1", tuple(entries)),
         folder / "restore-1.jsonl",
@@ -474,12 +476,12 @@ async def test_an_unfinished_restore_is_put_back_only_after_it_was_said_that_it_
     procedures = fakes.FakeProcedures(put_back=run(tmp_path, ending="stopped"), changed=changed)
     async with driven(procedures=procedures) as it:
         await it.press("colon", *"putback", "enter")
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "it is abandoned" in it.text and "The data was moved." in it.text
         await it.press("l")
         assert procedures.asked == ["what to put back"]
         await it.press("colon", *"putback", "enter")
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         it.time[0] += 2
         await it.press("p")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
@@ -508,10 +510,10 @@ async def test_the_journal_offers_it_on_a_restore_alone(tmp_path: Path) -> None:
 
 
 async def test_an_interrupted_restore_can_be_put_back_from_its_question(tmp_path: Path) -> None:
-    earlier = fakes.FakeInterrupted("A restore was interrupted.", id="restore-1", puts_back=True)
+    earlier = fakes.FakeInterrupted("A restore was interrupted.", id="restore-1", can_undo=True)
     procedures = fakes.FakeProcedures(earlier=[earlier], put_back=run(tmp_path, ending="stopped"))
     async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "Put all back" in it.text and "r" in it.text
         it.time[0] += 2
         await it.press("p")

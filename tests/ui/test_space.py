@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from etcdtui.errors import Unreachable
-from etcdtui.model.space import Group, KeySize, Space
+from etcdtui.model.cluster.database_usage import KeyGroup, KeySize, SpaceUsage
 from tests.ui.driving import driven
 
-SPACE = Space(9000, 8000, (Group("[b]reports", "blue", 3, 5000, 1000),), (KeySize("/a/\x1b[2Jb", 4000),))
+SPACE = SpaceUsage(
+    9000, 8000, (KeyGroup("[b]reports", "blue", 3, 5000, 1000),), (KeySize("/a/\x1b[2Jb", 4000),)
+)
 
 
 async def test_space_shows_a_failure_and_measures_again_on_request() -> None:

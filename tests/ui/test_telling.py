@@ -11,13 +11,13 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.model.cluster.key_hashes import HashAnswer, compare
-from etcdtui.model.cluster.platform import Condition
+from etcdtui.model.cluster.key_hashes import HashResponse, compare_key_hashes
+from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.interruptions import UnclearRun
-from etcdtui.procedures.journal.reader import RunRecord, read
+from etcdtui.procedures.journal.reader import RunRecord, read_record
 from etcdtui.procedures.journal.writer import JournalError
-from etcdtui.procedures.replace.guard_debt import GuardReminder, GuardRequest
+from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
 from etcdtui.procedures.states import Ending
 from tests.ui import fakes
 from tests.ui.driving import driven
@@ -42,7 +42,7 @@ def recorded(folder: Path, number: int, title: str, *lines: dict[str, object], a
     }
     path = folder / f"backup-{number}.jsonl"
     path.write_text("".join(json.dumps({"at": at, **line}) + "\n" for line in (header, *lines)))
-    found = read(path)
+    found = read_record(path)
     assert found is not None
     return found
 
@@ -91,7 +91,7 @@ async def test_a_journal_that_cannot_be_read_is_told() -> None:
     procedures = fakes.FakeProcedures(journal=JournalError("The journal /s cannot be read."))
     async with driven(procedures=procedures) as it:
         await it.press("J")
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert "The journal /s cannot be read." in it.text
 
 
@@ -142,19 +142,22 @@ async def test_a_held_picture_holds_no_timeline(tmp_path: Path) -> None:
 async def test_an_incident_that_cannot_be_written_is_told() -> None:
     async with driven() as it:
         await it.press("E")
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         await it.until(lambda: "this machine: full." in it.text)
 
 
 NAMES = ("masternode1", "masternode2", "master [/red] \x1b[2J")
-SAME = compare(18_442_107, [HashAnswer(name, 0xABCDEF01, 18_000_000) for name in NAMES])
-ODD = compare(
+SAME = compare_key_hashes(18_442_107, [HashResponse(name, 0xABCDEF01, 18_000_000) for name in NAMES])
+ODD = compare_key_hashes(
     18_442_107,
-    [HashAnswer(name, 0xABCDEF01 + n // 2, 18_000_000) for n, name in enumerate(NAMES)],
+    [HashResponse(name, 0xABCDEF01 + n // 2, 18_000_000) for n, name in enumerate(NAMES)],
 )
-PARTLY = compare(
+PARTLY = compare_key_hashes(
     7,
-    [HashAnswer("masternode1", 1, -1), HashAnswer("masternode2", trouble="context deadline exceeded [/red]")],
+    [
+        HashResponse("masternode1", 1, -1),
+        HashResponse("masternode2", error="context deadline exceeded [/red]"),
+    ],
     ["masternode3"],
 )
 
@@ -199,7 +202,7 @@ DEBT = GuardReminder("replace-1", "prod", "Replace masternode3 [/red]", "alice@b
 
 async def test_a_debt_is_told_at_the_start_and_paid() -> None:
     async with driven(procedures=fakes.FakeProcedures(owed=[DEBT])) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert_frame(it.app, "debt-80x24")
         it.time[0] += 2
         await it.press("p")
@@ -210,13 +213,13 @@ async def test_a_debt_is_told_at_the_start_and_paid() -> None:
 
 async def test_a_debt_put_off_comes_back_by_command() -> None:
     async with driven(procedures=fakes.FakeProcedures(owed=[DEBT])) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         await it.press("escape")
         await it.look(fakes.healthy())
         assert it.screen_name == "DashboardScreen", "asked once, not again and again"
         assert it.procedures.asked == []
         await it.press("colon", *"debts", "enter")
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         it.time[0] += 2
         await it.press("escape")
         it.procedures.owed = []
@@ -227,7 +230,7 @@ async def test_a_debt_put_off_comes_back_by_command() -> None:
 async def test_a_guard_that_somebody_else_turned_off_is_turned_on_by_command() -> None:
     view = fakes.healthy()
     assert view.api.value is not None
-    off = replace(view, api=replace(view.api, value=replace(view.api.value, guard_off=True)))
+    off = replace(view, api=replace(view.api, value=replace(view.api.value, quorum_guard_off=True)))
     async with driven(cluster=fakes.FakeCluster(off)) as it:
         await it.look(off)
         assert it.screen_name == "DashboardScreen", "asked by command alone: somebody may be at work"
@@ -237,13 +240,13 @@ async def test_a_guard_that_somebody_else_turned_off_is_turned_on_by_command() -
         await it.press("p")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         (asked,) = it.procedures.asked
-        assert isinstance(asked, GuardRequest) and not asked.debt.run
+        assert isinstance(asked, GuardRequest) and not asked.reminder.run
 
 
 async def test_a_guard_that_was_turned_on_by_hand_since_is_not_called_off() -> None:
     view = fakes.healthy()
     assert view.api.value is not None
-    told = (Condition("EtcdMembersAvailable", "True"),)
+    told = (OperatorCondition("EtcdMembersAvailable", "True"),)
     view = replace(view, api=replace(view.api, value=replace(view.api.value, conditions=told)))
     async with driven(view, procedures=fakes.FakeProcedures(owed=[DEBT])) as it:
         await it.press("colon", *"debts", "enter")
@@ -254,26 +257,26 @@ async def test_a_guard_that_was_turned_on_by_hand_since_is_not_called_off() -> N
 async def test_one_answer_is_enough_for_all_debts() -> None:
     """There is one guard."""
     async with driven(procedures=fakes.FakeProcedures(owed=[DEBT, replace(DEBT, run="replace-0")])) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "after this one" not in it.text
 
 
 async def test_a_debt_waits_for_the_interrupted_run() -> None:
     procedures = fakes.FakeProcedures(owed=[DEBT], earlier=[fakes.FakeInterrupted()])
     async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "was interrupted" in it.text
         it.time[0] += 2
         await it.press("l")
         await it.look(fakes.healthy())
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "guard" in it.text
 
 
 async def test_a_debt_cannot_be_paid_in_read_only_mode() -> None:
     cluster = fakes.FakeCluster(fakes.healthy(), read_only=True)
     async with driven(cluster=cluster, procedures=fakes.FakeProcedures(owed=[DEBT])) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "opened read-only: the quorum guard cannot" in " ".join(it.text.split())
         assert "Turn on now" not in it.text
         it.time[0] += 2
@@ -287,9 +290,9 @@ async def test_debts_that_cannot_be_read_are_told(monkeypatch: pytest.MonkeyPatc
     def unreadable() -> list[GuardReminder]:
         raise EtcdTuiError("The journal /s cannot be read.")
 
-    monkeypatch.setattr(procedures, "debts", unreadable)
+    monkeypatch.setattr(procedures, "list_guard_reminders", unreadable)
     async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "Notice")
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert "The journal /s cannot be read." in it.text
 
 
@@ -306,17 +309,17 @@ async def test_after_a_run_the_guard_is_asked_about(ending: Ending) -> None:
         assert it.screen_name == "ProcedureScreen", "how it ended is read first"
         await it.press("escape")
         await it.look(fakes.healthy())
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "guard" in it.text
 
 
 async def test_what_was_interrupted_comes_back_by_command() -> None:
     procedures = fakes.FakeProcedures(earlier=[fakes.FakeInterrupted()])
     async with driven(procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         it.time[0] += 2
         await it.press("l", "colon", *"resume", "enter")
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "was interrupted" in it.text
         it.time[0] += 2
         await it.press("l")
@@ -345,9 +348,9 @@ async def test_nothing_is_resumed_in_read_only_mode() -> None:
 @pytest.mark.parametrize("locked", [False, True])
 async def test_in_read_only_mode_an_interrupted_run_offers_only_what_is_possible(locked: bool) -> None:
     cluster = fakes.FakeCluster(fakes.healthy(), read_only=True)
-    procedures = fakes.FakeProcedures(earlier=[fakes.FakeInterrupted(puts_back=True, locked=locked)])
+    procedures = fakes.FakeProcedures(earlier=[fakes.FakeInterrupted(can_undo=True, holds_lock=locked)])
     async with driven(cluster=cluster, procedures=procedures) as it:
-        await it.until(lambda: it.screen_name == "AskScreen")
+        await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "start without --read-only" in " ".join(it.text.replace("│", " ").split())
         assert "Resume" not in it.text and "Put all back" not in it.text
         assert ("Abandon…" in it.text) is not locked

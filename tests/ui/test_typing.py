@@ -7,15 +7,15 @@ from textual import events
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.backups.locations import Backup
-from etcdtui.ui.backups.choose_other import CompareWithScreen
-from etcdtui.ui.dialogs.question import AskScreen, Option
-from etcdtui.ui.widgets.key_debounce import SETTLE
+from etcdtui.ui.backups.compare_dialog import CompareWithScreen
+from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+from etcdtui.ui.widgets.key_debounce import DEBOUNCE_SECONDS
 from tests.ui import fakes
 from tests.ui.driving import Driven, burst, driven
 
 
-def question() -> AskScreen:
-    return AskScreen("Sure?", (), (Option("no", "n", "No"),))
+def question() -> QuestionScreen:
+    return QuestionScreen("Sure?", (), (AnswerOption("no", "n", "No"),))
 
 
 async def opened(it: Driven, screen: object) -> None:
@@ -38,7 +38,7 @@ async def test_an_answer_given_twice_closes_one_question(keys: str) -> None:
 async def test_what_is_closed_twice_closes_nothing_below() -> None:
     """Textual closes the screen on top, and ends the program where none is left to close."""
     async with driven() as it:
-        known: tuple[Backup, ...] = it.app.dashboard.backups._known
+        known: tuple[Backup, ...] = it.app.dashboard.backups._backups
         dialogs = (
             question(),
             CompareWithScreen(known[0], known[1:], "prod"),
@@ -50,7 +50,7 @@ async def test_what_is_closed_twice_closes_nothing_below() -> None:
             dialog.dismiss(None)
             await it.settle()
             assert it.screen_name == "DashboardScreen"
-        it.app.tell(EtcdTuiError("It failed."))
+        it.app.show_error(EtcdTuiError("It failed."))
         await it.until(lambda: "It failed." in it.text)
         burst(it.app, "\r\r")
         await it.settle()
@@ -62,7 +62,7 @@ async def test_a_key_may_come_before_a_question_is_drawn() -> None:
         it.app.push_screen(question())
         burst(it.app, "n")
         await it.settle()
-        assert it.screen_name == "AskScreen", "it was meant for the screen before"
+        assert it.screen_name == "QuestionScreen", "it was meant for the screen before"
         it.time[0] += 1
         await it.press("n")
         assert it.screen_name == "DashboardScreen"
@@ -73,11 +73,11 @@ async def test_typing_that_goes_on_never_starts_a_plan_that_comes_up() -> None:
         await it.press("b")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         for key in ("j", "k", "enter"):
-            it.time[0] += 0.8 * SETTLE
+            it.time[0] += 0.8 * DEBOUNCE_SECONDS
             await it.pilot.press(key)
         await it.settle()
         assert it.procedures.ran == [] and "This plan has just come up" in it.text
-        it.time[0] += 1.1 * SETTLE
+        it.time[0] += 1.1 * DEBOUNCE_SECONDS
         await it.pilot.press("enter")
         await it.until(lambda: it.procedures.ran)
 
@@ -119,16 +119,16 @@ async def test_a_phrase_can_be_pasted_with_its_line_break() -> None:
 
 async def test_a_long_message_is_read_to_its_end() -> None:
     async with driven() as it:
-        it.app.tell(EtcdTuiError("A sentence of an error that goes on. " * 45 + "The end."))
-        await it.until(lambda: it.screen_name == "Notice")
+        it.app.show_error(EtcdTuiError("A sentence of an error that goes on. " * 45 + "The end."))
+        await it.until(lambda: it.screen_name == "ErrorScreen")
         assert "The end." not in it.text and "Close" in it.text
         await it.press(*["pagedown"] * 4)
         assert "The end." in it.text
 
 
 async def test_a_small_screen_shows_every_answer_of_a_long_question() -> None:
-    answers = [Option(key, key, f"Answer of some length {key}") for key in "abcd"]
+    answers = [AnswerOption(key, key, f"Answer of some length {key}") for key in "abcd"]
     async with driven(size=(60, 20)) as it:
-        it.app.push_screen(AskScreen("Sure?", ["A sentence. " * 60], answers))
-        await it.until(lambda: it.screen_name == "AskScreen")
-        await it.until(lambda: all(answer.words in it.text for answer in answers))
+        it.app.push_screen(QuestionScreen("Sure?", ["A sentence. " * 60], answers))
+        await it.until(lambda: it.screen_name == "QuestionScreen")
+        await it.until(lambda: all(answer.label in it.text for answer in answers))

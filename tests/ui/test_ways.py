@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
-from etcdtui.ui.dashboard.latency import render
-from etcdtui.ui.members.details import latency_document, member_document
-from etcdtui.ui.rendering.styled_text import as_text
-from etcdtui.ui.rendering.symbols import asked_through
+from etcdtui.model.sources.readings import Reading
+from etcdtui.ui.dashboard.latency import render_latency_table
+from etcdtui.ui.members.details import make_latency_document, make_member_document
+from etcdtui.ui.rendering.styled_text import to_plain_text
+from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
 from tests.ui import fakes
 from tests.ui.driving import driven
@@ -28,20 +28,20 @@ from tests.ui.driving import driven
 )
 def test_who_is_asked_and_how(places: tuple[int, ...], words: str) -> None:
     view = fakes.by_etcdctl(places)
-    assert asked_through(view) == words
-    assert asked_through(replace(view, speaking="")) == ""
+    assert describe_query_host(view) == words
+    assert describe_query_host(replace(view, query_host="")) == ""
 
 
 def test_a_shared_domain_is_left_out() -> None:
     view = fakes.healthy([f"master-{n}.ocp4.example.com" for n in range(3)])
-    assert asked_through(view) == "asked through master-0"
+    assert describe_query_host(view) == "asked through master-0"
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
 async def test_the_dashboard_says_through_whom(size: tuple[int, int]) -> None:
     async with driven(size=size) as it:
         assert "asked through masternode1" in it.text
-        await it.look(replace(fakes.healthy(), speaking="masternode2"))
+        await it.look(replace(fakes.healthy(), query_host="masternode2"))
         assert "asked through masternode2" in it.text
         await it.press("slash", *"node3", "enter")
         assert "1 of 3  asked through masternode2" in it.text, "beside the filter"
@@ -49,29 +49,35 @@ async def test_the_dashboard_says_through_whom(size: tuple[int, int]) -> None:
 
 @pytest.mark.parametrize("width", [45, 76, 140])
 def test_what_etcdctl_took_is_no_latency(width: int) -> None:
-    shown = [as_text(line) for line in render(judge(fakes.by_etcdctl((1,))), width)]
+    shown = [
+        to_plain_text(line)
+        for line in render_latency_table(assess_cluster_health(fakes.by_etcdctl((1,))), width)
+    ]
     mine = next(line for line in shown if line.startswith("masternode2"))
     assert "by etcdctl" in mine
     assert not any(character.isdigit() for character in mine.removeprefix("masternode2"))
     assert any("no latency" in line for line in shown)
-    assert not any("no latency" in as_text(line) for line in render(judge(fakes.healthy()), width))
+    assert not any(
+        "no latency" in to_plain_text(line)
+        for line in render_latency_table(assess_cluster_health(fakes.healthy()), width)
+    )
 
 
 def test_the_time_of_etcdctl_is_told_with_its_label() -> None:
     view = fakes.by_etcdctl()
-    state = ScreenState(view, judge(view))
-    member = member_document(state, 0xA1)
+    state = ScreenState(view, assess_cluster_health(view))
+    member = make_member_document(state, 0xA1)
     assert member is not None
-    for document in (member, latency_document(state)):
-        told = "\n".join(as_text(p.line) for p in document.paragraphs)
+    for document in (member, make_latency_document(state)):
+        told = "\n".join(to_plain_text(p.line) for p in document.paragraphs)
         assert told.count("43.1") == told.count("etcdctl took 43.1 ms, connecting included") > 0
         assert "there is no openssl" in told
 
 
 def _with_word(view: ClusterView, available: int) -> ClusterView:
-    assert view.api.value is not None and view.api.value.word is not None
-    word = replace(view.api.value.word, available=available)
-    return replace(view, api=Reading(replace(view.api.value, word=word), view.now - 3))
+    assert view.api.value is not None and view.api.value.member_report is not None
+    word = replace(view.api.value.member_report, available=available)
+    return replace(view, api=Reading(replace(view.api.value, member_report=word), view.now - 3))
 
 
 @pytest.mark.parametrize(

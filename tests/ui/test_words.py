@@ -10,20 +10,34 @@ from hypothesis import given
 from hypothesis import strategies as st
 from rich.cells import cell_len
 
-from etcdtui.model.cluster.health import Level, MemberState
-from etcdtui.model.cluster.key_hashes import Sameness
+from etcdtui.model.cluster.health import HealthLevel, MemberState
+from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.diagnosis.causes import Advice, Sure
-from etcdtui.model.diagnosis.layers import Outcome
+from etcdtui.model.diagnosis.causes import Confidence, RecommendedAction
+from etcdtui.model.diagnosis.layers import LayerStatus
 from etcdtui.model.findings.finding import Severity
-from etcdtui.procedures.replace.judgement import Standing
+from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.states import Ending, StepState
-from etcdtui.ui.dashboard.layout import arrange
+from etcdtui.ui.dashboard.layout import arrange_panes
 from etcdtui.ui.members import diagnosis_text, key_hashes, marks
-from etcdtui.ui.rendering.ascii import speaks_utf8, to_ascii
-from etcdtui.ui.rendering.latency_bars import spark
-from etcdtui.ui.rendering.styled_text import Role, as_text, fit, spread, width_of, wrap
-from etcdtui.ui.rendering.symbols import ENDING, LEVEL, SEVERITY, STATE, STEP, short_names
+from etcdtui.ui.rendering.ascii import is_utf8, to_ascii
+from etcdtui.ui.rendering.latency_bars import render_sparkline
+from etcdtui.ui.rendering.styled_text import (
+    Role,
+    align_left_and_right,
+    fit_to_width,
+    measure_width,
+    to_plain_text,
+    wrap_line,
+)
+from etcdtui.ui.rendering.symbols import (
+    ENDING_SYMBOLS,
+    LEVEL_SYMBOLS,
+    MEMBER_STATE_SYMBOLS,
+    SEVERITY_SYMBOLS,
+    STEP_SYMBOLS,
+    shorten_host_names,
+)
 
 TEXT = st.text(st.characters(exclude_categories=("Cc", "Cs")), max_size=60)
 
@@ -31,16 +45,16 @@ TEXT = st.text(st.characters(exclude_categories=("Cc", "Cs")), max_size=60)
 @pytest.mark.parametrize(
     ("signs", "values"),
     [
-        (STATE, MemberState),
-        (LEVEL, Level),
-        (SEVERITY, Severity),
-        (STEP, StepState),
-        (ENDING, Ending),
-        (marks._LOOKS, Standing),
-        (key_hashes.LOOKS, Sameness),
-        (diagnosis_text._SIGNS, Outcome),
-        (diagnosis_text._ROLES, Advice),
-        (diagnosis_text._SURE, Sure),
+        (MEMBER_STATE_SYMBOLS, MemberState),
+        (LEVEL_SYMBOLS, HealthLevel),
+        (SEVERITY_SYMBOLS, Severity),
+        (STEP_SYMBOLS, StepState),
+        (ENDING_SYMBOLS, Ending),
+        (marks._STANDING_SYMBOLS, RemovalStatus),
+        (key_hashes.SAMENESS_SYMBOLS, HashVerdict),
+        (diagnosis_text._OUTCOME_SYMBOLS, LayerStatus),
+        (diagnosis_text._ADVICE_ROLES, RecommendedAction),
+        (diagnosis_text._CONFIDENCE_LABELS, Confidence),
     ],
 )
 def test_every_value_has_its_sign(signs: Collection[Enum], values: type[Enum]) -> None:
@@ -50,25 +64,25 @@ def test_every_value_has_its_sign(signs: Collection[Enum], values: type[Enum]) -
 
 @given(TEXT, st.integers(1, 40))
 def test_fit_is_exact(text: str, width: int) -> None:
-    assert cell_len(fit(text, width)) == width
+    assert cell_len(fit_to_width(text, width)) == width
 
 
 @given(TEXT, st.integers(8, 40), st.integers(0, 3))
 def test_wrapping_loses_no_word_and_keeps_the_width(text: str, width: int, indent: int) -> None:
-    lines = wrap(((text, Role.PLAIN),), width, indent)
-    assert all(width_of(line) <= width for line in lines)
-    assert "".join("".join(as_text(line) for line in lines).split()) == "".join(text.split())
+    lines = wrap_line(((text, Role.PLAIN),), width, indent)
+    assert all(measure_width(line) <= width for line in lines)
+    assert "".join("".join(to_plain_text(line) for line in lines).split()) == "".join(text.split())
 
 
 def test_wrapping_hangs() -> None:
     line = (("▲ ", Role.WARN), ("one two three four five", Role.PLAIN))
-    assert [as_text(part) for part in wrap(line, 12, 2)] == ["▲ one two", "  three four", "  five"]
+    assert [to_plain_text(part) for part in wrap_line(line, 12, 2)] == ["▲ one two", "  three four", "  five"]
 
 
 def test_spread_takes_two_lines_where_it_must() -> None:
     left, right = (("left", Role.PLAIN),), (("right", Role.PLAIN),)
-    assert [as_text(line) for line in spread(left, right, 12)] == ["left   right"]
-    assert len(spread(left, right, 9)) == 2
+    assert [to_plain_text(line) for line in align_left_and_right(left, right, 12)] == ["left   right"]
+    assert len(align_left_and_right(left, right, 9)) == 2
 
 
 @given(
@@ -77,30 +91,32 @@ def test_spread_takes_two_lines_where_it_must() -> None:
 def test_members_are_always_there_and_nothing_overflows(
     width: int, height: int, members: int, selected: int
 ) -> None:
-    found = arrange(width, height, members=members, latency=members + 2, selected=selected)
-    assert {1, selected} <= set(found.shown)
+    found = arrange_panes(width, height, member_lines=members, latency_lines=members + 2, selected=selected)
+    assert {1, selected} <= set(found.visible_panes)
     fixed = sum(lines for _, lines in found.heights)
-    assert found.square or height < 16 or fixed + 3 <= height
+    assert found.is_grid or height < 16 or fixed + 3 <= height
 
 
 def test_a_maximised_pane_is_alone() -> None:
-    assert arrange(160, 50, members=3, latency=5, selected=4, grown=3).shown == (3,)
+    assert arrange_panes(160, 50, member_lines=3, latency_lines=5, selected=4, maximised=3).visible_panes == (
+        3,
+    )
 
 
 def test_sparks_have_one_scale_and_gaps() -> None:
     series = LatencySeries((0.0005, 0.002, None, 0.009, 0.5))
-    assert as_text(spark(series, 8)) == "   ▁▂×▄█"
-    assert as_text(spark(series, 2)) == "▄█"
-    assert spark(series, 0) == ()
+    assert to_plain_text(render_sparkline(series, 8)) == "   ▁▂×▄█"
+    assert to_plain_text(render_sparkline(series, 2)) == "▄█"
+    assert render_sparkline(series, 0) == ()
 
 
 def test_shared_domains_are_left_out() -> None:
     names = ["master-0.ocp4.example.com", "master-1.ocp4.example.com"]
-    assert list(short_names(names).values()) == ["master-0", "master-1"]
-    assert short_names(["10.0.0.1", "10.0.0.2"]) == {"10.0.0.1": "10.0.0.1", "10.0.0.2": "10.0.0.2"}
+    assert list(shorten_host_names(names).values()) == ["master-0", "master-1"]
+    assert shorten_host_names(["10.0.0.1", "10.0.0.2"]) == {"10.0.0.1": "10.0.0.1", "10.0.0.2": "10.0.0.2"}
     alike = ["m1.ocp.lab", "m2.ocp.lab (10.0.0.2)", "m2.ocp.lab (10.0.0.3)"]
-    assert list(short_names(alike).values()) == ["m1", "m2 (10.0.0.2)", "m2 (10.0.0.3)"]
-    assert short_names(["a.x", "b.y"]) == {"a.x": "a.x", "b.y": "b.y"}
+    assert list(shorten_host_names(alike).values()) == ["m1", "m2 (10.0.0.2)", "m2 (10.0.0.3)"]
+    assert shorten_host_names(["a.x", "b.y"]) == {"a.x": "a.x", "b.y": "b.y"}
 
 
 @given(TEXT)
@@ -111,6 +127,6 @@ def test_ascii_keeps_every_cell(text: str) -> None:
 
 def test_ascii_signs() -> None:
     assert to_ascii("● healthy ╭─╮ ▁█ 主") == "* healthy +-+ _@ ??"
-    assert speaks_utf8("UTF-8")
-    assert not speaks_utf8("ANSI_X3.4-1968")
-    assert not speaks_utf8(None)
+    assert is_utf8("UTF-8")
+    assert not is_utf8("ANSI_X3.4-1968")
+    assert not is_utf8(None)

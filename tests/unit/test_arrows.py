@@ -84,8 +84,8 @@ AFTER_THE_FIRST_FRAME = (
             "import etcdtui.cli.main, etcdtui.monitoring, etcdtui.procedures.service, etcdtui.ui.app",
             AFTER_THE_FIRST_FRAME,
         ),
-        ("import etcdtui.remote.ssh.runner", ("textual", "rich", "kubernetes")),
-        ("import etcdtui.remote.kubernetes.api", ("textual", "paramiko")),
+        ("import etcdtui.remote.ssh.ssh_runner", ("textual", "rich", "kubernetes")),
+        ("import etcdtui.remote.kubernetes.api_client", ("textual", "paramiko")),
         ("import etcdtui.lab.up", ("textual", "rich", "kubernetes")),
     ],
 )

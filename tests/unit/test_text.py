@@ -14,8 +14,8 @@ from tests.recorded import NASTY
 
 @given(st.text(max_size=600))
 def test_cleaned_text_is_one_harmless_line(foreign: str) -> None:
-    shown = text.clean(foreign)
-    assert len(shown) <= 4 * text.LIMIT
+    shown = text.sanitize(foreign)
+    assert len(shown) <= 4 * text.MAX_TEXT_LENGTH
     for character in shown:
         assert (
             unicodedata.category(character) not in {"Cc", "Cf", "Cs", "Co", "Cn", "Zl", "Zp"}
@@ -26,26 +26,26 @@ def test_cleaned_text_is_one_harmless_line(foreign: str) -> None:
 
 @pytest.mark.parametrize("foreign", NASTY)
 def test_nasty_text(foreign: str) -> None:
-    assert "\x1b" not in text.clean(foreign) and "\n" not in text.clean(foreign)
-    assert all("\r" not in line for line in text.clean_lines(foreign))
+    assert "\x1b" not in text.sanitize(foreign) and "\n" not in text.sanitize(foreign)
+    assert all("\r" not in line for line in text.sanitize_lines(foreign))
 
 
 def test_what_it_says_stays_readable() -> None:
-    assert text.clean("\x1b[31mred\x00") == "\\x1b[31mred\\x00"
-    assert text.clean("a\nb\tc") == "a b c"
-    assert text.clean("[bold]x[/]") == "[bold]x[/]"
-    assert text.clean("ünï 漢字") == "ünï 漢字"
-    assert text.clean("\ud800") == "\ufffd"
-    assert text.clean("master\u200bnode\u202e1") == "masternode1"
+    assert text.sanitize("\x1b[31mred\x00") == "\\x1b[31mred\\x00"
+    assert text.sanitize("a\nb\tc") == "a b c"
+    assert text.sanitize("[bold]x[/]") == "[bold]x[/]"
+    assert text.sanitize("ünï 漢字") == "ünï 漢字"
+    assert text.sanitize("\ud800") == "\ufffd"
+    assert text.sanitize("master\u200bnode\u202e1") == "masternode1"
 
 
 def test_long_text_is_cut() -> None:
-    assert text.clean("x" * 500, 10) == "x" * 9 + "…"
-    assert text.clean("x" * 10, 10) == "x" * 10
+    assert text.sanitize("x" * 500, 10) == "x" * 9 + "…"
+    assert text.sanitize("x" * 10, 10) == "x" * 10
 
 
 def test_lines() -> None:
-    assert text.clean_lines("10%\r50%\r\ndone\n") == ["10%", "50%", "done", ""]
+    assert text.sanitize_lines("10%\r50%\r\ndone\n") == ["10%", "50%", "done", ""]
 
 
 @pytest.mark.parametrize(
@@ -62,14 +62,14 @@ def test_lines() -> None:
     ],
 )
 def test_sizes(count: float | None, shown: str) -> None:
-    assert text.size(count) == shown
+    assert text.format_size(count) == shown
 
 
 @pytest.mark.parametrize(
     ("seconds", "shown"), [(None, "–"), (0.0021, "2.1"), (0.0999, "99.9"), (0.812, "812"), (5.0, "5000")]
 )
 def test_milliseconds(seconds: float | None, shown: str) -> None:
-    assert text.milliseconds(seconds) == shown
+    assert text.format_milliseconds(seconds) == shown
 
 
 @pytest.mark.parametrize(
@@ -87,20 +87,20 @@ def test_milliseconds(seconds: float | None, shown: str) -> None:
     ],
 )
 def test_ages(seconds: float | None, shown: str) -> None:
-    assert text.age(seconds) == shown
+    assert text.format_duration(seconds) == shown
 
 
 def test_words() -> None:
-    assert text.grouped(18442107) == "18,442,107" and text.grouped(None) == "–"
-    assert text.counted(1, "voter") == "1 voter" and text.counted(0, "voter") == "0 voters"
-    assert text.counted(2, "copy", "copies") == "2 copies"
-    assert text.listed([]) == "" and text.listed(["a"]) == "a"
-    assert text.listed(["a", "b", "c"]) == "a, b and c"
+    assert text.format_number(18442107) == "18,442,107" and text.format_number(None) == "–"
+    assert text.format_count(1, "voter") == "1 voter" and text.format_count(0, "voter") == "0 voters"
+    assert text.format_count(2, "copy", "copies") == "2 copies"
+    assert text.join_with_and([]) == "" and text.join_with_and(["a"]) == "a"
+    assert text.join_with_and(["a", "b", "c"]) == "a, b and c"
 
 
 @given(st.floats(min_value=0, max_value=1e18))
 def test_sizes_are_short(count: float) -> None:
-    assert len(text.size(count)) <= 9
+    assert len(text.format_size(count)) <= 9
 
 
 @pytest.mark.parametrize(
@@ -113,5 +113,5 @@ def test_sizes_are_short(count: float) -> None:
     ],
 )
 def test_the_reason_of_an_error_is_fit_for_a_sentence(error: Exception, said: str) -> None:
-    assert " ".join(text.reason(error, "it hung up").split()) == said
-    assert text.reason(EOFError()) == "EOFError", "never nothing"
+    assert " ".join(text.describe_exception(error, "it hung up").split()) == said
+    assert text.describe_exception(EOFError()) == "EOFError", "never nothing"

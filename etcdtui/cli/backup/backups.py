@@ -9,35 +9,35 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.cluster import cluster_config
-from etcdtui.cli.options import UNKNOWN, Commands, Shared
+from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
-    GOOD,
-    NONE,
-    PLACES,
-    SHORT,
-    STORES,
+    EXIT_FAILED,
+    EXIT_OK,
+    EXIT_PARTIAL,
+    LIST_LOCATIONS_TIMEOUT,
+    STORES_GRACE_SECONDS,
     check_names,
-    opened,
+    open_cluster,
     print_refusal,
-    run_to_end,
+    run_to_completion,
 )
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.model.hints import name_command
-from etcdtui.terminal_output import fitted, tell
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
 
 if TYPE_CHECKING:
-    from etcdtui.cli.backup import prometheus
+    from etcdtui.cli.backup import prometheus_metrics
     from etcdtui.config.clusters import ClusterConfig
-    from etcdtui.model.backups.retention import Rule
+    from etcdtui.model.backups.retention import RetentionRule
     from etcdtui.procedures.service import Operations
 
 
-def register(commands: Commands, shared: Shared) -> None:
-    """Add the ``backup``, ``backups`` and ``prune`` commands."""
-    take = commands.add_parser(
+def register(commands: Commands, shared: SharedOptions) -> None:
+    """Add the ``take_backup``, ``list_backups`` and ``prune_backups`` commands."""
+    backup_parser = commands.add_parser(
         "backup",
-        parents=[shared.where, shared.events, shared.metrics, shared.keep],
+        parents=[shared.cluster, shared.events, shared.metrics, shared.keep],
         description="Take an etcd backup, verify it, and copy it to this machine and the configured stores.",
         examples=("etcdtui backup", "etcdtui backup --keep last=7,weekly=4 --yes"),
         codes={
@@ -46,18 +46,20 @@ def register(commands: Commands, shared: Shared) -> None:
             2: "no verified backup was made",
         },
     )
-    take.add_argument(
+    backup_parser.add_argument(
         "--store", action="append", metavar="NAME", help="upload only to this store (can be repeated)"
     )
-    take.add_argument("--host", metavar="NAME", help="take the backup on this host (default: the best one)")
-    take.add_argument(
+    backup_parser.add_argument(
+        "--host", metavar="NAME", help="take the backup on this host (default: the best one)"
+    )
+    backup_parser.add_argument(
         "--second-node", action="store_true", help="also copy the backup to a second control plane node"
     )
-    take.set_defaults(run=_backup)
+    backup_parser.set_defaults(run=_run_backup_command)
 
-    listed = commands.add_parser(
+    list_parser = commands.add_parser(
         "backups",
-        parents=[shared.where, shared.json, shared.metrics],
+        parents=[shared.cluster, shared.json, shared.metrics],
         description="List the backups on the nodes, on this machine and in the configured stores.",
         examples=("etcdtui backups",),
         codes={
@@ -66,11 +68,11 @@ def register(commands: Commands, shared: Shared) -> None:
             3: "unknown, because a location is not responding",
         },
     )
-    listed.set_defaults(run=_backups, error_exit_code=UNKNOWN)
+    list_parser.set_defaults(run=_run_backups_command, error_exit_code=EXIT_UNKNOWN)
 
-    removal = commands.add_parser(
+    prune_parser = commands.add_parser(
         "prune",
-        parents=[shared.where, shared.events, shared.keep],
+        parents=[shared.cluster, shared.events, shared.keep],
         description="Remove old backups according to your retention rules. Without --yes, only list the "
         "backups that would be removed.",
         examples=("etcdtui prune --keep last=7,weekly=4", "etcdtui prune --yes"),
@@ -80,18 +82,20 @@ def register(commands: Commands, shared: Shared) -> None:
             2: "a backup could not be removed, or a location could not be listed",
         },
     )
-    removal.set_defaults(run=_prune)
+    prune_parser.set_defaults(run=_run_prune_command)
 
 
-def _backup(options: argparse.Namespace) -> int:
+def _run_backup_command(options: argparse.Namespace) -> int:
     import time
 
-    from etcdtui.cli.backup import prometheus
+    from etcdtui.cli.backup import prometheus_metrics
 
-    failed = prometheus.failed(vars(options).get("cluster", ""), time.time())
-    with prometheus.MetricsFile(options.metrics_file, failed) as metrics:
-        return backup(
-            _kept_by(cluster_config(options), options.keep),
+    failure_metrics = prometheus_metrics.format_failed_backup_metrics(
+        vars(options).get("cluster", ""), time.time()
+    )
+    with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
+        return take_backup(
+            _override_retention(load_cluster_config(options), options.keep),
             host=options.host,
             stores=options.store,
             second_node=options.second_node,
@@ -102,16 +106,16 @@ def _backup(options: argparse.Namespace) -> int:
         )
 
 
-def _backups(options: argparse.Namespace) -> int:
-    return backups(cluster_config(options), as_json=options.json, metrics=options.metrics_file)
+def _run_backups_command(options: argparse.Namespace) -> int:
+    return list_backups(load_cluster_config(options), as_json=options.json, metrics_path=options.metrics_file)
 
 
-def _prune(options: argparse.Namespace) -> int:
-    chosen = _kept_by(cluster_config(options), options.keep)
-    return prune(chosen, yes=options.yes, as_json=options.json, verbose=options.verbose)
+def _run_prune_command(options: argparse.Namespace) -> int:
+    config = _override_retention(load_cluster_config(options), options.keep)
+    return prune_backups(config, yes=options.yes, as_json=options.json, verbose=options.verbose)
 
 
-def _kept_by(config: ClusterConfig, rule: Rule | None) -> ClusterConfig:
+def _override_retention(config: ClusterConfig, rule: RetentionRule | None) -> ClusterConfig:
     """Return the configuration with ``rule``, if given, applied to this machine and to every location that
     already has a retention rule.
     """
@@ -119,12 +123,12 @@ def _kept_by(config: ClusterConfig, rule: Rule | None) -> ClusterConfig:
 
     if rule is None:
         return config
-    stores = tuple(store if store.keep.empty else replace(store, keep=rule) for store in config.stores)
-    on_hosts = config.backups.keep_on_hosts if config.backups.keep_on_hosts.empty else rule
-    return replace(config, backups=replace(config.backups, keep=rule, keep_on_hosts=on_hosts), stores=stores)
+    stores = tuple(store if store.keep.is_empty else replace(store, keep=rule) for store in config.stores)
+    host_rule = config.backups.keep_on_hosts if config.backups.keep_on_hosts.is_empty else rule
+    return replace(config, backups=replace(config.backups, keep=rule, keep_on_hosts=host_rule), stores=stores)
 
 
-def backup(
+def take_backup(
     config: ClusterConfig,
     *,
     host: str | None,
@@ -133,117 +137,137 @@ def backup(
     yes: bool,
     as_json: bool,
     verbose: bool = False,
-    metrics: prometheus.MetricsFile,
+    metrics: prometheus_metrics.MetricsFile,
 ) -> int:
     """Take a backup and return the exit code.
 
     0: it is verified and stored in every location. 1: it is verified, but a later step failed. 2: there is no
     verified backup.
     """
-    from etcdtui.cli.backup import prometheus
-    from etcdtui.monitoring.readiness import places_listed
-    from etcdtui.procedures.backup.plan import BackupRequest, find_store_problems
+    from etcdtui.cli.backup import prometheus_metrics
+    from etcdtui.monitoring.readiness import are_locations_listed
+    from etcdtui.procedures.backup.backup_plan import BackupRequest, find_store_problems
 
-    configured = [store.name for store in config.stores]
-    check_names("store", stores or (), configured)
-    with opened(config) as (cluster, operations):
-        code = NONE
+    configured_stores = [store.name for store in config.stores]
+    check_names("store", stores or (), configured_stores)
+    with open_cluster(config) as (cluster, operations):
+        exit_code = EXIT_FAILED
         try:
-            _mention(operations)
+            _warn_about_interrupted_runs(operations)
             hosts = [host_state.name for host_state in cluster.view().hosts]
             check_names("host", [host] if host and hosts else (), hosts)
-            for problem in find_store_problems(cluster.wait(places_listed, STORES), stores or configured):
-                tell(f"etcdtui: a store is failing: {problem}", sys.stderr)
+            for problem in find_store_problems(
+                cluster.wait(are_locations_listed, STORES_GRACE_SECONDS), stores or configured_stores
+            ):
+                print_wrapped(f"etcdtui: a store is failing: {problem}", sys.stderr)
             procedure = operations.plan(BackupRequest(host, stores, second_node))
-            code = run_to_end(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
-            if second_node and not procedure.decided.second:
-                code = max(code, SHORT)  # no other node could take the copy
+            exit_code = run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+            if second_node and not procedure.decision.second:
+                exit_code = max(exit_code, EXIT_PARTIAL)  # no other node could take the copy
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)
         finally:  # always, so that the file never keeps the result of an earlier run
             if metrics.path is not None:
-                metrics.write(prometheus.text(cluster.look_at_places(PLACES), success=code == GOOD))
-        return code
+                metrics.write(
+                    prometheus_metrics.format_backup_metrics(
+                        cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT), success=exit_code == EXIT_OK
+                    )
+                )
+        return exit_code
 
 
-def backups(config: ClusterConfig, *, as_json: bool, metrics: Path | None) -> int:
+def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | None) -> int:
     """Print the backups and return the exit code.
 
     0: the last verified backup is recent and off the cluster. 1: it is not. 3: an unreachable location may
     have such a backup.
     """
-    from etcdtui.cli.backup import backups_text as listing
-    from etcdtui.cli.backup import prometheus
+    from etcdtui.cli.backup import backups_text, prometheus_metrics
     from etcdtui.model.backups.locations import LocationKind
-    from etcdtui.model.cluster.backup_inventory import last_proven
+    from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
 
-    with opened(config) as (cluster, _):
-        view = cluster.look_at_places(PLACES)
-        if metrics is not None:
-            prometheus.MetricsFile(metrics, "").write(prometheus.text(view))
+    with open_cluster(config) as (cluster, _):
+        view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
+        if metrics_path is not None:
+            prometheus_metrics.MetricsFile(metrics_path, "").write(
+                prometheus_metrics.format_backup_metrics(view)
+            )
         if as_json:
-            print(json.dumps(listing.as_json(view), indent=2))
+            print(json.dumps(backups_text.backups_to_json(view), indent=2))
         else:
-            header, *lines = listing.table(view)
-            print(fitted(header))
-            for number, line in enumerate(lines):
-                print(fitted(line, column=header.index("WHERE") if number < len(view.known_backups) else 0))
-        last = last_proven(view)
-        good = (
-            last is not None
-            and last.off_cluster
-            and last.taken is not None
-            and view.now - last.taken <= cluster.backup_locations.max_age
+            header, *lines = backups_text.format_backup_table(view)
+            print(wrap_for_terminal(header))
+            for index, line in enumerate(lines):
+                print(
+                    wrap_for_terminal(
+                        line, column=header.index("WHERE") if index < len(view.known_backups) else 0
+                    )
+                )
+        last_verified = find_latest_verified_backup(view)
+        is_protected = (
+            last_verified is not None
+            and last_verified.is_off_cluster
+            and last_verified.taken_at is not None
+            and view.now - last_verified.taken_at <= cluster.backup_locations.max_age
         )
-        could_have = any(place.kind is not LocationKind.HOST for place, _ in listing.silent(view))
-        if good:
-            return GOOD
-        return UNKNOWN if could_have else SHORT
+        may_have_unlisted = any(
+            location.kind is not LocationKind.HOST
+            for location, _ in backups_text.find_unlisted_locations(view)
+        )
+        if is_protected:
+            return EXIT_OK
+        return EXIT_UNKNOWN if may_have_unlisted else EXIT_PARTIAL
 
 
-def prune(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: bool = False) -> int:
+def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: bool = False) -> int:
     """Remove old backups and return the exit code.
 
     0: nothing is left to remove. 1: there are backups to remove, but --yes is missing. 2: a removal failed,
     or a location with a retention rule could not be listed.
     """
-    from etcdtui.cli.backup import backups_text as listing
-    from etcdtui.cli.runs.headless import Console, run
+    from etcdtui.cli.backup import backups_text
+    from etcdtui.cli.runs.headless import Console, run_headless
     from etcdtui.procedures.backup.prune_plan import PruneRequest
-    from etcdtui.procedures.backup.prune_steps import rules_of
+    from etcdtui.procedures.backup.prune_steps import make_rule_lookup
     from etcdtui.procedures.states import Ending
 
-    if all(rule.empty for rule in _rules(config)):
-        sentence = f"{config.name} has no retention rule, so no backups were removed."
-        raise ConfigError(sentence, "Set keep in clusters.toml, or pass --keep.")
-    with opened(config) as (cluster, operations):
-        cluster.look_at_places(PLACES)
+    if all(rule.is_empty for rule in _list_retention_rules(config)):
+        message = f"{config.name} has no retention rule, so no backups were removed."
+        raise ConfigError(message, "Set keep in clusters.toml, or pass --keep.")
+    with open_cluster(config) as (cluster, operations):
+        cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
         try:
             procedure = operations.plan(PruneRequest())
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)
-            return NONE
+            return EXIT_FAILED
         console = Console(procedure, yes=yes, as_json=as_json, verbose=verbose)
-        finished = run(console, operations.run)
-        rule_of = rules_of(cluster.backup_locations)
-        silent = [sentence for place, sentence in listing.silent(cluster.view()) if not rule_of(place).empty]
-        for sentence in silent:
-            tell(f"etcdtui: {sentence} Nothing was removed there.", sys.stderr)
+        finished = run_headless(console, operations.run)
+        get_rule = make_rule_lookup(cluster.backup_locations)
+        listing_errors = [
+            message
+            for location, message in backups_text.find_unlisted_locations(cluster.view())
+            if not get_rule(location).is_empty
+        ]
+        for message in listing_errors:
+            print_wrapped(f"etcdtui: {message} Nothing was removed there.", sys.stderr)
         if finished.ending is Ending.DONE:
-            return NONE if silent else GOOD
-        return SHORT if finished.ending is Ending.CANCELLED and not yes else NONE
+            return EXIT_FAILED if listing_errors else EXIT_OK
+        return EXIT_PARTIAL if finished.ending is Ending.CANCELLED and not yes else EXIT_FAILED
 
 
-def _rules(config: ClusterConfig) -> Iterator[Rule]:
+def _list_retention_rules(config: ClusterConfig) -> Iterator[RetentionRule]:
     yield from (config.backups.keep, config.backups.keep_on_hosts)
     yield from (store.keep for store in config.stores)
 
 
-def _mention(operations: Operations) -> None:
+def _warn_about_interrupted_runs(operations: Operations) -> None:
     """Remind the user of interrupted runs before a new one starts."""
-    left = operations.interrupted(look=False)
-    if left:
-        command = name_command("resume", left[0].id)
-        tell(f"etcdtui: {left[0].sentence} To continue it, run: {command}", sys.stderr)
-    if len(left) > 1:
-        tell(f"etcdtui: To see {len(left) - 1} more, run: {name_command('resume')}", sys.stderr)
+    interrupted = operations.list_interrupted_runs(query_hosts=False)
+    if interrupted:
+        command = format_cli_command("resume", interrupted[0].id)
+        print_wrapped(f"etcdtui: {interrupted[0].message} To continue it, run: {command}", sys.stderr)
+    if len(interrupted) > 1:
+        print_wrapped(
+            f"etcdtui: To see {len(interrupted) - 1} more, run: {format_cli_command('resume')}", sys.stderr
+        )

@@ -5,43 +5,46 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.text import age, clean, grouped, size
+from etcdtui.text import format_duration, format_number, format_size, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.locations import Backup, Location
     from etcdtui.model.cluster.view import ClusterView
-    from etcdtui.model.readings import Reading
+    from etcdtui.model.sources.readings import Reading
 
 
-def table(view: ClusterView) -> Iterator[str]:
+def format_backup_table(view: ClusterView) -> Iterator[str]:
     """Yield a line for each backup, newest first, and then for each location that could not be listed."""
-    from etcdtui.model.cluster.backup_inventory import foreign_to, looked_in
-    from etcdtui.ui.backups.symbols import verdict
+    from etcdtui.model.cluster.backup_inventory import describe_searched_directories, is_from_other_cluster
+    from etcdtui.ui.backups.symbols import format_backup_status
 
-    unlisted = [reason for _, reason in silent(view)]
+    listing_errors = [reason for _, reason in find_unlisted_locations(view)]
     if not view.known_backups:
-        none = f"No backup of {clean(view.name)} is known."
-        if unlisted:
-            none = f"No backup of {clean(view.name)} was found in the locations that could be listed."
-        yield f"{none} {looked_in(view)}".strip()
+        message = f"No backup of {sanitize(view.name)} is known."
+        if listing_errors:
+            message = f"No backup of {sanitize(view.name)} was found in the locations that could be listed."
+        yield f"{message} {describe_searched_directories(view)}".strip()
     rows = [("TAKEN", "AGE", "SIZE", "REVISION", "VERIFIED", "WHERE")] if view.known_backups else []
     for backup in view.known_backups:
-        old = backup.age(view.now)
-        ago = "?" if old is None else age(old)
-        if old is not None and old > view.max_backup_age:
-            ago += ", old"
-        revision = grouped(backup.revision) if backup.revision is not None else ""
-        state, _ = verdict(backup, foreign_to(view, backup))
-        where = ", ".join(clean(label, 60) for label in backup.places)
-        rows.append((backup.stamp, ago, size(backup.size), revision, state, where))
+        age_seconds = backup.age(view.now)
+        age_text = "?" if age_seconds is None else format_duration(age_seconds)
+        if age_seconds is not None and age_seconds > view.max_backup_age:
+            age_text += ", old"
+        revision = format_number(backup.revision) if backup.revision is not None else ""
+        state, _ = format_backup_status(backup, is_from_other_cluster(view, backup))
+        locations = ", ".join(sanitize(label, 60) for label in backup.location_labels)
+        rows.append((backup.stamp, age_text, format_size(backup.size), revision, state, locations))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for *cells, where in rows:
-        aligned = (f"{cell:{side}{wide}}" for cell, side, wide in zip(cells, "<>>><", widths, strict=False))
-        yield "  ".join((*aligned, where))
-    yield from unlisted
+    for *cells, locations in rows:
+        aligned = (
+            f"{cell:{alignment}{width}}"
+            for cell, alignment, width in zip(cells, "<>>><", widths, strict=False)
+        )
+        yield "  ".join((*aligned, locations))
+    yield from listing_errors
 
 
-def silent(view: ClusterView) -> Iterator[tuple[Location, str]]:
+def find_unlisted_locations(view: ClusterView) -> Iterator[tuple[Location, str]]:
     """Yield each location whose backups are currently unknown, with a message that says why."""
     from etcdtui.model.backups.locations import Location, LocationKind
 
@@ -51,62 +54,73 @@ def silent(view: ClusterView) -> Iterator[tuple[Location, str]]:
     ]
     # A host's entry in the view's locations lists only manifests, so the host's facts are checked instead.
     for host in view.hosts:
-        if host.link.problem is None and host.facts.value is not None and not host.facts.value.whole:
+        if (
+            host.link.problem is None
+            and host.facts.value is not None
+            and not host.facts.value.has_host_access
+        ):
             yield (
                 Location(LocationKind.HOST, host.name),
-                f"{clean(host.name)} could not be listed: it is only reachable through the API.",
+                f"{sanitize(host.name)} could not be listed: it is only reachable through the API.",
             )
-    readings += [(seen.place, seen.sets) for seen in view.places if seen.place.kind is not LocationKind.HOST]
-    for place, reading in readings:
+    readings += [
+        (location_view.location, location_view.copies)
+        for location_view in view.locations
+        if location_view.location.kind is not LocationKind.HOST
+    ]
+    for location, reading in readings:
         if reading.problem is not None or reading.value is None:
-            why = reading.problem.message if reading.problem else "it has not responded yet"
-            yield place, f"{clean(place.label)} could not be listed: {clean(why.rstrip('.'), 1000)}."
+            cause = reading.problem.message if reading.problem else "it has not responded yet"
+            yield (
+                location,
+                f"{sanitize(location.label)} could not be listed: {sanitize(cause.rstrip('.'), 1000)}.",
+            )
 
 
-def as_json(view: ClusterView) -> dict[str, Any]:
+def backups_to_json(view: ClusterView) -> dict[str, Any]:
     """Return the backups and locations as JSON data, with sizes in bytes and times in epoch seconds."""
     return {
         "cluster": view.name,
         "at": view.now,
         "places": [
             {
-                "place": seen.place.label,
-                "kind": seen.place.kind.value,
-                "listed": seen.listed,
-                "problem": seen.sets.problem.message if seen.sets.problem else None,
+                "place": location_view.location.label,
+                "kind": location_view.location.kind.value,
+                "listed": location_view.is_listed,
+                "problem": location_view.copies.problem.message if location_view.copies.problem else None,
             }
-            for seen in view.places
+            for location_view in view.locations
         ],
-        "backups": [_backup_json(backup, view) for backup in view.known_backups],
+        "backups": [_backup_to_json(backup, view) for backup in view.known_backups],
     }
 
 
-def _backup_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
-    from etcdtui.model.backups.origin import identify
-    from etcdtui.model.cluster.backup_inventory import identity_of
+def _backup_to_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
+    from etcdtui.model.backups.origin import identify_origin
+    from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 
-    whose = identify(backup.manifest, identity_of(view))
+    ownership = identify_origin(backup.manifest, get_cluster_identity(view))
     return {
         "stamp": backup.stamp,
-        "taken": backup.taken,
+        "taken": backup.taken_at,
         "size": backup.size,
         "revision": backup.revision,
-        "proven": backup.proven,
-        "complete": backup.complete,
+        "proven": backup.is_verified,
+        "complete": backup.is_complete,
         "possibly_dirty": backup.dirty,
-        "off_cluster": backup.off_cluster,
-        "foreign": whose.foreign,
-        "origin": whose.origin,
+        "off_cluster": backup.is_off_cluster,
+        "foreign": ownership.is_foreign,
+        "origin": ownership.origin,
         "cluster": backup.manifest.cluster if backup.manifest else None,
         "copies": [
             {
-                "place": copy.place.label,
-                "kind": copy.place.kind.value,
-                "location": copy.set.directory,
-                "state": copy.set.completeness.value,
-                "proven": copy.proven,
+                "place": copy.location.label,
+                "kind": copy.location.kind.value,
+                "location": copy.file_set.directory,
+                "state": copy.file_set.completeness.value,
+                "proven": copy.is_verified,
                 "encrypted": copy.encrypted,
-                "trouble": copy.trouble or None,
+                "trouble": copy.manifest_error or None,
             }
             for copy in backup.copies
         ],

@@ -7,21 +7,29 @@ import json
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.cluster import cluster_config
-from etcdtui.cli.options import Commands, Shared, local_path
-from etcdtui.cli.session import GOOD, NONE, PLACES, check_names, opened, print_refusal, run_to_end
+from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
+from etcdtui.cli.session import (
+    EXIT_FAILED,
+    EXIT_OK,
+    LIST_LOCATIONS_TIMEOUT,
+    check_names,
+    open_cluster,
+    print_refusal,
+    run_to_completion,
+)
 from etcdtui.errors import NotAllowed
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
 
 
-def register(commands: Commands, shared: Shared) -> None:
-    """Add the ``fetch`` command."""
+def register(commands: Commands, shared: SharedOptions) -> None:
+    """Add the ``fetch_backup`` command."""
     command = commands.add_parser(
         "fetch",
-        parents=[shared.where, shared.events],
+        parents=[shared.cluster, shared.events],
         description="Download a backup from a store to this machine, decrypt it, compare it with its "
         "manifest and verify it again.",
         examples=("etcdtui fetch 2025-03-14_020000",),
@@ -31,17 +39,17 @@ def register(commands: Commands, shared: Shared) -> None:
     command.add_argument("--store", metavar="NAME", help="download from this store (default: the best one)")
     command.add_argument(
         "--identity",
-        type=local_path,
+        type=parse_local_path,
         metavar="FILE",
         help="decrypt with this file instead of the configured age_identity",
     )
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_fetch_command)
 
 
-def _run(options: argparse.Namespace) -> int:
+def _run_fetch_command(options: argparse.Namespace) -> int:
     identity = options.identity.absolute() if options.identity else None
-    return fetch(
-        cluster_config(options),
+    return fetch_backup(
+        load_cluster_config(options),
         options.stamp,
         options.store,
         identity,
@@ -50,7 +58,7 @@ def _run(options: argparse.Namespace) -> int:
     )
 
 
-def fetch(
+def fetch_backup(
     config: ClusterConfig,
     stamp: str,
     store: str | None,
@@ -60,20 +68,28 @@ def fetch(
     verbose: bool = False,
 ) -> int:
     """Download a backup. Return 0 if it is on this machine and verified, otherwise 2."""
-    from etcdtui.model.backups.locations import HERE
+    from etcdtui.model.backups.locations import LOCAL_MACHINE
     from etcdtui.procedures.backup.fetch_plan import FetchRequest
 
-    check_names("store", () if store is None else (store,), [each.name for each in config.stores])
-    with opened(config) as (cluster, operations):
-        view = cluster.look_at_places(PLACES)
-        copies = [backup.copy_in(HERE) for backup in view.known_backups if backup.stamp == stamp]
-        if any(copy is not None and copy.proven and not copy.encrypted for copy in copies):
-            text = f"Backup {clean(stamp, 40)} is already on this machine and verified."
-            print(json.dumps({"event": "finished", "ending": "done", "sentence": text}) if as_json else text)
-            return GOOD
+    check_names(
+        "store",
+        () if store is None else (store,),
+        [configured_store.name for configured_store in config.stores],
+    )
+    with open_cluster(config) as (cluster, operations):
+        view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
+        copies = [backup.find_copy(LOCAL_MACHINE) for backup in view.known_backups if backup.stamp == stamp]
+        if any(copy is not None and copy.is_verified and not copy.encrypted for copy in copies):
+            message = f"Backup {sanitize(stamp, 40)} is already on this machine and verified."
+            print(
+                json.dumps({"event": "finished", "ending": "done", "sentence": message})
+                if as_json
+                else message
+            )
+            return EXIT_OK
         try:
             procedure = operations.plan(FetchRequest(stamp, store, identity))
         except NotAllowed as refusal:
             print_refusal(refusal, as_json)
-            return NONE
-        return run_to_end(procedure, operations, yes=False, as_json=as_json, verbose=verbose)
+            return EXIT_FAILED
+        return run_to_completion(procedure, operations, yes=False, as_json=as_json, verbose=verbose)

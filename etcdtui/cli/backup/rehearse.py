@@ -14,31 +14,31 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import backup_folders, cluster_config, recall_inventory
-from etcdtui.cli.options import Commands, Shared, local_path
+from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
+from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError
-from etcdtui.model.hints import name_command
-from etcdtui.terminal_output import say, tell
-from etcdtui.text import clean, listed
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.terminal_output import print_line, print_wrapped
+from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
-    from etcdtui.cli.backup import prometheus
+    from etcdtui.cli.backup import prometheus_metrics
     from etcdtui.model.backups.manifest import Manifest
-    from etcdtui.procedures.backup.rehearsal import Rehearsed, Tell
-    from etcdtui.stores.search import Folders, SharedFolder
+    from etcdtui.procedures.backup.rehearsal import RehearsalProgress, RehearsalResult
+    from etcdtui.stores.search import SearchDirectories, SharedDirectory
 
-RESTORED, NOT, COULD_NOT = 0, 1, 2
-LAST = "last"
-STOPPED = 130  # the exit code that shells use for Ctrl-C
-_CODES = {"ok": RESTORED, "failed": NOT, "not applicable": COULD_NOT}
-_SIGNS = {"ok": "✓", "failed": "✗"}
+EXIT_RESTORED, EXIT_NOT_RESTORED, EXIT_COULD_NOT_RUN = 0, 1, 2
+LAST_BACKUP = "last"
+EXIT_INTERRUPTED = 130  # the exit code that shells use for Ctrl-C
+_EXIT_CODES = {"ok": EXIT_RESTORED, "failed": EXIT_NOT_RESTORED, "not applicable": EXIT_COULD_NOT_RUN}
+_SYMBOLS = {"ok": "✓", "failed": "✗"}
 
 
-def register(commands: Commands, shared: Shared) -> None:
-    """Add the ``rehearse`` command."""
+def register(commands: Commands, shared: SharedOptions) -> None:
+    """Add the ``rehearse_backups`` command."""
     command = commands.add_parser(
         "rehearse",
-        parents=[shared.where, shared.json, shared.metrics],
+        parents=[shared.cluster, shared.json, shared.metrics],
         description="Test a backup by restoring it into a temporary etcd on this machine and comparing the "
         "result with the snapshot. No cluster is touched.",
         examples=("etcdtui rehearse last",),
@@ -55,41 +55,41 @@ def register(commands: Commands, shared: Shared) -> None:
         "or a snapshot file",
     )
     command.add_argument(
-        "--etcd-dir", type=local_path, metavar="DIR", help="use the etcd and etcdutl in this directory"
+        "--etcd-dir", type=parse_local_path, metavar="DIR", help="use the etcd and etcdutl in this directory"
     )
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_rehearse_command)
 
 
-def _run(options: argparse.Namespace) -> int:
-    from etcdtui.cli.backup import prometheus
+def _run_rehearse_command(options: argparse.Namespace) -> int:
+    from etcdtui.cli.backup import prometheus_metrics
 
-    failed = prometheus.not_rehearsed(vars(options).get("cluster", ""))
-    with prometheus.MetricsFile(options.metrics_file, failed) as metrics:
-        return rehearse(
-            options.what, lambda: _places(options), options.etcd_dir, metrics, as_json=options.json
+    failure_metrics = prometheus_metrics.format_failed_rehearsal_metrics(vars(options).get("cluster", ""))
+    with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
+        return rehearse_backups(
+            options.what, lambda: _find_search_scope(options), options.etcd_dir, metrics, as_json=options.json
         )
 
 
-def _places(options: argparse.Namespace) -> tuple[Folders, str]:
+def _find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, str]:
     """Return the local backup directories and the name of the selected cluster, which is empty if there is
     none.
     """
-    from etcdtui.cli.backup.shared_folders import list_shared_folders
+    from etcdtui.cli.backup.shared_directories import list_shared_directories
 
-    folders = backup_folders(options)
+    directories = list_backup_directories(options)
     try:
-        config = cluster_config(options)
+        config = load_cluster_config(options)
     except ConfigError:
-        return folders, ""
-    own = [folder for folder in folders if isinstance(folder, Path)]
-    return (*own, *list_shared_folders(config, recall_inventory(config))), config.name
+        return directories, ""
+    own_directories = [directory for directory in directories if isinstance(directory, Path)]
+    return (*own_directories, *list_shared_directories(config, load_saved_inventory(config))), config.name
 
 
-def rehearse(
-    what: str,
-    places: Callable[[], tuple[Folders, str]],
+def rehearse_backups(
+    source: str,
+    get_search_scope: Callable[[], tuple[SearchDirectories, str]],
     etcd_dir: Path | None,
-    metrics: prometheus.MetricsFile,
+    metrics: prometheus_metrics.MetricsFile,
     *,
     as_json: bool,
 ) -> int:
@@ -100,136 +100,161 @@ def rehearse(
 
     Raises ConfigError if there is no such backup on this machine.
     """
-    from etcdtui.children import etcd_binaries as binaries
-    from etcdtui.cli.backup import prometheus
+    from etcdtui.child_processes import etcd_binaries
+    from etcdtui.cli.backup import prometheus_metrics
     from etcdtui.procedures.backup import rehearsal
 
-    done: list[Rehearsed] = []
+    results: list[RehearsalResult] = []
     stop = threading.Event()
-    with _interruptible(stop):
-        for path, shown, error in _snapshots(what, places):
+    with _stop_on_signals(stop):
+        for path, display_path, error in _find_snapshots(source, get_search_scope):
             try:
                 if error:
-                    result = rehearsal.reject(shown, error)
+                    result = rehearsal.make_rejected_result(display_path, error)
                 else:
-                    result = rehearsal.rehearse(
-                        path, lambda: binaries.find(etcd_dir), _tell(as_json), stop.is_set
+                    result = rehearsal.rehearse_restore(
+                        path,
+                        lambda: etcd_binaries.find_binaries(etcd_dir),
+                        _make_progress_printer(as_json),
+                        stop.is_set,
                     )
             except Cancelled as cancelled:
-                say(f"etcdtui: {clean(cancelled.message)}", sys.stderr)
-                return STOPPED
+                print_line(f"etcdtui: {sanitize(cancelled.message)}", sys.stderr)
+                return EXIT_INTERRUPTED
             # The manifest inside an archive is not updated.
-            done.append(result if shown == path else replace(result, snapshot=shown, kept=""))
+            results.append(
+                result if display_path == path else replace(result, snapshot=display_path, manifest_note="")
+            )
             if not as_json:
-                _print(done[-1])
-    if not done:
-        raise ConfigError(f"{clean(what)} contains no snapshot.", "Specify a .db file or a backup directory.")
+                _print_result(results[-1])
+    if not results:
+        raise ConfigError(
+            f"{sanitize(source)} contains no snapshot.", "Specify a .db file or a backup directory."
+        )
     if as_json:
-        print(json.dumps({"rehearsals": [_as_json(each) for each in done]}, indent=2))
-    metrics.write(prometheus.rehearsals(done))
-    codes = [_CODES[each.outcome.value] for each in done]
-    return NOT if NOT in codes else max(codes)
+        print(json.dumps({"rehearsals": [_result_to_json(rehearsed) for rehearsed in results]}, indent=2))
+    metrics.write(prometheus_metrics.format_rehearsal_metrics(results))
+    exit_codes = [_EXIT_CODES[rehearsed.outcome.value] for rehearsed in results]
+    return EXIT_NOT_RESTORED if EXIT_NOT_RESTORED in exit_codes else max(exit_codes)
 
 
-def _snapshots(
-    what: str, places: Callable[[], tuple[Folders, str]]
+def _find_snapshots(
+    source: str, get_search_scope: Callable[[], tuple[SearchDirectories, str]]
 ) -> Iterator[tuple[Path, Path, EtcdTuiError | None]]:
     """Yield each snapshot with its display path and, if it cannot be read, the error.
 
     A snapshot that was extracted from an archive only exists until the next one is requested.
     """
-    from etcdtui.stores.search import find, open_archive
+    from etcdtui.stores.search import find_local_backups, open_archive
 
-    for named in find(str(last(*places())) if what == LAST else what, lambda: places()[0]):
+    for match in find_local_backups(
+        str(find_last_reliable_backup(*get_search_scope())) if source == LAST_BACKUP else source,
+        lambda: get_search_scope()[0],
+    ):
         try:
-            with open_archive(named) as inside:
-                for each in inside:
-                    if each.snapshot:
-                        yield each.snapshot, each.shown / each.snapshot.name, each.refusal
+            with open_archive(match) as backups:
+                for backup in backups:
+                    if backup.snapshot_path:
+                        yield (
+                            backup.snapshot_path,
+                            backup.display_path / backup.snapshot_path.name,
+                            backup.refusal,
+                        )
         except EtcdTuiError as error:
-            yield named.folder / named.file, named.shown / named.file, error
+            yield match.directory / match.file, match.display_path / match.file, error
 
 
-def last(folders: Folders, cluster: str) -> Path:
+def find_last_reliable_backup(directories: SearchDirectories, cluster: str) -> Path:
     """Return the newest snapshot that is verified and was not taken with --force.
 
     If ``cluster`` is empty, a backup of any cluster will do.
     """
-    backups = [(*backup, folder) for folder in folders for backup in _list_reliable(folder)]
-    backups.sort(key=lambda each: (each[0].taken, each[1].name), reverse=True)
-    for manifest, snapshot, folder in backups:
-        if isinstance(folder, Path):
+    backups = [
+        (*backup, directory) for directory in directories for backup in _list_reliable_backups(directory)
+    ]
+    backups.sort(key=lambda candidate: (candidate[0].taken_at, candidate[1].name), reverse=True)
+    for manifest, snapshot, directory in backups:
+        if isinstance(directory, Path):
             if cluster in ("", manifest.cluster):
                 return snapshot
-        elif folder.accept(snapshot.parent):
+        elif directory.accept(snapshot.parent):
             return snapshot
-    searched = [str(folder) for folder in folders if isinstance(folder, Path)]
+    searched = [str(directory) for directory in directories if isinstance(directory, Path)]
     of_cluster = f" of {cluster}" if cluster else ""
-    in_directories = f", in {listed(searched)}" if searched else ""
+    in_directories = f", in {join_with_and(searched)}" if searched else ""
     raise ConfigError(
         f"There is no verified backup{of_cluster} on this machine{in_directories}.",
-        f"Specify a file, or take a backup: {name_command('backup')}",
+        f"Specify a file, or take a backup: {format_cli_command('backup')}",
     )
 
 
-def _list_reliable(folder: Path | SharedFolder) -> Iterator[tuple[Manifest, Path]]:
-    from etcdtui.model.backups.host_files import DIRTY
-    from etcdtui.model.backups.manifest import SUFFIX
-    from etcdtui.procedures.backup.manifests import read
+def _list_reliable_backups(directory: Path | SharedDirectory) -> Iterator[tuple[Manifest, Path]]:
+    from etcdtui.model.backups.host_files import DIRTY_MARKER
+    from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+    from etcdtui.procedures.backup.manifests import read_manifest
 
-    parent = folder if isinstance(folder, Path) else folder.path
-    for path in parent.glob(f"*/*{SUFFIX}"):
+    parent = directory if isinstance(directory, Path) else directory.path
+    for path in parent.glob(f"*/*{MANIFEST_SUFFIX}"):
         with suppress(EtcdTuiError):
-            if (manifest := read(path)) is None:
+            if (manifest := read_manifest(path)) is None:
                 continue
             snapshot = path.with_name(manifest.snapshot.name)
-            if manifest.good and DIRTY not in snapshot.name and os.path.isfile(snapshot):
+            if manifest.is_good and DIRTY_MARKER not in snapshot.name and os.path.isfile(snapshot):
                 yield manifest, snapshot
 
 
 @contextmanager
-def _interruptible(stop: threading.Event) -> Iterator[None]:
+def _stop_on_signals(stop: threading.Event) -> Iterator[None]:
     """Set ``stop`` on Ctrl-C, SIGTERM or SIGHUP. After any other kind of exit, the reaper cleans up."""
-    ends = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    before = {number: signal.signal(number, lambda *_: stop.set()) for number in ends}
+    signals = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    previous_handlers = {
+        signal_number: signal.signal(signal_number, lambda *_: stop.set()) for signal_number in signals
+    }
     try:
         yield
     finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
+        for signal_number, handler in previous_handlers.items():
+            signal.signal(signal_number, handler)
 
 
-def _tell(as_json: bool) -> Tell:
+def _make_progress_printer(as_json: bool) -> RehearsalProgress:
     """Return a callback that prints one line for each task, to standard error if the result is JSON."""
-    last = ""
+    current_task = ""
 
-    def announce(what: str, done: int, total: int) -> None:
-        nonlocal last
-        if what != last:
-            last = what
-            say(f"… {clean(what, 200)}", sys.stderr if as_json else sys.stdout)
+    def print_task(task: str, done: int, total: int) -> None:
+        nonlocal current_task
+        if task != current_task:
+            current_task = task
+            print_line(f"… {sanitize(task, 200)}", sys.stderr if as_json else sys.stdout)
 
-    return announce
-
-
-def _print(done: Rehearsed) -> None:
-    say(clean(str(done.snapshot), 4000))
-    for check in done.checks:
-        tell(f"  {_SIGNS.get(check.outcome.value, '·')} {check.name}: {clean(check.sentence, 2000)}")
-    words = " ".join(word for word in (done.sentence, done.hint, done.kept) if word)
-    tell(f"  {_SIGNS.get(done.outcome.value, '–')} {clean(words, 4000)} ({done.seconds:.1f} s)")
+    return print_task
 
 
-def _as_json(done: Rehearsed) -> dict[str, Any]:
+def _print_result(result: RehearsalResult) -> None:
+    print_line(sanitize(str(result.snapshot), 4000))
+    for check in result.checks:
+        print_wrapped(
+            f"  {_SYMBOLS.get(check.outcome.value, '·')} {check.name}: {sanitize(check.message, 2000)}"
+        )
+    message = " ".join(part for part in (result.message, result.hint, result.manifest_note) if part)
+    print_wrapped(
+        f"  {_SYMBOLS.get(result.outcome.value, '–')} {sanitize(message, 4000)} ({result.seconds:.1f} s)"
+    )
+
+
+def _result_to_json(result: RehearsalResult) -> dict[str, Any]:
     return {
-        "file": str(done.snapshot),
-        "restored": {"ok": True, "failed": False}.get(done.outcome.value),
-        "sentence": done.sentence,
-        "hint": done.hint or None,
-        "etcd": done.etcd or None,
-        "at": done.at,
-        "seconds": round(done.seconds, 3),
-        "sha256": (done.proof.sha256 if done.proof else "") or None,
-        "kept": done.kept or None,
-        "checks": [{"name": c.name, "outcome": c.outcome.value, "sentence": c.sentence} for c in done.checks],
+        "file": str(result.snapshot),
+        "restored": {"ok": True, "failed": False}.get(result.outcome.value),
+        "sentence": result.message,
+        "hint": result.hint or None,
+        "etcd": result.etcd_version or None,
+        "at": result.started_at,
+        "seconds": round(result.seconds, 3),
+        "sha256": (result.verification.sha256 if result.verification else "") or None,
+        "kept": result.manifest_note or None,
+        "checks": [
+            {"name": check.name, "outcome": check.outcome.value, "sentence": check.message}
+            for check in result.checks
+        ],
     }

@@ -13,29 +13,29 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.backup import verify_text
-from etcdtui.cli.backup.verify_text import Verified
-from etcdtui.cli.cluster import backup_folders, cluster_config, recall_inventory
-from etcdtui.cli.options import Commands, Shared
+from etcdtui.cli.backup.verify_text import FileVerification
+from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
+from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import EtcdTuiError
-from etcdtui.terminal_output import Ticker, draw_bar, fitted, is_terminal
-from etcdtui.text import clean, size
+from etcdtui.terminal_output import StatusLine, format_progress_bar, is_terminal, wrap_for_terminal
+from etcdtui.text import format_size, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.manifest import Manifest
-    from etcdtui.model.cluster_version import ClusterVersion
-    from etcdtui.stores.search import Folders, Found
+    from etcdtui.model.membership.cluster_version import ClusterVersion
+    from etcdtui.stores.search import LocalBackupMatch, SearchDirectories
 
-GOOD, BAD, COULD_NOT = 0, 1, 2
-EVERY = 0.1  # seconds between progress updates
+EXIT_GOOD, EXIT_BAD, EXIT_NOT_VERIFIED = 0, 1, 2
+PROGRESS_INTERVAL = 0.1  # seconds between progress updates
 
-Prove = Callable[[Path, "Manifest | None"], Verified]
+FileVerifier = Callable[[Path, "Manifest | None"], FileVerification]
 
 
-def register(commands: Commands, shared: Shared) -> None:
-    """Add the ``verify`` command."""
+def register(commands: Commands, shared: SharedOptions) -> None:
+    """Add the ``verify_backups`` command."""
     command = commands.add_parser(
         "verify",
-        parents=[shared.where, shared.json],
+        parents=[shared.cluster, shared.json],
         description="Check the files of a backup byte by byte, without a cluster. Given a directory or a "
         "time stamp, also check that each backup has both of its files.",
         examples=("etcdtui verify snapshot.db", "etcdtui verify --contents 2025-03-14_020000"),
@@ -52,39 +52,39 @@ def register(commands: Commands, shared: Shared) -> None:
     command.add_argument(
         "--contents", action="store_true", help="also list the kinds, namespaces and prefixes in the snapshot"
     )
-    command.set_defaults(run=_run)
+    command.set_defaults(run=_run_verify_command)
 
 
-def _run(options: argparse.Namespace) -> int:
-    return verify(
+def _run_verify_command(options: argparse.Namespace) -> int:
+    return verify_backups(
         options.what,
-        lambda: backup_folders(options),
+        lambda: list_backup_directories(options),
         as_json=options.json,
         etcd_hash=options.hash,
         contents=options.contents,
-        cluster=lambda: _remembered(options),
+        get_cluster_identity=lambda: _load_cluster_identity(options),
     )
 
 
-def _remembered(options: argparse.Namespace) -> tuple[str, ClusterVersion]:
+def _load_cluster_identity(options: argparse.Namespace) -> tuple[str, ClusterVersion]:
     """Return the name and saved cluster ID of the selected cluster, or empty values if there is none."""
-    from etcdtui.model.cluster_version import ClusterVersion
+    from etcdtui.model.membership.cluster_version import ClusterVersion
 
     try:
-        config = cluster_config(options)
+        config = load_cluster_config(options)
     except EtcdTuiError:
         return "", ClusterVersion()
-    return config.name, ClusterVersion(recall_inventory(config).openshift_id)
+    return config.name, ClusterVersion(load_saved_inventory(config).openshift_id)
 
 
-def verify(
-    what: str,
-    folders: Callable[[], Folders],
+def verify_backups(
+    source: str,
+    get_directories: Callable[[], SearchDirectories],
     *,
     as_json: bool,
     etcd_hash: bool = False,
     contents: bool = False,
-    cluster: Callable[[], tuple[str, ClusterVersion]] | None = None,
+    get_cluster_identity: Callable[[], tuple[str, ClusterVersion]] | None = None,
 ) -> int:
     """Verify the backups that ``source`` names. Return 0 if they are good, 1 if not, and 2 if unknown.
 
@@ -93,177 +93,228 @@ def verify(
     ``contents``, also list the contents of each intact snapshot, whatever its manifest says.
     ``get_cluster_identity`` returns the expected cluster name and ID.
     """
-    from etcdtui.stores.search import find, none_in
+    from etcdtui.stores.search import find_local_backups, make_not_found_error
 
-    def prove(path: Path, manifest: Manifest | None) -> Verified:
-        each = _proven(path, manifest, etcd_hash)
-        each = _looked_into(each) if contents else each
-        if cluster is not None and each.facts is not None and each.facts.openshift.cluster_id:
-            return _compared(each, *cluster())
-        return each
+    def verify_file(path: Path, manifest: Manifest | None) -> FileVerification:
+        result = _verify_against_manifest(path, manifest, etcd_hash)
+        result = _add_contents(result) if contents else result
+        if (
+            get_cluster_identity is not None
+            and result.facts is not None
+            and result.facts.openshift.cluster_id
+        ):
+            return _check_cluster_id(result, *get_cluster_identity())
+        return result
 
     results = []
-    for named in find(what, folders):
-        for each in _verified(named, Path(what).name == named.file, prove):
-            results.append(each)
+    for match in find_local_backups(source, get_directories):
+        for result in _verify_match(match, Path(source).name == match.file, verify_file):
+            results.append(result)
             if not as_json:
-                print(*map(fitted, verify_text.lines(each)), sep="\n", flush=True)
+                print(*map(wrap_for_terminal, verify_text.format_result(result)), sep="\n", flush=True)
     if not results:
-        raise none_in(what)
-    outcomes, whole = [each.good for each in results], verify_text.sum_up(results)
+        raise make_not_found_error(source)
+    outcomes, summary = [result.good for result in results], verify_text.summarize_results(results)
     if as_json:
-        files = [verify_text.as_json(each, contents=contents) for each in results]
-        print(json.dumps({"good": all(outcomes), "verdict": whole, "files": files}, indent=2))
+        files = [verify_text.result_to_json(result, contents=contents) for result in results]
+        print(json.dumps({"good": all(outcomes), "verdict": summary, "files": files}, indent=2))
     elif len(results) > 1:
-        print(whole)
+        print(summary)
     if False in outcomes:
-        return BAD
-    return COULD_NOT if None in outcomes else GOOD
+        return EXIT_BAD
+    return EXIT_NOT_VERIFIED if None in outcomes else EXIT_GOOD
 
 
 @contextmanager
-def show_progress(words: Callable[[int, int], str], path: Path) -> Iterator[Callable[[int, int], None]]:
+def show_progress(
+    describe_progress: Callable[[int, int], str], path: Path
+) -> Iterator[Callable[[int, int], None]]:
     """Yield a callback that updates a progress line on the terminal, and erase the line afterwards."""
-    ticker, printed_at = Ticker(sys.stderr), 0.0
+    ticker, printed_at = StatusLine(sys.stderr), 0.0
 
-    def progress(done: int, total: int) -> None:
+    def on_progress(done: int, total: int) -> None:
         nonlocal printed_at
-        if (now := time.monotonic()) - printed_at >= EVERY and is_terminal(sys.stderr):
+        if (now := time.monotonic()) - printed_at >= PROGRESS_INTERVAL and is_terminal(sys.stderr):
             printed_at = now
-            ticker.over(f"  {draw_bar(done, max(total, 1))} {words(done, total)}  {clean(path.name, 60)}")
+            ticker.update(
+                f"  {format_progress_bar(done, max(total, 1))} {describe_progress(done, total)}  "
+                f"{sanitize(path.name, 60)}"
+            )
 
     try:
-        yield progress
+        yield on_progress
     finally:
-        ticker.wipe()
+        ticker.clear()
 
 
-def _verified(named: Found, alone: bool, prove: Prove) -> Iterator[Verified]:
+def _verify_match(
+    match: LocalBackupMatch, named_explicitly: bool, verify_file: FileVerifier
+) -> Iterator[FileVerification]:
     """Yield a result for each file of ``match``. ``named_explicitly`` means that the user named this file."""
-    from etcdtui.etcd.snapshot.bbolt import Damaged
+    from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
     from etcdtui.stores.search import open_archive
 
     try:
-        with open_archive(named) as inside:
+        with open_archive(match) as backups:
             # An archive that holds no backup may be a renamed resources file, if the user named it. If it was
             # only found in a directory, it is unrelated.
-            for found in inside or ([named] if alone else []):
-                if found.refusal:
-                    yield Verified(found.shown / found.file, None, str(found.refusal))
+            for backup_files in backups or ([match] if named_explicitly else []):
+                if backup_files.refusal:
+                    yield FileVerification(
+                        backup_files.display_path / backup_files.file, None, str(backup_files.refusal)
+                    )
                 else:
-                    yield from _of_backup(found, prove)
+                    yield from _verify_backup_files(backup_files, verify_file)
     except EtcdTuiError as error:
-        yield Verified(named.shown / named.file, False if isinstance(error, Damaged) else None, str(error))
-
-
-def _of_backup(found: Found, prove: Prove) -> Iterator[Verified]:
-    """Yield the results for both files of a backup, or only for the file that was named."""
-    from etcdtui.procedures.backup.manifests import read
-
-    manifest, trouble, backup = None, None, found.backup
-    try:
-        manifest = read(found.manifest) if found.manifest else None
-    except EtcdTuiError as error:
-        assert found.manifest is not None
-        trouble = Verified(
-            found.shown / found.manifest.name, None, f"The manifest could not be used: {error}"
+        yield FileVerification(
+            match.display_path / match.file, False if isinstance(error, DamagedDatabase) else None, str(error)
         )
-    files = {"snapshot": found.snapshot}
-    if backup is not None and not found.file:
-        files["resources file"] = found.folder / backup.resources.name if backup.resources else None
+
+
+def _verify_backup_files(
+    backup_files: LocalBackupMatch, verify_file: FileVerifier
+) -> Iterator[FileVerification]:
+    """Yield the results for both files of a backup, or only for the file that was named."""
+    from etcdtui.procedures.backup.manifests import read_manifest
+
+    manifest, manifest_error, backup = None, None, backup_files.backup
+    try:
+        manifest = read_manifest(backup_files.manifest_path) if backup_files.manifest_path else None
+    except EtcdTuiError as error:
+        assert backup_files.manifest_path is not None
+        manifest_error = FileVerification(
+            backup_files.display_path / backup_files.manifest_path.name,
+            None,
+            f"The manifest could not be used: {error}",
+        )
+    files = {"snapshot": backup_files.snapshot_path}
+    if backup is not None and not backup_files.file:
+        files["resources file"] = backup_files.directory / backup.resources.name if backup.resources else None
     for kind, path in files.items():
         if path is not None:
-            yield replace(_add_encryption(prove(path, manifest), found), path=found.shown / path.name)
+            yield replace(
+                _check_encryption(verify_file(path, manifest), backup_files),
+                path=backup_files.display_path / path.name,
+            )
         elif backup is not None:
-            lacking = f"The {kind} of {backup.stamp} is missing. A restore needs both files."
-            yield Verified(found.shown, False, lacking)
-    if trouble is not None:
-        yield trouble
+            message = f"The {kind} of {backup.stamp} is missing. A restore needs both files."
+            yield FileVerification(backup_files.display_path, False, message)
+    if manifest_error is not None:
+        yield manifest_error
 
 
-def _proven(path: Path, manifest: Manifest | None, etcd_hash: bool) -> Verified:
+def _verify_against_manifest(path: Path, manifest: Manifest | None, etcd_hash: bool) -> FileVerification:
     """Verify a file and compare it with ``manifest``."""
-    from etcdtui.etcd.snapshot.verify import prove
-    from etcdtui.etcd.snapshot.verify_resources import prove_resources
-    from etcdtui.model.backups.manifest_check import resources_against, snapshot_against
-    from etcdtui.model.backups.verification import FileKind, bad_verdict
-    from etcdtui.procedures.backup.manifests import correct
+    from etcdtui.etcd.snapshot.resources_archive import verify_resources
+    from etcdtui.etcd.snapshot.verify import verify_snapshot
+    from etcdtui.model.backups.manifest_check import (
+        check_resources_against_manifest,
+        check_snapshot_against_manifest,
+    )
+    from etcdtui.model.backups.verification import FileKind, describe_failed_verification
+    from etcdtui.procedures.backup.manifests import correct_stored_manifest
 
     try:
         if path.name.endswith(".tar.gz"):
-            second = prove_resources(path)
-            each = Verified(path, second.good, second.verdict, second.sha256, second.checks)
-            against = [resources_against(manifest, second)] if manifest else []
+            resources = verify_resources(path)
+            result = FileVerification(
+                path, resources.is_good, resources.verdict, resources.sha256, resources.checks
+            )
+            manifest_checks = [check_resources_against_manifest(manifest, resources)] if manifest else []
         else:
-            with show_progress(lambda done, total: f"{size(done)} of {size(total)}", path) as progress:
-                proof = prove(path, progress=progress, etcd_hash=etcd_hash)
-            good = proof.good if proof.kind is FileKind.SNAPSHOT or proof.failed else None
-            each = Verified(path, good, proof.verdict, proof.sha256, proof.checks, proof.facts, proof.kind)
-            against = [snapshot_against(manifest, proof)] if manifest else []
-            if against and against[0].ok and proof.good and (correction := correct(path, proof)):
-                against.append(replace(against[0], sentence=correction))
+            with show_progress(
+                lambda done, total: f"{format_size(done)} of {format_size(total)}", path
+            ) as progress:
+                verification = verify_snapshot(path, progress=progress, etcd_hash=etcd_hash)
+            good = (
+                verification.is_good
+                if verification.kind is FileKind.SNAPSHOT or verification.failed_checks
+                else None
+            )
+            result = FileVerification(
+                path,
+                good,
+                verification.verdict,
+                verification.sha256,
+                verification.checks,
+                verification.facts,
+                verification.kind,
+            )
+            manifest_checks = [check_snapshot_against_manifest(manifest, verification)] if manifest else []
+            if (
+                manifest_checks
+                and manifest_checks[0].ok
+                and verification.is_good
+                and (correction := correct_stored_manifest(path, verification))
+            ):
+                manifest_checks.append(replace(manifest_checks[0], message=correction))
     except EtcdTuiError as error:
-        return Verified(path, None, str(error))
-    each = replace(each, checks=(*each.checks, *against))
-    if all(check.ok for check in against):
-        return each
-    return replace(each, good=False, verdict=bad_verdict(path.name, each.checks))
+        return FileVerification(path, None, str(error))
+    result = replace(result, checks=(*result.checks, *manifest_checks))
+    if all(check.ok for check in manifest_checks):
+        return result
+    return replace(result, good=False, verdict=describe_failed_verification(path.name, result.checks))
 
 
-def _compared(each: Verified, name: str, present: ClusterVersion) -> Verified:
+def _check_cluster_id(
+    result: FileVerification, cluster_name: str, cluster_version: ClusterVersion
+) -> FileVerification:
     """Check by the cluster ID in the snapshot whether it belongs to the given cluster."""
-    assert each.facts is not None
-    if not present.cluster_id:
-        return each
-    if not each.facts.openshift.other_than(present):
-        return replace(each, foreign=False)
-    said = f"It belongs to ANOTHER cluster, not {clean(name)} ({present.cluster_id}). Never restore it there."
-    return replace(each, foreign=True, verdict=f"{each.verdict} {said}")
+    assert result.facts is not None
+    if not cluster_version.cluster_id:
+        return result
+    if not result.facts.openshift.is_different_cluster(cluster_version):
+        return replace(result, foreign=False)
+    warning = (
+        f"It belongs to ANOTHER cluster, not {sanitize(cluster_name)} ({cluster_version.cluster_id}). "
+        "Never restore it there."
+    )
+    return replace(result, foreign=True, verdict=f"{result.verdict} {warning}")
 
 
-def _has_reliable_keys(each: Verified) -> bool:
+def _has_reliable_keys(result: FileVerification) -> bool:
     """Return whether the file is an undamaged snapshot, whatever its manifest says."""
-    from etcdtui.model.backups.manifest_check import NAME
-    from etcdtui.model.backups.verification import Outcome
+    from etcdtui.model.backups.manifest_check import MANIFEST_CHECK
+    from etcdtui.model.backups.verification import CheckOutcome
 
-    failed = {check.name for check in each.checks if check.outcome is Outcome.FAILED}
-    return each.facts is not None and failed <= {NAME}
+    failed = {check.name for check in result.checks if check.outcome is CheckOutcome.FAILED}
+    return result.facts is not None and failed <= {MANIFEST_CHECK}
 
 
-def _add_encryption(each: Verified, found: Found) -> Verified:
+def _check_encryption(result: FileVerification, backup_files: LocalBackupMatch) -> FileVerification:
     """If values are encrypted, report which keys they use and whether the backup contains those keys."""
-    if not (each.facts and each.facts.may_be_encrypted and _has_reliable_keys(each)):
-        return each
-    from etcdtui.openshift.objects.encrypted_values import count_encrypted, judge_encryption
+    if not (result.facts and result.facts.may_be_encrypted and _has_reliable_keys(result)):
+        return result
+    from etcdtui.openshift.objects.encrypted_values import check_encryption, count_encrypted_values
 
     try:
-        resources = found.find_resources()
-        counts = count_encrypted(each.path, resources)
+        resources = backup_files.find_resources_file()
+        counts = count_encrypted_values(result.path, resources)
     except EtcdTuiError as error:
-        verdict = f"{each.verdict} Its encryption could not be checked: {error}"
-        return replace(each, good=None if each.good else each.good, verdict=verdict)
+        verdict = f"{result.verdict} Its encryption could not be checked: {error}"
+        return replace(result, good=None if result.good else result.good, verdict=verdict)
     if not counts:
-        return each
-    check, lacks_keys = judge_encryption(counts, has_resources=resources is not None)
+        return result
+    check, lacks_keys = check_encryption(counts, has_resources=resources is not None)
     return replace(
-        each,
-        good=None if each.good and lacks_keys else each.good,
-        verdict=each.verdict if check.ok else f"{each.verdict} But {check.sentence}",
-        checks=(*each.checks, check),
+        result,
+        good=None if result.good and lacks_keys else result.good,
+        verdict=result.verdict if check.ok else f"{result.verdict} But {check.message}",
+        checks=(*result.checks, check),
     )
 
 
-def _looked_into(each: Verified) -> Verified:
+def _add_contents(result: FileVerification) -> FileVerification:
     """Add a summary of the snapshot's contents to the result."""
-    from etcdtui.procedures.backup.inspect import summary_of
+    from etcdtui.procedures.backup.local_backups import summarise_snapshot
 
-    if not _has_reliable_keys(each):
-        return each
+    if not _has_reliable_keys(result):
+        return result
     try:
         with show_progress(
-            lambda done, total: f"{done * 100 // max(total, 1)} % of the keys", each.path
+            lambda done, total: f"{done * 100 // max(total, 1)} % of the keys", result.path
         ) as progress:
-            return replace(each, contents=summary_of(each.path, progress))
+            return replace(result, contents=summarise_snapshot(result.path, progress))
     except EtcdTuiError as error:
-        verdict = f"{each.verdict} Its contents could not be listed: {error}"
-        return replace(each, good=None if each.good else each.good, verdict=verdict)
+        verdict = f"{result.verdict} Its contents could not be listed: {error}"
+        return replace(result, good=None if result.good else result.good, verdict=verdict)

@@ -20,23 +20,23 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
-from etcdtui.cli.runs.run_lines import RunLines
-from etcdtui.model.hints import name_command
+from etcdtui.cli.runs.run_lines import RunPrinter
+from etcdtui.guidance.hints import format_cli_command
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
-from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
-from etcdtui.terminal_output import say
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.terminal_output import print_line
 
-SKIPPED = "it failed, and this run is not interactive"
-CLEAN_UP = 60.0  # seconds to wait after the result for debug pods to be deleted
+SKIP_REASON = "it failed, and this run is not interactive"
+CLEANUP_TIMEOUT = 60.0  # seconds to wait after the result for debug pods to be deleted
 
 
-class Running(Protocol):
+class RunningEngine(Protocol):
     """The part of the engine that is used here."""
 
     @property
-    def running(self) -> bool: ...
+    def is_running(self) -> bool: ...
 
     def answer(self, answer: UserAnswer) -> None: ...
 
@@ -56,139 +56,144 @@ class Console:
     as_json: bool = False
     out: TextIO = field(default_factory=lambda: sys.stdout)
     verbose: bool = False
-    engine: Running | None = None
+    engine: RunningEngine | None = None
     finished: Finished | None = None
-    ended: threading.Event = field(default_factory=threading.Event)
+    finished_event: threading.Event = field(default_factory=threading.Event)
     skipped: list[str] = field(default_factory=list)  # keys of skipped steps
     declined: list[str] = field(default_factory=list)  # those that were declined
-    needless: list[str] = field(default_factory=list)  # those that had nothing to do
-    _asked: bool = False  # set when only a user can answer a question
+    unnecessary: list[str] = field(default_factory=list)  # those that had nothing to do
+    _needs_user: bool = False  # set when only a user can answer a question
 
     def __post_init__(self) -> None:
-        self._lines = RunLines(self.procedure, self.out, verbose=self.verbose)
+        self._printer = RunPrinter(self.procedure, self.out, verbose=self.verbose)
         if not self.as_json:
-            self._lines.show_warnings()
+            self._printer.show_warnings()
 
     def __call__(self, event: Event) -> None:
         """Print an event and act on it. This is called from the engine's thread."""
-        if isinstance(event, Finished) and self._asked:
+        if isinstance(event, Finished) and self._needs_user:
             # A run that was cancelled cannot be continued.
-            restarts = self.procedure.kind == "defragment" and event.ending is Ending.CANCELLED
-            then = "type :defrag in the dashboard" if restarts else "continue there"
-            advice = f"This needs your decision. Start {name_command()} and {then}."
-            event = replace(event, sentence=f"{event.sentence} {advice}")
+            must_restart = self.procedure.kind == "defragment" and event.ending is Ending.CANCELLED
+            action = "type :defrag in the dashboard" if must_restart else "continue there"
+            advice = f"This needs your decision. Start {format_cli_command()} and {action}."
+            event = replace(event, message=f"{event.message} {advice}")
         try:
-            self._tell(event)
+            self._print_event(event)
         finally:  # even if printing fails: otherwise the run would wait forever
-            self._act(event)
+            self._handle_event(event)
 
-    def _tell(self, event: Event) -> None:
+    def _print_event(self, event: Event) -> None:
         if self.as_json:
-            self._json(event)
+            self._print_json_event(event)
         else:
-            self._lines.show(event)
+            self._printer.show_event(event)
 
-    def _act(self, event: Event) -> None:
+    def _handle_event(self, event: Event) -> None:
         if isinstance(event, Finished):
             self.finished = event
-            self.ended.set()
+            self.finished_event.set()
         elif isinstance(event, StepChanged):
             if event.state is StepState.SKIPPED:
                 self.skipped.append(event.step)
-                if event.needless:
-                    self.needless.append(event.step)
+                if event.not_needed:
+                    self.unnecessary.append(event.step)
                 if event.declined:
                     self.declined.append(event.step)
             if event.choices and self.engine is not None:
-                self.engine.answer(self._answer(event))
+                self.engine.answer(self._choose_answer(event))
 
     @contextmanager
-    def interruptible(self) -> Iterator[Sequence[int]]:
+    def handle_signals(self) -> Iterator[Sequence[int]]:
         """Cancel the run on Ctrl-C or SIGTERM, and detach from it on a second signal.
 
         Yields the list of signals received so far. If the procedure is only watched, the first signal
         detaches, because a script that would leave the cluster half changed must not be stopped without
         confirmation.
         """
-        asked: list[int] = []
+        received_signals: list[int] = []
 
-        def stop(number: int, frame: object) -> None:
+        def on_signal(signal_number: int, frame: object) -> None:
             if self.engine is None:
                 return
-            asked.append(number)
-            if len(asked) == 1 and not self._followed:
+            received_signals.append(signal_number)
+            if len(received_signals) == 1 and not self._is_watch_only:
                 self.engine.cancel()
             else:
                 self.engine.leave()
 
-        before = {number: signal.signal(number, stop) for number in (signal.SIGINT, signal.SIGTERM)}
+        previous_handlers = {
+            signal_number: signal.signal(signal_number, on_signal)
+            for signal_number in (signal.SIGINT, signal.SIGTERM)
+        }
         try:
-            yield asked
+            yield received_signals
         finally:
-            for number, handler in before.items():
-                signal.signal(number, handler)
+            for signal_number, handler in previous_handlers.items():
+                signal.signal(signal_number, handler)
 
     @property
-    def _followed(self) -> bool:
+    def _is_watch_only(self) -> bool:
         """Whether the procedure needs a user's decisions, so that no question is answered here."""
         return get_kind(self.procedure.kind).attended
 
-    def _answer(self, asked: StepChanged) -> UserAnswer:
-        choices = asked.choices
-        if self._followed:
-            self._asked = True
-            return UserAnswer(Choice.STOP, step=asked.step)
-        step = self.procedure.step(asked.step)
-        if Choice.GO in choices and (step.needs_screen or step.gate.kind is GateKind.PHRASE):
-            self._asked = True
-        elif Choice.GO in choices and self.yes:
-            return UserAnswer(Choice.GO, step=asked.step)
-        elif Choice.GO in choices and not self.as_json:
-            self._lines.offer_yes()
-        if Choice.NO in choices:
-            return UserAnswer(Choice.NO, step=asked.step)
-        if asked.state is StepState.FAILED and Choice.SKIP in choices:
-            return UserAnswer(Choice.SKIP, SKIPPED, asked.step)
-        return UserAnswer(Choice.STOP, step=asked.step)
+    def _choose_answer(self, question: StepChanged) -> UserAnswer:
+        choices = question.choices
+        if self._is_watch_only:
+            self._needs_user = True
+            return UserAnswer(UserChoice.STOP, step=question.step)
+        step = self.procedure.get_step(question.step)
+        if UserChoice.PROCEED in choices and (step.needs_screen or step.gate.kind is GateKind.PHRASE):
+            self._needs_user = True
+        elif UserChoice.PROCEED in choices and self.yes:
+            return UserAnswer(UserChoice.PROCEED, step=question.step)
+        elif UserChoice.PROCEED in choices and not self.as_json:
+            self._printer.suggest_yes_flag()
+        if UserChoice.NO in choices:
+            return UserAnswer(UserChoice.NO, step=question.step)
+        if question.state is StepState.FAILED and UserChoice.SKIP in choices:
+            return UserAnswer(UserChoice.SKIP, SKIP_REASON, question.step)
+        return UserAnswer(UserChoice.STOP, step=question.step)
 
-    def _json(self, event: Event) -> None:
+    def _print_json_event(self, event: Event) -> None:
         match event:
             case StepChanged():
-                facts = {"step": event.step, "state": event.state.value, "sentence": event.sentence}
+                fields = {"step": event.step, "state": event.state.value, "sentence": event.message}
                 if event.gate is not None and event.gate.facts:
-                    facts["asked"] = "; ".join(f"{label}: {words}" for label, words in event.gate.facts)
+                    fields["asked"] = "; ".join(f"{label}: {value}" for label, value in event.gate.facts)
             case Finished():
-                facts = {"ending": event.ending.value, "sentence": event.sentence}
+                fields = {"ending": event.ending.value, "sentence": event.message}
                 if event.code:
-                    facts["code"] = event.code
-                if event.left:
-                    facts["left"] = event.left
+                    fields["code"] = event.code
+                if event.incomplete:
+                    fields["left"] = event.incomplete
                 if event.next_steps:
-                    facts["next"] = " ".join(event.next_steps)
+                    fields["next"] = " ".join(event.next_steps)
             case _:
                 return
         kind = "finished" if isinstance(event, Finished) else "step"
-        say(json.dumps({"event": kind, "procedure": self.procedure.id, **facts}), self.out)
+        print_line(json.dumps({"event": kind, "procedure": self.procedure.id, **fields}), self.out)
 
 
-def run(console: Console, begin: Callable[[Procedure, Callable[[Event], None]], Running]) -> Finished:
+def run_headless(
+    console: Console, start_engine: Callable[[Procedure, Callable[[Event], None]], RunningEngine]
+) -> Finished:
     """Start the procedure and wait for it to finish.
 
     Unless a signal was received, also wait for its debug pods to be deleted.
     """
-    begun = threading.Event()
+    started = threading.Event()
 
     def emit(event: Event) -> None:
-        begun.wait()
+        started.wait()
         console(event)
 
-    with console.interruptible() as signals:
-        console.engine = begin(console.procedure, emit)
-        begun.set()
-        while not console.ended.wait(0.5):
+    with console.handle_signals() as signals:
+        console.engine = start_engine(console.procedure, emit)
+        started.set()
+        while not console.finished_event.wait(0.5):
             pass
-        end = time.monotonic() + CLEAN_UP
-        while not signals and console.engine.running and time.monotonic() < end:
+        deadline = time.monotonic() + CLEANUP_TIMEOUT
+        while not signals and console.engine.is_running and time.monotonic() < deadline:
             console.engine.wait(0.5)
     assert console.finished is not None
     return console.finished

@@ -6,37 +6,40 @@ import json
 import shlex
 from typing import TYPE_CHECKING
 
-from etcdtui.terminal_output import fitted
-from etcdtui.text import clean
+from etcdtui.terminal_output import wrap_for_terminal
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.procedures.engine.procedure import Procedure
 
+# The keys in JSON are public, so they keep the wording with which they were released.
+_JSON_SUMMARY_KEYS = {"Already exist": "Exist already", "Unrecoverable": "Cannot return"}
 
-def show(procedure: Procedure, *, as_json: bool) -> None:
+
+def print_plan(procedure: Procedure, *, as_json: bool) -> None:
     """Print the plan to standard output, as text or as a single JSON ``plan`` event."""
     if as_json:
-        print(json.dumps(as_event(procedure)))
+        print(json.dumps(make_plan_event(procedure)))
         return
-    print(clean(procedure.title))
+    print(sanitize(procedure.title))
     if procedure.warning:
-        print(fitted(f"  ▲ {clean(procedure.warning, 2000)}"))
+        print(wrap_for_terminal(f"  ▲ {sanitize(procedure.warning, 2000)}"))
     for label, value in procedure.summary:
-        print(fitted(f"  {clean(label)}: {clean(value, 2000)}"))
+        print(wrap_for_terminal(f"  {sanitize(label)}: {sanitize(value, 2000)}"))
     for reason in procedure.reasons:
-        print(fitted(f"  {clean(reason, 2000)}"))
+        print(wrap_for_terminal(f"  {sanitize(reason, 2000)}"))
     number, phase = 0, ""
     for step in procedure.steps:
         if not step.phase or step.phase != phase:
             number, phase = number + 1, step.phase
-            print(f"{number:>3} {clean(phase or step.title)}")
+            print(f"{number:>3} {sanitize(phase or step.title)}")
         if phase and step.title != phase:
-            print(f"    {clean(step.title)}")
+            print(f"    {sanitize(step.title)}")
         if step.argv:
-            print(f"    {clean(step.host or 'here')}: {clean(shlex.join(step.argv), 4000)}")
+            print(f"    {sanitize(step.host or 'here')}: {sanitize(shlex.join(step.argv), 4000)}")
 
 
-def as_event(procedure: Procedure) -> dict[str, object]:
+def make_plan_event(procedure: Procedure) -> dict[str, object]:
     steps = [
         {"step": step.key, "title": step.title, "host": step.host, "command": list(step.argv)}
         for step in procedure.steps
@@ -45,7 +48,7 @@ def as_event(procedure: Procedure) -> dict[str, object]:
         "event": "plan",
         "title": procedure.title,
         "warning": procedure.warning,
-        "summary": dict(procedure.summary),
+        "summary": {_JSON_SUMMARY_KEYS.get(label, label): value for label, value in procedure.summary},
         "reasons": list(procedure.reasons),
         "steps": steps,
     }

@@ -28,20 +28,27 @@ BRANCH: Final = 1
 LEAF: Final = 2
 META: Final = 4
 FREELIST: Final = 16
-KINDS: Final = {BRANCH: "a branch page", LEAF: "a leaf page", META: "a meta page", FREELIST: "a free list"}
+PAGE_TYPE_NAMES: Final = {
+    BRANCH: "a branch page",
+    LEAF: "a leaf page",
+    META: "a meta page",
+    FREELIST: "a free list",
+}
 
-HEADER: Final = 16  # bytes of a page header, an element, and a bucket header
+HEADER_BYTES: Final = 16  # bytes of a page header, an element, and a bucket header
 NO_FREELIST: Final = 0xFFFFFFFFFFFFFFFF  # etcd stores no free list (NoFreelistSync)
 MAGIC: Final = 0xED0CDAED
 VERSION: Final = 2
 META_FORMAT: Final = struct.Struct("<IIIIQQQQQQ")  # the last field is the checksum
-SMALLEST_PAGE, LARGEST_PAGE = 512, 1 << 20
-WHOLE: Final = 1 << 16  # pages up to this many bytes are read completely, larger ones only in part
+MIN_PAGE_BYTES, MAX_PAGE_BYTES = 512, 1 << 20
+MAX_FULL_READ_BYTES: Final = (
+    1 << 16
+)  # pages up to this many bytes are read completely, larger ones only in part
 
 PAGE_FORMAT: Final = struct.Struct("<QHHI")
 
 
-class Damaged(EtcdTuiError):
+class DamagedDatabase(EtcdTuiError):
     """The file is damaged. The message is a full sentence."""
 
     def __init__(self, message: str, hint: str = "") -> None:
@@ -49,7 +56,7 @@ class Damaged(EtcdTuiError):
 
 
 @dataclass(frozen=True, slots=True)
-class Meta:
+class MetaPage:
     """The content of a meta page. ``high_water`` is the number of pages in the database."""
 
     page: int
@@ -65,7 +72,7 @@ class Meta:
         return self.high_water * self.page_size
 
 
-class Page(NamedTuple):
+class PageHeader(NamedTuple):
     """The header of a page."""
 
     id: int
@@ -75,14 +82,14 @@ class Page(NamedTuple):
 
     @property
     def kind(self) -> str:
-        return KINDS.get(self.flags, f"of the unknown type 0x{self.flags:x}")
+        return PAGE_TYPE_NAMES.get(self.flags, f"of the unknown type 0x{self.flags:x}")
 
 
-class Unreadable(EtcdTuiError):
+class UnreadableDatabase(EtcdTuiError):
     """The file cannot be opened or read."""
 
 
-PACKINGS = {
+COMPRESSION_FORMATS = {
     b"\x1f\x8b": ("gzip", "gunzip -k"),
     b"PK\x03\x04": ("zip", "unzip"),
     b"\x28\xb5\x2f\xfd": ("zstd", "unzstd"),
@@ -93,11 +100,11 @@ PACKINGS = {
 A database starts with eight zeros."""
 
 
-class Packed(Unreadable):
+class CompressedFile(UnreadableDatabase):
     """The file is compressed, so its contents are unknown."""
 
 
-class Pages:
+class PageReader:
     """A database with random access. ``size`` is in bytes."""
 
     size: int
@@ -110,36 +117,38 @@ class Pages:
         """
         raise NotImplementedError
 
-    def page(self, number: int) -> tuple[Page, bytes]:
+    def read_page(self, number: int) -> tuple[PageHeader, bytes]:
         """Return the header and the bytes of a page. A very large page is returned without its overflow
         pages.
         """
         offset = number * self.page_size
         data = self.read(offset, self.page_size)
-        header = Page._make(PAGE_FORMAT.unpack_from(data))
+        header = PageHeader._make(PAGE_FORMAT.unpack_from(data))
         length = (header.overflow + 1) * self.page_size
-        if self.page_size < length <= WHOLE and offset + length <= self.size:
+        if self.page_size < length <= MAX_FULL_READ_BYTES and offset + length <= self.size:
             data += self.read(offset + self.page_size, length - self.page_size)
         return header, data
 
-    def header(self, number: int) -> Page:
-        return Page._make(PAGE_FORMAT.unpack(self.read(number * self.page_size, HEADER)))
+    def read_header(self, number: int) -> PageHeader:
+        return PageHeader._make(PAGE_FORMAT.unpack(self.read(number * self.page_size, HEADER_BYTES)))
 
 
-class PagedFile(Pages):
+class PagedFile(PageReader):
     """A local file, with its size at the time of opening. Raises ``UnreadableDatabase``."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
         try:
             if not stat.S_ISREG(path.stat().st_mode):  # reading a pipe would block forever
-                raise Unreadable(f"{path} is not a file.")
+                raise UnreadableDatabase(f"{path} is not a file.")
             self._file = FileIO(path)
         except (OSError, ValueError) as exc:
-            raise Unreadable(f"{path} cannot be read: {getattr(exc, 'strerror', None) or exc}.") from exc
+            raise UnreadableDatabase(
+                f"{path} cannot be read: {getattr(exc, 'strerror', None) or exc}."
+            ) from exc
         self._fd = self._file.fileno()
-        self._seen = self._stamp()
-        self.size = self._seen[0]
+        self._initial_size_and_mtime = self._read_size_and_mtime()
+        self.size = self._initial_size_and_mtime[0]
 
     def __enter__(self) -> PagedFile:
         return self
@@ -149,54 +158,56 @@ class PagedFile(Pages):
     ) -> None:
         self._file.close()
 
-    def refuse_packed(self) -> None:
+    def reject_compressed(self) -> None:
         """Raise ``CompressedFile`` if the file is compressed."""
         start = self.read(0, min(self.size, 8))
-        for mark, (kind, unpack) in PACKINGS.items():
-            if start.startswith(mark):
-                raise Packed(
-                    f"{self.path.name} is compressed with {kind}, so its contents were not checked.",
-                    f"Decompress it first: {unpack} {shlex.quote(str(self.path))}",
+        for magic, (format_name, command) in COMPRESSION_FORMATS.items():
+            if start.startswith(magic):
+                raise CompressedFile(
+                    f"{self.path.name} is compressed with {format_name}, so its contents were not checked.",
+                    f"Decompress it first: {command} {shlex.quote(str(self.path))}",
                 )
 
-    def _stamp(self) -> tuple[int, int]:
+    def _read_size_and_mtime(self) -> tuple[int, int]:
         status = os.fstat(self._fd)
         return status.st_size, status.st_mtime_ns
 
     @property
-    def changed(self) -> bool:
+    def has_changed(self) -> bool:
         """Whether size or modification time changed since the file was opened."""
-        return self._stamp() != self._seen
+        return self._read_size_and_mtime() != self._initial_size_and_mtime
 
     def read(self, offset: int, length: int) -> bytes:
         """Read exactly ``length`` bytes."""
         if offset < 0 or length < 0 or offset + length > self.size:
-            raise Damaged(f"The file ends at byte {self.size}, but byte {offset + length} is needed.")
+            raise DamagedDatabase(f"The file ends at byte {self.size}, but byte {offset + length} is needed.")
         try:
             data = os.pread(self._fd, length, offset)
             while len(data) < length:  # interrupted by a signal, or the file shrank
                 more = os.pread(self._fd, length - len(data), offset + len(data))
                 if not more:
-                    raise Damaged(f"The file became shorter than {self.size} bytes while it was read.")
+                    raise DamagedDatabase(
+                        f"The file became shorter than {self.size} bytes while it was read."
+                    )
                 data += more
         except OSError as exc:
-            raise self._broken(offset, exc) from exc
+            raise self._make_read_error(offset, exc) from exc
         return data
 
-    def _broken(self, offset: int, exc: OSError) -> Unreadable:
-        return Unreadable(f"{self.path} cannot be read at byte {offset}: {exc.strerror}.")
+    def _make_read_error(self, offset: int, exc: OSError) -> UnreadableDatabase:
+        return UnreadableDatabase(f"{self.path} cannot be read at byte {offset}: {exc.strerror}.")
 
-    def chunks(self, length: int, chunk: int = 1 << 20) -> Iterator[memoryview]:
+    def read_chunks(self, length: int, chunk_bytes: int = 1 << 20) -> Iterator[memoryview]:
         """Yield the first ``length`` bytes in order. All chunks share one buffer."""
-        buffer = memoryview(bytearray(min(chunk, max(1, length))))
+        buffer = memoryview(bytearray(min(chunk_bytes, max(1, length))))
         self._file.seek(0)
         while length:
             try:
                 count = self._file.readinto(buffer[: min(length, len(buffer))])
             except OSError as exc:
-                raise self._broken(self._file.tell(), exc) from exc
+                raise self._make_read_error(self._file.tell(), exc) from exc
             if not count:
-                raise Damaged(f"The file became shorter than {self.size} bytes while it was read.")
+                raise DamagedDatabase(f"The file became shorter than {self.size} bytes while it was read.")
             yield buffer[:count]
             length -= count
 
@@ -209,52 +220,52 @@ def fnv64a(data: bytes) -> int:
     return value
 
 
-def _meta(file: Pages, page: int, page_size: int | None) -> Meta:
+def _parse_meta_page(file: PageReader, page: int, page_size: int | None) -> MetaPage:
     """Parse one meta page. Without ``page_size`` its own value is used."""
-    where = f"meta page {page}"
-    data = file.read(page * (page_size or 0), HEADER + META_FORMAT.size)
-    header = Page._make(PAGE_FORMAT.unpack_from(data))
+    label = f"meta page {page}"
+    data = file.read(page * (page_size or 0), HEADER_BYTES + META_FORMAT.size)
+    header = PageHeader._make(PAGE_FORMAT.unpack_from(data))
     magic, version, size, _flags, root, _sequence, freelist, high_water, txid, checksum = (
-        META_FORMAT.unpack_from(data, HEADER)
+        META_FORMAT.unpack_from(data, HEADER_BYTES)
     )
     if not any(data):
-        raise Damaged(f"{where} is all zeros.")
+        raise DamagedDatabase(f"{label} is all zeros.")
     if magic != MAGIC:
-        raise Damaged(f"{where} does not start like a bbolt database.")
+        raise DamagedDatabase(f"{label} does not start like a bbolt database.")
     if version != VERSION:
-        raise Damaged(f"{where} has bbolt format {version}; only format {VERSION} is supported.")
-    if checksum != fnv64a(data[HEADER : HEADER + META_FORMAT.size - 8]):
-        raise Damaged(f"{where} does not match its checksum, so it has been modified.")
+        raise DamagedDatabase(f"{label} has bbolt format {version}; only format {VERSION} is supported.")
+    if checksum != fnv64a(data[HEADER_BYTES : HEADER_BYTES + META_FORMAT.size - 8]):
+        raise DamagedDatabase(f"{label} does not match its checksum, so it has been modified.")
     if header.id != page or header.flags != META:
-        raise Damaged(f"{where} says it is page {header.id}, {header.kind}.")
-    if not SMALLEST_PAGE <= size <= LARGEST_PAGE or size & (size - 1):
-        raise Damaged(f"{where} says a page has {size} bytes.")
+        raise DamagedDatabase(f"{label} says it is page {header.id}, {header.kind}.")
+    if not MIN_PAGE_BYTES <= size <= MAX_PAGE_BYTES or size & (size - 1):
+        raise DamagedDatabase(f"{label} says a page has {size} bytes.")
     if high_water < 3 or not 2 <= root < high_water:
-        raise Damaged(f"{where} puts the root at page {root} of {high_water}.")
+        raise DamagedDatabase(f"{label} puts the root at page {root} of {high_water}.")
     if freelist != NO_FREELIST and not 2 <= freelist < high_water:
-        raise Damaged(f"{where} puts the free list at page {freelist} of {high_water}.")
-    return Meta(page, size, root, freelist, high_water, txid)
+        raise DamagedDatabase(f"{label} puts the free list at page {freelist} of {high_water}.")
+    return MetaPage(page, size, root, freelist, high_water, txid)
 
 
-def metas(file: Pages) -> tuple[list[Meta], list[str]]:
+def read_meta_pages(file: PageReader) -> tuple[list[MetaPage], list[str]]:
     """Return the valid meta pages, newest first, and a message for each invalid one.
 
     Sets the file's page size. If page 0 is damaged, page 1 is searched for at every page size that bbolt
     supports.
     """
-    valid: list[Meta] = []
+    valid: list[MetaPage] = []
     problems: list[str] = []
     sizes = [1 << power for power in range(9, 21)]
     try:
-        valid.append(_meta(file, 0, None))
+        valid.append(_parse_meta_page(file, 0, None))
         sizes = [valid[0].page_size]
-    except Damaged as damage:
+    except DamagedDatabase as damage:
         problems.append(damage.message)
     problem = ""
     for size in sizes:
         try:
-            second = _meta(file, 1, size)
-        except Damaged as damage:
+            second = _parse_meta_page(file, 1, size)
+        except DamagedDatabase as damage:
             if not problem or size == 4096:
                 problem = damage.message
             continue

@@ -16,37 +16,37 @@ from typing import Final
 from etcdtui.etcd.snapshot.bbolt import (
     BRANCH,
     FREELIST,
-    HEADER,
-    KINDS,
+    HEADER_BYTES,
     LEAF,
     NO_FREELIST,
-    Damaged,
-    Meta,
-    Page,
+    PAGE_TYPE_NAMES,
+    DamagedDatabase,
+    MetaPage,
     PagedFile,
+    PageHeader,
 )
 from etcdtui.etcd.snapshot.bbolt_pages import (
     Leaf,
-    ascending,
-    branch,
-    bucket_header,
-    first_disorder,
-    inline_leaf,
-    joined,
-    leaf,
+    find_first_out_of_order,
+    is_ascending,
+    parse_branch,
+    parse_bucket_header,
+    parse_inline_leaf,
+    parse_joined_leaves,
+    parse_leaf,
 )
-from etcdtui.text import clean, counted, listed
+from etcdtui.text import format_count, join_with_and, sanitize
 
-TOLD: Final = 20  # maximum number of listed problems
-BUCKETS: Final = 10_000  # maximum number of buckets; etcd has about ten
+MAX_LISTED_PROBLEMS: Final = 20  # maximum number of listed problems
+MAX_BUCKETS: Final = 10_000  # maximum number of buckets; etcd has about ten
 _REACHED, _FREE = 1, 2
-_EVERY = 256  # pages between progress reports
-_BATCH = 64  # leaves that are checked together
+_PROGRESS_INTERVAL_PAGES = 256  # pages between progress reports
+_BATCH_PAGES = 64  # leaves that are checked together
 
 Visitor = Callable[[Leaf], None]
 # page number, lowest key allowed, first key too high
-_Place = tuple[int, bytes | None, bytes | None]
-_Plain = tuple[_Place, Page, bytes]
+_PageBounds = tuple[int, bytes | None, bytes | None]
+_LoadedPage = tuple[_PageBounds, PageHeader, bytes]
 
 
 @dataclass(slots=True)
@@ -61,14 +61,14 @@ class Bucket:
 
 
 @dataclass(slots=True)
-class Structure:
+class StructureReport:
     """The result of the check. ``problems`` lists only the first of the ``problem_count`` problems."""
 
     pages: int = 0
-    reached: int = 0
-    free: int = 0
-    freelist: bool = False  # whether the file has a free list
-    count: int = 0
+    reached_pages: int = 0
+    free_pages: int = 0
+    has_freelist: bool = False  # whether the file has a free list
+    problem_count: int = 0
     problems: list[str] = field(default_factory=list)
     buckets: dict[bytes, Bucket] = field(default_factory=dict)
 
@@ -78,152 +78,161 @@ class Structure:
         return sum(bucket.entries for bucket in self.buckets.values())
 
 
-def check(
-    file: PagedFile, meta: Meta, visitors: Mapping[bytes, Visitor], tick: Callable[[int], None]
-) -> Structure:
+def check_structure(
+    file: PagedFile, meta: MetaPage, visitors: Mapping[bytes, Visitor], on_progress: Callable[[int], None]
+) -> StructureReport:
     """Check the whole file. ``visitors`` receive the leaf pages of their buckets in order.
 
     ``on_progress`` periodically receives the number of visited pages, and may raise.
     """
-    return _Walk(file, meta, visitors, tick).whole()
+    return _StructureChecker(file, meta, visitors, on_progress).check_file()
 
 
-class _Walk:
+class _StructureChecker:
     def __init__(
-        self, file: PagedFile, meta: Meta, visitors: Mapping[bytes, Visitor], tick: Callable[[int], None]
+        self,
+        file: PagedFile,
+        meta: MetaPage,
+        visitors: Mapping[bytes, Visitor],
+        on_progress: Callable[[int], None],
     ) -> None:
-        self._file, self._meta, self._visitors, self._tick = file, meta, visitors, tick
-        self._result = Structure(pages=meta.high_water)
+        self._file, self._meta, self._visitors, self._on_progress = file, meta, visitors, on_progress
+        self._result = StructureReport(pages=meta.high_water)
         # Sized by the file: a truncated file is checked as far as it goes, and a wrong
         # meta page cannot exhaust the memory.
-        self._marks = bytearray(min(meta.high_water, file.size // meta.page_size))
-        self._marks[:2] = bytes([_REACHED] * len(self._marks[:2]))
+        self._page_states = bytearray(min(meta.high_water, file.size // meta.page_size))
+        self._page_states[:2] = bytes([_REACHED] * len(self._page_states[:2]))
         self._visited = 0
 
-    def whole(self) -> Structure:
+    def check_file(self) -> StructureReport:
         result = self._result
         root = Bucket(b"", self._meta.root)
-        self._tree(root, self._buckets, "the list of buckets")
+        self._check_tree(root, self._collect_buckets, "the list of buckets")
         for bucket in result.buckets.values():
-            name = f"bucket {clean(bucket.name.decode('utf-8', 'backslashreplace'), 40)}"
+            name = f"bucket {sanitize(bucket.name.decode('utf-8', 'backslashreplace'), 40)}"
             visit = self._visitors.get(bucket.name)
             if bucket.root:
-                self._tree(bucket, visit, name)
+                self._check_tree(bucket, visit, name)
             else:
-                self._inline(bucket, visit, name)
-        self._freelist()
-        result.reached = self._marks.count(_REACHED)
-        if not result.freelist:
-            result.free = len(self._marks) - result.reached
-        self._tick(self._visited)
+                self._check_inline_bucket(bucket, visit, name)
+        self._check_freelist()
+        result.reached_pages = self._page_states.count(_REACHED)
+        if not result.has_freelist:
+            result.free_pages = len(self._page_states) - result.reached_pages
+        self._on_progress(self._visited)
         return result
 
-    def _problem(self, sentence: str) -> None:
-        self._result.count += 1
-        if len(self._result.problems) < TOLD:
-            self._result.problems.append(sentence)
+    def _report_problem(self, message: str) -> None:
+        self._result.problem_count += 1
+        if len(self._result.problems) < MAX_LISTED_PROBLEMS:
+            self._result.problems.append(message)
 
-    def _claim(self, number: int, by: str) -> None:
+    def _claim_page(self, number: int, referrer: str) -> None:
         """Mark a page as reached. Raises ``DamagedDatabase`` if it is out of range or already reached."""
         if not 2 <= number < self._meta.high_water:
-            raise Damaged(
-                f"{by} points to page {number}, but the database has pages 2 to {self._meta.high_water - 1}."
+            raise DamagedDatabase(
+                f"{referrer} points to page {number}, "
+                f"but the database has pages 2 to {self._meta.high_water - 1}."
             )
-        if number >= len(self._marks):
-            raise Damaged(f"Page {number} lies beyond the end of the file.")
-        if self._marks[number]:
-            raise Damaged(f"Page {number} is reached twice, the second time from {by}.")
-        self._marks[number] = _REACHED
+        if number >= len(self._page_states):
+            raise DamagedDatabase(f"Page {number} lies beyond the end of the file.")
+        if self._page_states[number]:
+            raise DamagedDatabase(f"Page {number} is reached twice, the second time from {referrer}.")
+        self._page_states[number] = _REACHED
 
-    def _extent(self, number: int, header: Page) -> None:
+    def _claim_overflow_pages(self, number: int, header: PageHeader) -> None:
         """Mark the overflow pages of a page as reached."""
         first, end = number + 1, number + 1 + header.overflow
         if end > self._meta.high_water:
-            raise Damaged(
-                f"Page {number} claims {counted(header.overflow, 'overflow page')}, "
+            raise DamagedDatabase(
+                f"Page {number} claims {format_count(header.overflow, 'overflow page')}, "
                 "which would extend beyond the end of the database."
             )
-        if end > len(self._marks):
-            raise Damaged(f"Page {number} runs beyond the end of the file.")
+        if end > len(self._page_states):
+            raise DamagedDatabase(f"Page {number} runs beyond the end of the file.")
         if header.overflow:
-            if any(taken := self._marks[first:end]):
-                other = first + next(at for at, mark in enumerate(taken) if mark)
-                raise Damaged(f"Page {other} belongs to page {number} and to something else.")
-            self._marks[first:end] = bytes([_REACHED]) * header.overflow
+            if any(states := self._page_states[first:end]):
+                other = first + next(index for index, state in enumerate(states) if state)
+                raise DamagedDatabase(f"Page {other} belongs to page {number} and to something else.")
+            self._page_states[first:end] = bytes([_REACHED]) * header.overflow
 
-    def _enter(self, number: int, allowed: tuple[int, ...]) -> tuple[Page, bytes]:
-        header, data = self._file.page(number)
+    def _visit_page(self, number: int, allowed: tuple[int, ...]) -> tuple[PageHeader, bytes]:
+        header, data = self._file.read_page(number)
         if header.id != number:
-            raise Damaged(f"Page {number} says it is page {header.id}: zeroed or overwritten.")
+            raise DamagedDatabase(f"Page {number} says it is page {header.id}: zeroed or overwritten.")
         if header.flags not in allowed:
-            wanted = " or ".join(KINDS[kind] for kind in allowed)
-            raise Damaged(f"Page {number} is {header.kind}, but should be {wanted}.")
-        self._extent(number, header)
+            wanted = " or ".join(PAGE_TYPE_NAMES[kind] for kind in allowed)
+            raise DamagedDatabase(f"Page {number} is {header.kind}, but should be {wanted}.")
+        self._claim_overflow_pages(number, header)
         self._visited += 1
-        if self._visited % _EVERY == 0:
-            self._tick(self._visited)
+        if self._visited % _PROGRESS_INTERVAL_PAGES == 0:
+            self._on_progress(self._visited)
         return header, data
 
-    def _tree(self, bucket: Bucket, visit: Visitor | None, name: str) -> None:
+    def _check_tree(self, bucket: Bucket, visit: Visitor | None, name: str) -> None:
         """Check all pages of one bucket in key order."""
         try:
-            self._claim(bucket.root, name)
-        except Damaged as damage:
-            return self._problem(damage.message)
-        waiting: list[_Place] = [(bucket.root, None, None)]
-        batch: list[_Plain] = []
-        while waiting:
-            place = waiting.pop()
-            number, low, high = place
+            self._claim_page(bucket.root, name)
+        except DamagedDatabase as damage:
+            return self._report_problem(damage.message)
+        stack: list[_PageBounds] = [(bucket.root, None, None)]
+        batch: list[_LoadedPage] = []
+        while stack:
+            bounds = stack.pop()
+            number, low, high = bounds
             try:
-                header, data = self._enter(number, (BRANCH, LEAF))
+                header, data = self._visit_page(number, (BRANCH, LEAF))
                 if header.flags == BRANCH:
-                    waiting += self._children(number, header, data, low, high)
+                    stack += self._claim_children(number, header, data, low, high)
                 elif header.overflow == 0 and header.elements:
-                    batch.append((place, header, data))
-                    if len(batch) >= _BATCH:
-                        self._batch(bucket, batch, visit, name)
+                    batch.append((bounds, header, data))
+                    if len(batch) >= _BATCH_PAGES:
+                        self._check_batch(bucket, batch, visit, name)
                 else:
-                    self._batch(bucket, batch, visit, name)
-                    self._one(bucket, (place, header, data), visit, name)
-            except Damaged as damage:
-                self._problem(damage.message)
-        self._batch(bucket, batch, visit, name)
+                    self._check_batch(bucket, batch, visit, name)
+                    self._check_single_leaf(bucket, (bounds, header, data), visit, name)
+            except DamagedDatabase as damage:
+                self._report_problem(damage.message)
+        self._check_batch(bucket, batch, visit, name)
 
-    def _children(
-        self, number: int, header: Page, data: bytes, low: bytes | None, high: bytes | None
-    ) -> list[_Place]:
+    def _claim_children(
+        self, number: int, header: PageHeader, data: bytes, low: bytes | None, high: bytes | None
+    ) -> list[_PageBounds]:
         """Return the children of a branch with their key ranges, last child first."""
-        keys, children = branch(self._file, header, data, number)
-        _in_order(number, keys, low, high)
-        places: list[_Place] = []
-        by = f"page {number}"
-        for child, key, border in zip(children, keys, [*keys[1:], high], strict=True):
+        keys, children = parse_branch(self._file, header, data, number)
+        _check_key_order(number, keys, low, high)
+        child_bounds: list[_PageBounds] = []
+        referrer = f"page {number}"
+        for child, key, upper_key in zip(children, keys, [*keys[1:], high], strict=True):
             try:
-                self._claim(child, by)
-            except Damaged as damage:
-                self._problem(damage.message)
+                self._claim_page(child, referrer)
+            except DamagedDatabase as damage:
+                self._report_problem(damage.message)
             else:
-                places.append((child, key, border))
-        places.reverse()
-        return places
+                child_bounds.append((child, key, upper_key))
+        child_bounds.reverse()
+        return child_bounds
 
-    def _batch(self, bucket: Bucket, batch: list[_Plain], visit: Visitor | None, name: str) -> None:
+    def _check_batch(
+        self, bucket: Bucket, batch: list[_LoadedPage], visit: Visitor | None, name: str
+    ) -> None:
         """Check consecutive leaves together; if that fails, one by one to find the problem."""
-        if not self._together(bucket, batch, visit):
-            for plain in batch:
+        if not self._check_leaves_together(bucket, batch, visit):
+            for loaded_page in batch:
                 try:
-                    self._one(bucket, plain, visit, name)
-                except Damaged as damage:
-                    self._problem(damage.message)
+                    self._check_single_leaf(bucket, loaded_page, visit, name)
+                except DamagedDatabase as damage:
+                    self._report_problem(damage.message)
         batch.clear()
 
-    def _together(self, bucket: Bucket, batch: list[_Plain], visit: Visitor | None) -> bool:
+    def _check_leaves_together(self, bucket: Bucket, batch: list[_LoadedPage], visit: Visitor | None) -> bool:
         """Check a batch of leaves in one pass. Return False if they must be checked one by one."""
         if len(batch) < 2 or not bucket.name:
             return False
-        page = joined([(header.elements, data) for _, header, data in batch], self._meta.page_size)
-        if page is None or any(page.flags) or not ascending(page.keys):
+        page = parse_joined_leaves(
+            [(header.elements, data) for _, header, data in batch], self._meta.page_size
+        )
+        if page is None or any(page.flags) or not is_ascending(page.keys):
             return False
         first = 0
         for ((_, low, high), _, _), edge in zip(batch, page.edges, strict=True):
@@ -235,132 +244,140 @@ class _Walk:
         if visit is not None:
             try:
                 visit(page)
-            except Damaged:
+            except DamagedDatabase:
                 return False
         bucket.entries += len(page.keys)
-        bucket.leaves.extend(place[0] for place, _, _ in batch)
+        bucket.leaves.extend(bounds[0] for bounds, _, _ in batch)
         return True
 
-    def _one(self, bucket: Bucket, plain: _Plain, visit: Visitor | None, name: str) -> None:
-        (number, low, high), header, data = plain
-        page = leaf(self._file, header, data, number)
+    def _check_single_leaf(
+        self, bucket: Bucket, loaded_page: _LoadedPage, visit: Visitor | None, name: str
+    ) -> None:
+        (number, low, high), header, data = loaded_page
+        page = parse_leaf(self._file, header, data, number)
         if not page.keys and number != bucket.root:
-            raise Damaged(f"Page {number} of {name} is an empty leaf.")
-        _in_order(number, page.keys, low, high)
-        self._leaf(bucket, page, visit, f"Page {number} of {name}")
+            raise DamagedDatabase(f"Page {number} of {name} is an empty leaf.")
+        _check_key_order(number, page.keys, low, high)
+        self._visit_leaf(bucket, page, visit, f"Page {number} of {name}")
         bucket.leaves.append(number)
 
-    def _leaf(self, bucket: Bucket, page: Leaf, visit: Visitor | None, where: str) -> None:
+    def _visit_leaf(self, bucket: Bucket, page: Leaf, visit: Visitor | None, label: str) -> None:
         if bucket.name and any(page.flags):
-            raise Damaged(f"{where} contains a nested bucket, which etcd never creates.")
+            raise DamagedDatabase(f"{label} contains a nested bucket, which etcd never creates.")
         if visit is not None:
             try:
                 visit(page)
-            except Damaged as damage:
-                raise Damaged(f"{where}: {damage.message}") from damage
+            except DamagedDatabase as damage:
+                raise DamagedDatabase(f"{label}: {damage.message}") from damage
         bucket.entries += len(page.keys)
 
-    def _buckets(self, page: Leaf) -> None:
+    def _collect_buckets(self, page: Leaf) -> None:
         """Record the bucket names and root pages that a top-level leaf lists."""
         if not page.whole:
-            raise Damaged("it is far too large for a list of buckets.")
-        for at, name in enumerate(page.keys):
-            if page.flags[at] != 1:
-                raise Damaged(f"element {at} is not a bucket.")
-            value = page.data[page.starts[at] + page.key_sizes[at] : page.ends[at]]
-            root, _ = bucket_header(value)
-            if len(self._result.buckets) >= BUCKETS:
-                raise Damaged(f"it lists more than {BUCKETS} buckets.")
+            raise DamagedDatabase("it is far too large for a list of buckets.")
+        for index, name in enumerate(page.keys):
+            if page.flags[index] != 1:
+                raise DamagedDatabase(f"element {index} is not a bucket.")
+            value = page.data[page.starts[index] + page.key_sizes[index] : page.ends[index]]
+            root, _ = parse_bucket_header(value)
+            if len(self._result.buckets) >= MAX_BUCKETS:
+                raise DamagedDatabase(f"it lists more than {MAX_BUCKETS} buckets.")
             self._result.buckets[name] = Bucket(name, root, inline=b"" if root else value)
 
-    def _inline(self, bucket: Bucket, visit: Visitor | None, name: str) -> None:
-        where = f"The inline {name}"
+    def _check_inline_bucket(self, bucket: Bucket, visit: Visitor | None, name: str) -> None:
+        label = f"The inline {name}"
         try:
-            page = inline_leaf(bucket.inline)
-            if not ascending(page.keys):
-                raise Damaged(f"element {first_disorder(page.keys)} is out of order.")
-        except Damaged as damage:
-            return self._problem(f"{where}: {damage.message}")
+            page = parse_inline_leaf(bucket.inline)
+            if not is_ascending(page.keys):
+                raise DamagedDatabase(f"element {find_first_out_of_order(page.keys)} is out of order.")
+        except DamagedDatabase as damage:
+            return self._report_problem(f"{label}: {damage.message}")
         try:
-            self._leaf(bucket, page, visit, where)
-        except Damaged as damage:
-            self._problem(damage.message)
+            self._visit_leaf(bucket, page, visit, label)
+        except DamagedDatabase as damage:
+            self._report_problem(damage.message)
 
-    def _freelist(self) -> None:
+    def _check_freelist(self) -> None:
         """Check that free pages are unused and, if there is a free list, that all others are used."""
         if self._meta.freelist == NO_FREELIST:
             return
-        result, number, complete = self._result, self._meta.freelist, not self._result.count
-        result.freelist = True
+        result, number, complete = self._result, self._meta.freelist, not self._result.problem_count
+        result.has_freelist = True
         try:
-            self._claim(number, "the meta page")
-            header, _ = self._enter(number, (FREELIST,))
-            free = self._free_pages(number, header)
+            self._claim_page(number, "the meta page")
+            header, _ = self._visit_page(number, (FREELIST,))
+            free = self._read_free_pages(number, header)
             if free and (free[0] < 2 or free[-1] >= self._meta.high_water):
-                raise Damaged(f"The free list on page {number} names pages that do not exist.")
-            result.free = len(free)
-            used = [page for page in free if page < len(self._marks) and self._marks[page]]
+                raise DamagedDatabase(f"The free list on page {number} names pages that do not exist.")
+            result.free_pages = len(free)
+            used = [page for page in free if page < len(self._page_states) and self._page_states[page]]
             for page in free:
-                if page < len(self._marks):
-                    self._marks[page] = self._marks[page] or _FREE
-        except Damaged as damage:
-            return self._problem(damage.message)
+                if page < len(self._page_states):
+                    self._page_states[page] = self._page_states[page] or _FREE
+        except DamagedDatabase as damage:
+            return self._report_problem(damage.message)
         if used:
-            shown = listed([str(page) for page in used[:5]])
+            page_list = join_with_and([str(page) for page in used[:5]])
             more = f" and {len(used) - 5} more" if len(used) > 5 else ""
-            self._problem(f"The free list includes pages that are in use: {shown}{more}.")
-        if complete and (lost := self._marks.count(0)):
+            self._report_problem(f"The free list includes pages that are in use: {page_list}{more}.")
+        if complete and (orphaned := self._page_states.count(0)):
             # If pages were skipped earlier, this would only repeat their problems.
-            page = self._marks.find(0)
-            self._problem(f"{counted(lost, 'page')} neither in use nor free, starting with page {page}.")
+            page = self._page_states.find(0)
+            self._report_problem(
+                f"{format_count(orphaned, 'page')} neither in use nor free, starting with page {page}."
+            )
 
-    def _free_pages(self, number: int, header: Page) -> array[int]:
-        begin = number * self._file.page_size + HEADER
-        room = ((header.overflow + 1) * self._file.page_size - HEADER) // 8
+    def _read_free_pages(self, number: int, header: PageHeader) -> array[int]:
+        offset = number * self._file.page_size + HEADER_BYTES
+        capacity = ((header.overflow + 1) * self._file.page_size - HEADER_BYTES) // 8
         count = header.elements
         if count == 0xFFFF:  # too large for the field, so the first entry holds the count
-            count = int.from_bytes(self._file.read(begin, 8), "little")
-            begin, room = begin + 8, room - 1
-        if count > room:
-            raise Damaged(f"The free list on page {number} claims {count} pages, more than fit into it.")
-        free = array("Q", self._file.read(begin, 8 * count))
+            count = int.from_bytes(self._file.read(offset, 8), "little")
+            offset, capacity = offset + 8, capacity - 1
+        if count > capacity:
+            raise DamagedDatabase(
+                f"The free list on page {number} claims {count} pages, more than fit into it."
+            )
+        free = array("Q", self._file.read(offset, 8 * count))
         if sys.byteorder == "big":
             free.byteswap()
-        if free.itemsize != 8 or any(free[at] <= free[at - 1] for at in range(1, count)):
-            raise Damaged(f"The free list on page {number} is not in order, or names a page twice.")
+        if free.itemsize != 8 or any(free[index] <= free[index - 1] for index in range(1, count)):
+            raise DamagedDatabase(f"The free list on page {number} is not in order, or names a page twice.")
         return free
 
 
-def _in_order(number: int, keys: list[bytes], low: bytes | None, high: bytes | None) -> None:
-    if not ascending(keys):
-        raise Damaged(f"element {first_disorder(keys)} of page {number} is out of order.")
+def _check_key_order(number: int, keys: list[bytes], low: bytes | None, high: bytes | None) -> None:
+    if not is_ascending(keys):
+        raise DamagedDatabase(f"element {find_first_out_of_order(keys)} of page {number} is out of order.")
     if keys and ((low is not None and keys[0] < low) or (high is not None and keys[-1] >= high)):
-        raise Damaged(f"Page {number} holds keys outside the range that its parent page allows.")
+        raise DamagedDatabase(f"Page {number} holds keys outside the range that its parent page allows.")
 
 
-def leaves(file: PagedFile, meta: Meta, root: int, lengths: array[int] | None = None) -> array[int]:
+def list_leaf_pages(
+    file: PagedFile, meta: MetaPage, root: int, lengths: array[int] | None = None
+) -> array[int]:
     """Return the numbers of the leaf pages below ``root`` in order, without reading their contents.
 
     ``lengths`` receives the length in pages of each branch and leaf. Raises ``DamagedDatabase`` for a cycle.
     """
-    seen = bytearray(min(meta.high_water, file.size // meta.page_size))
-    numbers, waiting = array("Q"), [root]
-    while waiting:
-        number = waiting.pop()
-        if not 2 <= number < len(seen) or seen[number]:
-            raise Damaged(f"Page {number} is outside the file, or reached twice.")
-        seen[number] = 1
-        header = file.header(number)
+    visited = bytearray(min(meta.high_water, file.size // meta.page_size))
+    numbers, stack = array("Q"), [root]
+    while stack:
+        number = stack.pop()
+        if not 2 <= number < len(visited) or visited[number]:
+            raise DamagedDatabase(f"Page {number} is outside the file, or reached twice.")
+        visited[number] = 1
+        header = file.read_header(number)
         if header.id != number or header.flags not in (BRANCH, LEAF):
-            raise Damaged(f"Page {number} says it is page {header.id}, {header.kind}.")
+            raise DamagedDatabase(f"Page {number} says it is page {header.id}, {header.kind}.")
         if lengths is not None:
             lengths.append(header.overflow + 1)
         if header.flags == LEAF:
             numbers.append(number)
             continue
-        _, data = file.page(number)
-        _, children = branch(file, header, data, number)
-        if len(waiting) + len(children) > len(seen):
-            raise Damaged(f"Page {number} leads to more pages than there are.")
-        waiting.extend(reversed(children))
+        _, data = file.read_page(number)
+        _, children = parse_branch(file, header, data, number)
+        if len(stack) + len(children) > len(visited):
+            raise DamagedDatabase(f"Page {number} leads to more pages than there are.")
+        stack.extend(reversed(children))
     return numbers

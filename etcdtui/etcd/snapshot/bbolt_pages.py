@@ -15,10 +15,17 @@ from itertools import pairwise
 from operator import add, lt
 from typing import Final
 
-from etcdtui.etcd.snapshot.bbolt import HEADER, LEAF, PAGE_FORMAT, Damaged, Page, Pages
+from etcdtui.etcd.snapshot.bbolt import (
+    HEADER_BYTES,
+    LEAF,
+    PAGE_FORMAT,
+    DamagedDatabase,
+    PageHeader,
+    PageReader,
+)
 
-HEAD: Final = 512  # bytes of a value that are read with its key
-_BUCKET = struct.Struct("<QQ")
+VALUE_PREFIX_BYTES: Final = 512  # bytes of a value that are read with its key
+_BUCKET_FORMAT = struct.Struct("<QQ")
 
 
 class Leaf:
@@ -41,57 +48,63 @@ class Leaf:
         self.keys: list[bytes] = []
 
     @property
-    def values_at(self) -> list[int]:
+    def value_offsets(self) -> list[int]:
         """Positions of the values in ``data``."""
         return list(map(add, self.starts, self.key_sizes))
 
 
 @lru_cache(maxsize=4096)
-def _elements(count: int) -> tuple[struct.Struct, range]:
-    return struct.Struct(f"<{4 * count}I"), range(HEADER, HEADER + HEADER * count, HEADER)
+def _build_element_layout(count: int) -> tuple[struct.Struct, range]:
+    return struct.Struct(f"<{4 * count}I"), range(
+        HEADER_BYTES, HEADER_BYTES + HEADER_BYTES * count, HEADER_BYTES
+    )
 
 
-def _first_out_of_bounds(first: int, limit: int, starts: list[int], ends: list[int]) -> int | None:
-    for at, (start, end) in enumerate(zip(starts, ends, strict=True)):
+def _find_first_out_of_bounds(first: int, limit: int, starts: list[int], ends: list[int]) -> int | None:
+    for index, (start, end) in enumerate(zip(starts, ends, strict=True)):
         if start < first or end > limit:
-            return at
+            return index
     return None
 
 
-def leaf(file: Pages | None, header: Page, data: bytes, number: int = 0) -> Leaf:
+def parse_leaf(file: PageReader | None, header: PageHeader, data: bytes, number: int = 0) -> Leaf:
     """Parse a leaf page that starts in ``data``; ``file`` is None for an inline page."""
     count = header.elements
-    where = f"page {number}" if file is not None else "an inline bucket"
+    label = f"page {number}" if file is not None else "an inline bucket"
     page_size = file.page_size if file is not None else len(data)
     total = (header.overflow + 1) * page_size if file is not None else len(data)
-    table = HEADER + HEADER * count
-    if table > total:
-        raise Damaged(f"{where} claims {count} elements, more than fit into it.")
-    if table > len(data) and file is not None:
-        data = file.read(number * page_size, table)
+    table_end = HEADER_BYTES + HEADER_BYTES * count
+    if table_end > total:
+        raise DamagedDatabase(f"{label} claims {count} elements, more than fit into it.")
+    if table_end > len(data) and file is not None:
+        data = file.read(number * page_size, table_end)
     if count == 0:
         return Leaf(data, (), [], ())
-    layout, bases = _elements(count)
-    fields = layout.unpack_from(data, HEADER)
+    layout, bases = _build_element_layout(count)
+    fields = layout.unpack_from(data, HEADER_BYTES)
     key_sizes, value_sizes = fields[2::4], fields[3::4]
     starts = list(map(add, fields[1::4], bases))
     ends = list(map(add, map(add, starts, key_sizes), value_sizes))
     # Elements written at once have no gaps; the slower check is only for other pages.
-    if not (starts[0] == table and starts[1:] == ends[:-1] and ends[-1] <= total):
-        bad = _first_out_of_bounds(table, total, starts, ends)
-        if bad is not None:
-            raise Damaged(f"element {bad} of {where} lies outside the page.")
+    if not (starts[0] == table_end and starts[1:] == ends[:-1] and ends[-1] <= total):
+        bad_index = _find_first_out_of_bounds(table_end, total, starts, ends)
+        if bad_index is not None:
+            raise DamagedDatabase(f"element {bad_index} of {label} lies outside the page.")
     if file is None or len(data) >= total:
         page = Leaf(data, fields[0::4], starts, key_sizes)
         page.ends = ends
-        page.keys = [data[s : s + k] for s, k in zip(starts, key_sizes, strict=True)]
+        page.keys = [
+            data[start : start + key_size] for start, key_size in zip(starts, key_sizes, strict=True)
+        ]
     else:
-        page = _sparse(file, number * page_size, data, fields[0::4], starts, key_sizes, value_sizes)
+        page = _read_partial_leaf(
+            file, number * page_size, data, fields[0::4], starts, key_sizes, value_sizes
+        )
     page.value_sizes = value_sizes
     return page
 
 
-def joined(pages: Sequence[tuple[int, bytes]], page_size: int) -> Leaf | None:
+def parse_joined_leaves(pages: Sequence[tuple[int, bytes]], page_size: int) -> Leaf | None:
     """Parse several plain leaf pages as one. Each page is given as (number of elements, bytes).
 
     A page has only about a dozen elements, so the overhead per page would otherwise take most of the time.
@@ -99,22 +112,22 @@ def joined(pages: Sequence[tuple[int, bytes]], page_size: int) -> Leaf | None:
     """
     fields: list[int] = []
     bases: list[int] = []
-    tables: list[int] = []
+    table_ends: list[int] = []
     edges: list[int] = []
-    for at, (count, data) in enumerate(pages):
-        if HEADER + HEADER * count > page_size:
+    for index, (count, data) in enumerate(pages):
+        if HEADER_BYTES + HEADER_BYTES * count > page_size:
             return None
-        fields += _elements(count)[0].unpack_from(data, HEADER)
-        first = at * page_size + HEADER
-        tables.append(first + HEADER * count)
-        bases += range(first, tables[-1], HEADER)
+        fields += _build_element_layout(count)[0].unpack_from(data, HEADER_BYTES)
+        first = index * page_size + HEADER_BYTES
+        table_ends.append(first + HEADER_BYTES * count)
+        bases += range(first, table_ends[-1], HEADER_BYTES)
         edges.append(len(bases))
     key_sizes, value_sizes = fields[2::4], fields[3::4]
     starts = list(map(add, fields[1::4], bases))
     ends = list(map(add, map(add, starts, key_sizes), value_sizes))
     expected = [0, *ends]  # each element starts at the end of the previous one,
-    for edge, table in zip([0, *edges], tables, strict=False):
-        expected[edge] = table  # the first of a page after the table of elements
+    for edge, table_end in zip([0, *edges], table_ends, strict=False):
+        expected[edge] = table_end  # the first of a page after the table of elements
     expected.pop()
     if starts != expected or any(
         ends[edge - 1] > limit
@@ -124,12 +137,14 @@ def joined(pages: Sequence[tuple[int, bytes]], page_size: int) -> Leaf | None:
     data = b"".join([page for _, page in pages])
     combined = Leaf(data, fields[0::4], starts, key_sizes)
     combined.value_sizes, combined.ends, combined.edges = value_sizes, ends, edges
-    combined.keys = [data[s : s + k] for s, k in zip(starts, key_sizes, strict=True)]
+    combined.keys = [
+        data[start : start + key_size] for start, key_size in zip(starts, key_sizes, strict=True)
+    ]
     return combined
 
 
-def _sparse(
-    file: Pages,
+def _read_partial_leaf(
+    file: PageReader,
     base: int,
     data: bytes,
     flags: Sequence[int],
@@ -138,31 +153,31 @@ def _sparse(
     value_sizes: Sequence[int],
 ) -> Leaf:
     """Read only the keys and the start of each value from a page that is too large to read completely."""
-    pieces, places, at = [], [], 0
-    for start, key, value in zip(starts, key_sizes, value_sizes, strict=True):
-        length = key + min(value, HEAD)
+    pieces, offsets, offset = [], [], 0
+    for start, key_size, value_size in zip(starts, key_sizes, value_sizes, strict=True):
+        length = key_size + min(value_size, VALUE_PREFIX_BYTES)
         end = start + length
         piece = data[start:end] if end <= len(data) else file.read(base + start, length)
-        if value > HEAD and (needed := user_key_end(piece, key)) > length:
+        if value_size > VALUE_PREFIX_BYTES and (needed := find_user_key_end(piece, key_size)) > length:
             # The user key is longer than the part of the value that was read.
-            piece = file.read(base + start, key + min(value, needed - key))
+            piece = file.read(base + start, key_size + min(value_size, needed - key_size))
         pieces.append(piece)
-        places.append(at)
-        at += len(piece)
-    page = Leaf(b"".join(pieces), flags, places, key_sizes)
+        offsets.append(offset)
+        offset += len(piece)
+    page = Leaf(b"".join(pieces), flags, offsets, key_sizes)
     page.whole = False
-    page.keys = [p[:k] for p, k in zip(pieces, key_sizes, strict=True)]
+    page.keys = [piece[:key_size] for piece, key_size in zip(pieces, key_sizes, strict=True)]
     return page
 
 
-def spans(file: Pages, number: int) -> Iterator[tuple[int, int]]:
+def iter_data_spans(file: PageReader, number: int) -> Iterator[tuple[int, int]]:
     """Yield the file offset and length of a leaf page's keys and values, in order."""
     base = number * file.page_size
-    header = file.header(number)
+    header = file.read_header(number)
     if header.flags != LEAF or not header.elements:
         return
-    layout, bases = _elements(header.elements)
-    fields = layout.unpack(file.read(base + HEADER, layout.size))
+    layout, bases = _build_element_layout(header.elements)
+    fields = layout.unpack(file.read(base + HEADER_BYTES, layout.size))
     starts = list(map(add, fields[1::4], bases))
     ends = list(map(add, map(add, starts, fields[2::4]), fields[3::4]))
     if starts[1:] == ends[:-1]:
@@ -172,74 +187,76 @@ def spans(file: Pages, number: int) -> Iterator[tuple[int, int]]:
         yield base + start, end - start
 
 
-def varint(data: bytes, at: int) -> tuple[int, int]:
+def parse_varint(data: bytes, offset: int) -> tuple[int, int]:
     """Parse a protobuf varint. Return its value and the offset after it."""
     value = shift = 0
     while True:
-        if at >= len(data) or shift > 63:
-            raise Damaged("a stored value ends in the middle of a number.")
-        byte = data[at]
+        if offset >= len(data) or shift > 63:
+            raise DamagedDatabase("a stored value ends in the middle of a number.")
+        byte = data[offset]
         value |= (byte & 0x7F) << shift
-        at, shift = at + 1, shift + 7
+        offset, shift = offset + 1, shift + 7
         if byte < 0x80:
-            return value, at
+            return value, offset
 
 
-def user_key_end(data: bytes, at: int) -> int:
+def find_user_key_end(data: bytes, offset: int) -> int:
     """Return the end of the user key (protobuf field 1) in the stored KeyValue that starts at ``offset``."""
-    if at >= len(data) or data[at] != 0x0A:
-        return at
-    length, at = varint(data, at + 1)
-    return at + length
+    if offset >= len(data) or data[offset] != 0x0A:
+        return offset
+    length, offset = parse_varint(data, offset + 1)
+    return offset + length
 
 
-def branch(file: Pages, header: Page, data: bytes, number: int) -> tuple[list[bytes], list[int]]:
+def parse_branch(
+    file: PageReader, header: PageHeader, data: bytes, number: int
+) -> tuple[list[bytes], list[int]]:
     """Return the separator keys and the child page numbers of a branch page."""
     count, total = header.elements, (header.overflow + 1) * file.page_size
-    table = HEADER + HEADER * count
+    table_end = HEADER_BYTES + HEADER_BYTES * count
     if count == 0:
-        raise Damaged(f"page {number} is a branch without children.")
-    if table > total:
-        raise Damaged(f"page {number} claims {count} elements, more than fit into it.")
+        raise DamagedDatabase(f"page {number} is a branch without children.")
+    if table_end > total:
+        raise DamagedDatabase(f"page {number} claims {count} elements, more than fit into it.")
     if len(data) < total:
         data = file.read(number * file.page_size, total)
     positions, sizes, children = [], [], []
-    for position, size, child in struct.iter_unpack("<IIQ", data[HEADER:table]):
+    for position, size, child in struct.iter_unpack("<IIQ", data[HEADER_BYTES:table_end]):
         positions.append(position)
         sizes.append(size)
         children.append(child)
-    starts = list(map(add, positions, range(HEADER, table, HEADER)))
+    starts = list(map(add, positions, range(HEADER_BYTES, table_end, HEADER_BYTES)))
     ends = list(map(add, starts, sizes))
-    bad = _first_out_of_bounds(table, total, starts, ends)
-    if bad is not None:
-        raise Damaged(f"element {bad} of page {number} lies outside the page.")
+    bad_index = _find_first_out_of_bounds(table_end, total, starts, ends)
+    if bad_index is not None:
+        raise DamagedDatabase(f"element {bad_index} of page {number} lies outside the page.")
     return [data[start:end] for start, end in zip(starts, ends, strict=True)], children
 
 
-def ascending(keys: Sequence[bytes]) -> bool:
+def is_ascending(keys: Sequence[bytes]) -> bool:
     """Return whether each key is greater than the previous one."""
     return all(map(lt, keys, keys[1:]))
 
 
-def first_disorder(keys: Sequence[bytes]) -> int:
+def find_first_out_of_order(keys: Sequence[bytes]) -> int:
     """Return the index of the first key that is not greater than the previous one."""
-    return next(at for at, pair in enumerate(pairwise(keys), 1) if not pair[0] < pair[1])
+    return next(index for index, pair in enumerate(pairwise(keys), 1) if not pair[0] < pair[1])
 
 
-def bucket_header(value: bytes) -> tuple[int, int]:
+def parse_bucket_header(value: bytes) -> tuple[int, int]:
     """Return the root page (0 for an inline bucket) and the sequence number of a bucket."""
-    if len(value) < HEADER:
-        raise Damaged("the header of a bucket is cut off.")
-    root, sequence = _BUCKET.unpack_from(value)
+    if len(value) < HEADER_BYTES:
+        raise DamagedDatabase("the header of a bucket is cut off.")
+    root, sequence = _BUCKET_FORMAT.unpack_from(value)
     return root, sequence
 
 
-def inline_leaf(value: bytes) -> Leaf:
+def parse_inline_leaf(value: bytes) -> Leaf:
     """Parse the page of an inline bucket, which follows the header in the bucket's value."""
-    page = value[HEADER:]
-    if len(page) < HEADER:
-        raise Damaged("an inline bucket is cut off.")
-    header = Page._make(PAGE_FORMAT.unpack_from(page))
+    page = value[HEADER_BYTES:]
+    if len(page) < HEADER_BYTES:
+        raise DamagedDatabase("an inline bucket is cut off.")
+    header = PageHeader._make(PAGE_FORMAT.unpack_from(page))
     if header.flags != LEAF or header.overflow:
-        raise Damaged(f"an inline bucket is {header.kind}, not a leaf page.")
-    return leaf(None, header, page)
+        raise DamagedDatabase(f"an inline bucket is {header.kind}, not a leaf page.")
+    return parse_leaf(None, header, page)

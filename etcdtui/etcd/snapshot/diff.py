@@ -12,81 +12,98 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.snapshot.contents import Contents, Entry
-from etcdtui.model.backups.contents import Change, Comparison
-from etcdtui.refusals import Refusal
-from etcdtui.text import grouped
+from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.backups.contents import ChangedKey, SnapshotComparison
+from etcdtui.text import format_number
 
-MOST: Final = 500_000
+MAX_DIFFERING_KEYS: Final = 500_000
 
 
-def compare(
-    before: Path, after: Path, *, cancelled: Callable[[], bool] | None = None, most: int = MOST
-) -> Comparison:
+def compare_snapshots(
+    before: Path,
+    after: Path,
+    *,
+    cancelled: Callable[[], bool] | None = None,
+    max_keys: int = MAX_DIFFERING_KEYS,
+) -> SnapshotComparison:
     """Return the differences from ``before`` to ``after``.
 
     Raises ``NotAllowed`` for too many differences, ``DamagedDatabase`` and ``UnreadableDatabase``.
     """
-    with Contents(before, cancelled=cancelled) as old, Contents(after, cancelled=cancelled) as new:
-        return compare_entries(old.live(), new.live(), most)
+    with (
+        SnapshotReader(before, cancelled=cancelled) as old,
+        SnapshotReader(after, cancelled=cancelled) as new,
+    ):
+        return compare_entries(old.iter_live_keys(), new.iter_live_keys(), max_keys)
 
 
 def compare_entries(
-    before: Iterable[Entry], after: Iterable[Entry], most: int = MOST, *, exact: bool = True
-) -> Comparison:
+    before: Iterable[LiveKey],
+    after: Iterable[LiveKey],
+    max_keys: int = MAX_DIFFERING_KEYS,
+    *,
+    exact: bool = True,
+) -> SnapshotComparison:
     """Compare two sequences of live keys. Sub-revisions are ignored unless ``exact`` is set."""
-    gone: dict[bytes, tuple[int, int]] = {}
-    came: dict[bytes, tuple[int, int]] = {}
+    only_before: dict[bytes, tuple[int, int]] = {}
+    only_after: dict[bytes, tuple[int, int]] = {}
     unchanged = 0
-    for old, new in _side_by_side(iter(before), iter(after)):
+    for old, new in _pair_by_revision(iter(before), iter(after)):
         if old is not None and new is not None and old.key == new.key:
             unchanged += 1
             continue
         if old is not None:
-            gone[old.key] = old.revision
+            only_before[old.key] = old.revision
         if new is not None:
-            came[new.key] = new.revision
-        _bounded(gone, came, most)
+            only_after[new.key] = new.revision
+        _check_difference_limit(only_before, only_after, max_keys)
     if not exact:
-        same_revision = [key for key in gone if key in came and gone[key][0] == came[key][0]]
+        same_revision = [
+            key for key in only_before if key in only_after and only_before[key][0] == only_after[key][0]
+        ]
         for key in same_revision:
-            del gone[key], came[key]
+            del only_before[key], only_after[key]
             unchanged += 1
-    return _comparison(gone, came, unchanged)
+    return _build_comparison(only_before, only_after, unchanged)
 
 
-def _bounded(gone: dict[bytes, tuple[int, int]], came: dict[bytes, tuple[int, int]], most: int) -> None:
-    if len(gone) + len(came) > most:
+def _check_difference_limit(
+    only_before: dict[bytes, tuple[int, int]], only_after: dict[bytes, tuple[int, int]], max_keys: int
+) -> None:
+    if len(only_before) + len(only_after) > max_keys:
         raise NotAllowed(
-            f"More than {grouped(most)} keys differ, so these are probably not from the same cluster.",
+            f"More than {format_number(max_keys)} keys differ, "
+            "so these are probably not from the same cluster.",
             "Compare their contents by kind and namespace instead.",
             code=Refusal.OVER_LIMIT,
         )
 
 
-def _comparison(
-    gone: dict[bytes, tuple[int, int]], came: dict[bytes, tuple[int, int]], unchanged: int
-) -> Comparison:
-    both = gone.keys() & came.keys()
-    return Comparison(
-        added=_changes(came.keys() - both, gone, came),
-        changed=_changes(both, gone, came),
-        removed=_changes(gone.keys() - both, gone, came),
+def _build_comparison(
+    only_before: dict[bytes, tuple[int, int]], only_after: dict[bytes, tuple[int, int]], unchanged: int
+) -> SnapshotComparison:
+    both = only_before.keys() & only_after.keys()
+    return SnapshotComparison(
+        added=_list_changes(only_after.keys() - both, only_before, only_after),
+        changed=_list_changes(both, only_before, only_after),
+        removed=_list_changes(only_before.keys() - both, only_before, only_after),
         unchanged=unchanged,
     )
 
 
-def _changes(
-    keys: Iterable[bytes], gone: dict[bytes, tuple[int, int]], came: dict[bytes, tuple[int, int]]
-) -> tuple[Change, ...]:
+def _list_changes(
+    keys: Iterable[bytes], only_before: dict[bytes, tuple[int, int]], only_after: dict[bytes, tuple[int, int]]
+) -> tuple[ChangedKey, ...]:
     return tuple(
-        Change(key.decode("utf-8", "backslashreplace"), gone.get(key), came.get(key)) for key in sorted(keys)
+        ChangedKey(key.decode("utf-8", "backslashreplace"), only_before.get(key), only_after.get(key))
+        for key in sorted(keys)
     )
 
 
-def _side_by_side(
-    before: Iterator[Entry], after: Iterator[Entry]
-) -> Iterator[tuple[Entry | None, Entry | None]]:
+def _pair_by_revision(
+    before: Iterator[LiveKey], after: Iterator[LiveKey]
+) -> Iterator[tuple[LiveKey | None, LiveKey | None]]:
     """Yield entries with the same revision as a pair, and any other entry paired with None."""
     old, new = next(before, None), next(after, None)
     while old is not None or new is not None:

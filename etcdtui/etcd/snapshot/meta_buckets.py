@@ -11,227 +11,244 @@ from collections.abc import Callable
 from typing import Final, TypeVar
 
 from etcdtui.etcd import cluster_version
-from etcdtui.etcd.snapshot.bbolt import Damaged, Meta, PagedFile
-from etcdtui.etcd.snapshot.bbolt_check import Structure
-from etcdtui.etcd.snapshot.bbolt_pages import HEAD, Leaf, inline_leaf, varint
-from etcdtui.etcd.snapshot.revisions import PLAIN, LiveCounter, misplaced, revision
-from etcdtui.etcd.snapshot.stored_value import fields_of, stored, stored_inline
-from etcdtui.model.backups.verification import Alarm, SnapshotFacts
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.members import Member
-from etcdtui.text import clean
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, MetaPage, PagedFile
+from etcdtui.etcd.snapshot.bbolt_check import StructureReport
+from etcdtui.etcd.snapshot.bbolt_pages import VALUE_PREFIX_BYTES, Leaf, parse_inline_leaf, parse_varint
+from etcdtui.etcd.snapshot.revisions import (
+    REVISION_BYTES,
+    LiveKeyCounter,
+    describe_invalid_empty_entries,
+    parse_revision,
+)
+from etcdtui.etcd.snapshot.stored_value import parse_key_value, read_inline_value, read_stored_value
+from etcdtui.model.backups.verification import SnapshotAlarm, SnapshotFacts
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import Member
+from etcdtui.text import sanitize
 
-KEYS: Final = b"key"
+KEY_BUCKET: Final = b"key"
 # buckets that are read completely
-READ: Final = (b"meta", b"members", b"members_removed", b"cluster", b"alarm", b"auth")
+SMALL_BUCKETS: Final = (b"meta", b"members", b"members_removed", b"cluster", b"alarm", b"auth")
 _T = TypeVar("_T")
-MOST: Final = 10_000  # maximum number of entries in such a bucket
-_ALARMS: Final = {1: "NOSPACE", 2: "CORRUPT"}
+MAX_SMALL_BUCKET_ENTRIES: Final = 10_000  # maximum number of entries in such a bucket
+_ALARM_NAMES: Final = {1: "NOSPACE", 2: "CORRUPT"}
 
 
-class Collected:
+class BucketCollector:
     """Data collected during the structure check: entries of small buckets, and the number of live keys."""
 
     def __init__(self) -> None:
         self.entries: dict[bytes, dict[bytes, bytes]] = {}
-        self.counter = LiveCounter()
-        self.last = b""  # name of the last revision
-        self.cluster_version = b""  # name of the last revision of OpenShift's ClusterVersion
+        self.counter = LiveKeyCounter()
+        self.last_revision_name = b""  # name of the last revision
+        self.cluster_version_revision_name = b""  # name of the last revision of OpenShift's ClusterVersion
         self.may_be_encrypted = False
 
-    def visitors(self) -> dict[bytes, Callable[[Leaf], None]]:
+    def make_visitors(self) -> dict[bytes, Callable[[Leaf], None]]:
         """Return, for each bucket, the function that receives its pages."""
-        return {name: self._reader(name) for name in READ} | {KEYS: self._keys}
+        return {name: self._make_bucket_visitor(name) for name in SMALL_BUCKETS} | {
+            KEY_BUCKET: self._visit_key_page
+        }
 
-    def _keys(self, page: Leaf) -> None:
-        keys = self.counter.page(page)
+    def _visit_key_page(self, page: Leaf) -> None:
+        keys = self.counter.count_page(page)
         self.may_be_encrypted = self.may_be_encrypted or b"k8s:enc:" in page.data
         if page.keys:
-            self.last = page.keys[-1]
-        if cluster_version.KEY in keys:
-            self.cluster_version = max(
-                name for name, key in zip(page.keys, keys, strict=True) if key == cluster_version.KEY
+            self.last_revision_name = page.keys[-1]
+        if cluster_version.CLUSTER_VERSION_KEY in keys:
+            self.cluster_version_revision_name = max(
+                name
+                for name, key in zip(page.keys, keys, strict=True)
+                if key == cluster_version.CLUSTER_VERSION_KEY
             )
 
-    def _reader(self, bucket: bytes) -> Callable[[Leaf], None]:
+    def _make_bucket_visitor(self, bucket: bytes) -> Callable[[Leaf], None]:
         content = self.entries.setdefault(bucket, {})
 
-        def page(leaf: Leaf) -> None:
-            if len(content) + len(leaf.keys) > MOST:
-                raise Damaged(f"more than {MOST} entries are implausible for this bucket.")
-            for at, key in enumerate(leaf.keys):
-                begin, size = leaf.starts[at] + leaf.key_sizes[at], leaf.value_sizes[at]
-                if not leaf.whole and size > HEAD:
-                    raise Damaged(f"an entry of {size} bytes is implausible for this bucket.")
-                content[key] = leaf.data[begin : begin + size]
+        def collect_entries(leaf: Leaf) -> None:
+            if len(content) + len(leaf.keys) > MAX_SMALL_BUCKET_ENTRIES:
+                raise DamagedDatabase(
+                    f"more than {MAX_SMALL_BUCKET_ENTRIES} entries are implausible for this bucket."
+                )
+            for index, key in enumerate(leaf.keys):
+                start, size = leaf.starts[index] + leaf.key_sizes[index], leaf.value_sizes[index]
+                if not leaf.whole and size > VALUE_PREFIX_BYTES:
+                    raise DamagedDatabase(f"an entry of {size} bytes is implausible for this bucket.")
+                content[key] = leaf.data[start : start + size]
 
-        return page
+        return collect_entries
 
-    def of(self, bucket: bytes) -> dict[bytes, bytes]:
+    def get_entries(self, bucket: bytes) -> dict[bytes, bytes]:
         return self.entries.get(bucket, {})
 
 
-def facts(
-    meta: Meta, structure: Structure, collected: Collected, live: int
+def extract_facts(
+    meta: MetaPage, structure: StructureReport, collector: BucketCollector, live_keys: int
 ) -> tuple[SnapshotFacts, list[str]]:
     """Return the cluster facts in the file, and a message for each fact that could not be read."""
     unreadable: list[str] = []
 
-    def read(value: Callable[[], _T], otherwise: _T) -> _T:
+    def parse_or_default(parse: Callable[[], _T], default: _T) -> _T:
         try:
-            return value()
-        except Damaged as damage:
+            return parse()
+        except DamagedDatabase as damage:
             unreadable.append(damage.message)
-            return otherwise
+            return default
 
-    def entries(bucket: bytes) -> int:
+    def count_entries(bucket: bytes) -> int:
         tree = structure.buckets.get(bucket)
         return tree.entries if tree is not None else 0
 
-    raft, last = collected.of(b"meta"), collected.last
-    none: tuple[int, ...] = ()
-    voters, learners = read(lambda: raft_members(raft), (none, none))
-    compacted = read(lambda: compaction(raft, b"finishedCompactRev"), None)
-    scheduled = read(lambda: compaction(raft, b"scheduledCompactRev"), None)
-    unreadable += misplaced(collected.counter.marks, compacted, scheduled)
+    raft, last = collector.get_entries(b"meta"), collector.last_revision_name
+    no_ids: tuple[int, ...] = ()
+    voters, learners = parse_or_default(lambda: parse_raft_members(raft), (no_ids, no_ids))
+    compacted = parse_or_default(lambda: parse_compaction_revision(raft, b"finishedCompactRev"), None)
+    scheduled = parse_or_default(lambda: parse_compaction_revision(raft, b"scheduledCompactRev"), None)
+    unreadable += describe_invalid_empty_entries(collector.counter.bump_revisions, compacted, scheduled)
     snapshot_facts = SnapshotFacts(
-        revision=read(lambda: revision(last)[0] if last else 0, 0),
+        revision=parse_or_default(lambda: parse_revision(last)[0] if last else 0, 0),
         entries=structure.entries,
-        live_keys=live,
+        live_keys=live_keys,
         size=meta.size,
         page_size=meta.page_size,
         pages=meta.high_water,
-        free_pages=structure.free,
-        revisions=entries(KEYS),
-        tombstones=collected.counter.tombstones,
-        raised=collected.counter.raised,
-        may_be_encrypted=collected.may_be_encrypted,
+        free_pages=structure.free_pages,
+        revisions=count_entries(KEY_BUCKET),
+        tombstones=collector.counter.tombstones,
+        revision_bumped=collector.counter.has_bump_marker,
+        may_be_encrypted=collector.may_be_encrypted,
         compacted=compacted,
         compacting=scheduled if scheduled != compacted else None,
-        consistent_index=read(lambda: number(raft, b"consistent_index"), None),
-        term=read(lambda: number(raft, b"term"), None),
+        consistent_index=parse_or_default(lambda: parse_number(raft, b"consistent_index"), None),
+        term=parse_or_default(lambda: parse_number(raft, b"term"), None),
         voters=voters,
         learners=learners,
-        members=read(lambda: members(collected.of(b"members")), ()),
-        removed=read(lambda: removed(collected.of(b"members_removed")), none),
-        cluster_version=text(collected.of(b"cluster"), b"clusterVersion"),
-        storage_version=text(raft, b"storageVersion"),
-        leases=entries(b"lease"),
-        alarms=read(lambda: alarms(collected.of(b"alarm")), ()),
-        auth=collected.of(b"auth").get(b"authEnabled") == b"\x01",
-        users=entries(b"authUsers"),
-        roles=entries(b"authRoles"),
+        members=parse_or_default(lambda: parse_members(collector.get_entries(b"members")), ()),
+        removed=parse_or_default(
+            lambda: parse_removed_ids(collector.get_entries(b"members_removed")), no_ids
+        ),
+        cluster_version=parse_text(collector.get_entries(b"cluster"), b"clusterVersion"),
+        storage_version=parse_text(raft, b"storageVersion"),
+        leases=count_entries(b"lease"),
+        alarms=parse_or_default(lambda: parse_alarms(collector.get_entries(b"alarm")), ()),
+        auth=collector.get_entries(b"auth").get(b"authEnabled") == b"\x01",
+        users=count_entries(b"authUsers"),
+        roles=count_entries(b"authRoles"),
     )
     return snapshot_facts, unreadable
 
 
-def openshift(file: PagedFile, structure: Structure, collected: Collected) -> ClusterVersion:
+def read_cluster_version(
+    file: PagedFile, structure: StructureReport, collector: BucketCollector
+) -> ClusterVersion:
     """Return the live ClusterVersion object, or an empty one if there is none or the file is too damaged."""
-    name, bucket = collected.cluster_version, structure.buckets.get(KEYS)
-    if len(name) != PLAIN or bucket is None or structure.count:  # a longer name is a tombstone
+    name, bucket = collector.cluster_version_revision_name, structure.buckets.get(KEY_BUCKET)
+    if (
+        len(name) != REVISION_BYTES or bucket is None or structure.problem_count
+    ):  # a longer name is a tombstone
         return ClusterVersion()
     try:
         if bucket.root:
-            value = stored(file, bucket.leaves, name)
+            value = read_stored_value(file, bucket.leaves, name)
         else:
-            value = stored_inline(inline_leaf(bucket.inline), name)
-        return cluster_version.parse_value(fields_of(value)[1][5])
-    except Damaged:
+            value = read_inline_value(parse_inline_leaf(bucket.inline), name)
+        return cluster_version.parse_value(parse_key_value(value)[1][5])
+    except DamagedDatabase:
         return ClusterVersion()
 
 
-def number(content: dict[bytes, bytes], name: bytes) -> int | None:
+def parse_number(content: dict[bytes, bytes], name: bytes) -> int | None:
     """Parse an 8-byte number. Return None if the entry is missing."""
     value = content.get(name)
     if value is None:
         return None
     if len(value) != 8:
-        raise Damaged(f"{name.decode()} has {len(value)} bytes instead of 8.")
+        raise DamagedDatabase(f"{name.decode()} has {len(value)} bytes instead of 8.")
     return int.from_bytes(value, "big")
 
 
-def compaction(content: dict[bytes, bytes], name: bytes) -> int | None:
+def parse_compaction_revision(content: dict[bytes, bytes], name: bytes) -> int | None:
     value = content.get(name)
-    return None if value is None else revision(value)[0]
+    return None if value is None else parse_revision(value)[0]
 
 
-def raft_members(content: dict[bytes, bytes]) -> tuple[tuple[int, ...], tuple[int, ...]]:
+def parse_raft_members(content: dict[bytes, bytes]) -> tuple[tuple[int, ...], tuple[int, ...]]:
     """Return the IDs of the voters and the learners in the raft configuration (etcd 3.5 and newer)."""
     value = content.get(b"confState")
     if value is None:
         return (), ()
-    configuration = _json(value, "the raft configuration")
-    return _ids(configuration.get("voters")), _ids(configuration.get("learners"))
+    configuration = _parse_json_object(value, "the raft configuration")
+    return _parse_ids(configuration.get("voters")), _parse_ids(configuration.get("learners"))
 
 
-def members(content: dict[bytes, bytes]) -> tuple[Member, ...]:
+def parse_members(content: dict[bytes, bytes]) -> tuple[Member, ...]:
     """Parse the members and sort them by name, as etcdctl does."""
     result = []
     for key, value in content.items():
-        hexadecimal = clean(key.decode("ascii", "backslashreplace"), 40)
-        member_json = _json(value, f"member {hexadecimal}")
-        identity = member_json.get("id")
-        if type(identity) is not int or not 0 <= identity < 1 << 64 or _hex(key) != identity:
-            raise Damaged(f"member {hexadecimal} says its ID is {clean(str(identity), 40)}.")
+        hex_id = sanitize(key.decode("ascii", "backslashreplace"), 40)
+        member_json = _parse_json_object(value, f"member {hex_id}")
+        member_id = member_json.get("id")
+        if type(member_id) is not int or not 0 <= member_id < 1 << 64 or _parse_hex_id(key) != member_id:
+            raise DamagedDatabase(f"member {hex_id} says its ID is {sanitize(str(member_id), 40)}.")
         name = member_json.get("name", "")
         if not isinstance(name, str):
-            raise Damaged(f"member {hexadecimal} has no readable name.")
-        urls = _strings(member_json.get("peerURLs")), _strings(member_json.get("clientURLs"))
-        result.append(Member(identity, clean(name), *urls, learner=member_json.get("isLearner") is True))
+            raise DamagedDatabase(f"member {hex_id} has no readable name.")
+        urls = _parse_urls(member_json.get("peerURLs")), _parse_urls(member_json.get("clientURLs"))
+        result.append(Member(member_id, sanitize(name), *urls, learner=member_json.get("isLearner") is True))
     return tuple(sorted(result, key=lambda member: (member.name, member.id)))
 
 
-def removed(content: dict[bytes, bytes]) -> tuple[int, ...]:
-    return tuple(sorted(_hex(key) for key in content))
+def parse_removed_ids(content: dict[bytes, bytes]) -> tuple[int, ...]:
+    return tuple(sorted(_parse_hex_id(key) for key in content))
 
 
-def alarms(content: dict[bytes, bytes]) -> tuple[Alarm, ...]:
+def parse_alarms(content: dict[bytes, bytes]) -> tuple[SnapshotAlarm, ...]:
     """Parse the alarms. Each key is a protobuf AlarmMember (field 1 is the member ID, 2 the kind)."""
     result = []
     for key in content:
-        fields, at = {1: 0, 2: 0}, 0
-        while at < len(key):
-            tag, at = varint(key, at)
+        fields, offset = {1: 0, 2: 0}, 0
+        while offset < len(key):
+            tag, offset = parse_varint(key, offset)
             if tag & 7:
-                raise Damaged("an alarm is not readable.")
-            fields[tag >> 3], at = varint(key, at)
+                raise DamagedDatabase("an alarm is not readable.")
+            fields[tag >> 3], offset = parse_varint(key, offset)
         if fields[2]:
-            result.append(Alarm(fields[1], _ALARMS.get(fields[2], f"alarm {fields[2]}")))
+            result.append(SnapshotAlarm(fields[1], _ALARM_NAMES.get(fields[2], f"alarm {fields[2]}")))
     return tuple(result)
 
 
-def text(content: dict[bytes, bytes], name: bytes) -> str:
-    return clean(content.get(name, b"").decode("utf-8", "backslashreplace"), 40)
+def parse_text(content: dict[bytes, bytes], name: bytes) -> str:
+    return sanitize(content.get(name, b"").decode("utf-8", "backslashreplace"), 40)
 
 
-def _hex(key: bytes) -> int:
+def _parse_hex_id(key: bytes) -> int:
     try:
         return int(key.decode("ascii"), 16)
     except ValueError as exc:
-        raise Damaged(f"{clean(repr(key), 40)} is not a member ID.") from exc
+        raise DamagedDatabase(f"{sanitize(repr(key), 40)} is not a member ID.") from exc
 
 
-def _json(value: bytes, what: str) -> dict[str, object]:
+def _parse_json_object(value: bytes, label: str) -> dict[str, object]:
     try:
-        told = json.loads(value)
+        document = json.loads(value)
     except (ValueError, RecursionError) as exc:
-        raise Damaged(f"{what} is not readable.") from exc
-    if not isinstance(told, dict):
-        raise Damaged(f"{what} is not readable.")
-    return told
+        raise DamagedDatabase(f"{label} is not readable.") from exc
+    if not isinstance(document, dict):
+        raise DamagedDatabase(f"{label} is not readable.")
+    return document
 
 
-def _strings(value: object) -> tuple[str, ...]:
+def _parse_urls(value: object) -> tuple[str, ...]:
     if value is None:
         return ()
     if not isinstance(value, list) or not all(isinstance(item, str) for item in value):
-        raise Damaged("the URLs of a member are not readable.")
-    return tuple(clean(item) for item in value)
+        raise DamagedDatabase("the URLs of a member are not readable.")
+    return tuple(sanitize(item) for item in value)
 
 
-def _ids(value: object) -> tuple[int, ...]:
+def _parse_ids(value: object) -> tuple[int, ...]:
     if value is None:
         return ()
     if not isinstance(value, list) or not all(type(item) is int for item in value):
-        raise Damaged("the raft configuration is not readable.")
+        raise DamagedDatabase("the raft configuration is not readable.")
     return tuple(value)

@@ -8,108 +8,120 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdtui.etcd.snapshot.bbolt import BRANCH, LEAF, Damaged, Meta, Pages, metas
-from etcdtui.etcd.snapshot.bbolt_pages import Leaf, branch, bucket_header, inline_leaf, leaf
-from etcdtui.etcd.snapshot.meta_buckets import KEYS, compaction, members, number, text
-from etcdtui.etcd.snapshot.revisions import revision
-from etcdtui.model.advice.surviving_data import Position
+from etcdtui.etcd.snapshot.bbolt import BRANCH, LEAF, DamagedDatabase, MetaPage, PageReader, read_meta_pages
+from etcdtui.etcd.snapshot.bbolt_pages import (
+    Leaf,
+    parse_branch,
+    parse_bucket_header,
+    parse_inline_leaf,
+    parse_leaf,
+)
+from etcdtui.etcd.snapshot.meta_buckets import (
+    KEY_BUCKET,
+    parse_compaction_revision,
+    parse_members,
+    parse_number,
+    parse_text,
+)
+from etcdtui.etcd.snapshot.revisions import parse_revision
+from etcdtui.model.advice.surviving_data import DataPosition
 
-DEEPEST = 16  # a database of 8 GiB has five levels
-MOST = 64
+MAX_TREE_DEPTH = 16  # a database of 8 GiB has five levels
+MAX_SMALL_BUCKET_PAGES = 64
 
 
-def position(pages: Pages) -> Position:
+def read_position(pages: PageReader) -> DataPosition:
     """Return the position as of the last complete transaction.
 
     bbolt never overwrites the pages of its last transaction, so the pages are consistent if no newer
     transaction exists afterwards. Raises ``DamagedDatabase``, ``ConcurrentWrite``, and the errors of
     ``pages``.
     """
-    valid, problems = metas(pages)
+    valid, problems = read_meta_pages(pages)
     if not valid:
-        raise Damaged(" ".join(problems))
+        raise DamagedDatabase(" ".join(problems))
     try:
-        result = _read(pages, valid[0].root)
-    except Damaged:
+        result = _parse_position(pages, valid[0].root)
+    except DamagedDatabase:
         _check_unchanged(pages, valid[0])
         raise
     _check_unchanged(pages, valid[0])
     return result
 
 
-def _read(pages: Pages, root: int) -> Position:
-    buckets = _entries(pages, root, b"")
-    raft = _bucket(pages, buckets, b"meta")
-    return Position(
-        index=number(raft, b"consistent_index"),
+def _parse_position(pages: PageReader, root: int) -> DataPosition:
+    buckets = _read_entries(pages, root, b"")
+    raft = _read_bucket(pages, buckets, b"meta")
+    return DataPosition(
+        index=parse_number(raft, b"consistent_index"),
         revision=max(
-            _last_revision(pages, buckets.get(KEYS)),
-            compaction(raft, b"finishedCompactRev") or 0,
-            compaction(raft, b"scheduledCompactRev") or 0,
+            _read_last_revision(pages, buckets.get(KEY_BUCKET)),
+            parse_compaction_revision(raft, b"finishedCompactRev") or 0,
+            parse_compaction_revision(raft, b"scheduledCompactRev") or 0,
         ),
-        term=number(raft, b"term") or None,
-        members=tuple(member.id for member in members(_bucket(pages, buckets, b"members"))),
-        version=text(_bucket(pages, buckets, b"cluster"), b"clusterVersion"),
+        term=parse_number(raft, b"term") or None,
+        members=tuple(member.id for member in parse_members(_read_bucket(pages, buckets, b"members"))),
+        version=parse_text(_read_bucket(pages, buckets, b"cluster"), b"clusterVersion"),
     )
 
 
-def _check_unchanged(pages: Pages, meta: Meta) -> None:
-    after, _ = metas(pages)
+def _check_unchanged(pages: PageReader, meta: MetaPage) -> None:
+    after, _ = read_meta_pages(pages)
     if not after or after[0].txid != meta.txid:
-        raise Overtaken("The database was written to while it was read.")
+        raise ConcurrentWrite("The database was written to while it was read.")
 
 
-class Overtaken(Damaged):
+class ConcurrentWrite(DamagedDatabase):
     """A newer transaction was committed during the read. The caller should read again."""
 
 
-def _bucket(pages: Pages, buckets: dict[bytes, bytes], name: bytes) -> dict[bytes, bytes]:
+def _read_bucket(pages: PageReader, buckets: dict[bytes, bytes], name: bytes) -> dict[bytes, bytes]:
     value = buckets.get(name)
     if value is None:
         return {}
-    root, _ = bucket_header(value)
-    return _entries(pages, root, value)
+    root, _ = parse_bucket_header(value)
+    return _read_entries(pages, root, value)
 
 
-def _entries(pages: Pages, root: int, inline: bytes) -> dict[bytes, bytes]:
+def _read_entries(pages: PageReader, root: int, inline: bytes) -> dict[bytes, bytes]:
     """Return all entries of a small bucket."""
     content: dict[bytes, bytes] = {}
-    leaves: Iterator[Leaf] = _leaves(pages, root) if root else iter((inline_leaf(inline),))
+    leaves: Iterator[Leaf] = _iter_leaves(pages, root) if root else iter((parse_inline_leaf(inline),))
     for count, page in enumerate(leaves):
-        if count >= MOST or not page.whole:
-            raise Damaged("a bucket that should be small is implausibly large.")
-        for at, key in enumerate(page.keys):
-            begin = page.starts[at] + page.key_sizes[at]
-            content[key] = page.data[begin : begin + page.value_sizes[at]]
+        if count >= MAX_SMALL_BUCKET_PAGES or not page.whole:
+            raise DamagedDatabase("a bucket that should be small is implausibly large.")
+        for index, key in enumerate(page.keys):
+            start = page.starts[index] + page.key_sizes[index]
+            content[key] = page.data[start : start + page.value_sizes[index]]
     return content
 
 
-def _leaves(pages: Pages, root: int, depth: int = 0) -> Iterator[Leaf]:
-    header, data = pages.page(root)
-    if header.id != root or header.flags not in (BRANCH, LEAF) or depth > DEEPEST:
-        raise Damaged(f"page {root} says it is page {header.id}, {header.kind}.")
+def _iter_leaves(pages: PageReader, root: int, depth: int = 0) -> Iterator[Leaf]:
+    header, data = pages.read_page(root)
+    if header.id != root or header.flags not in (BRANCH, LEAF) or depth > MAX_TREE_DEPTH:
+        raise DamagedDatabase(f"page {root} says it is page {header.id}, {header.kind}.")
     if header.flags == LEAF:
-        yield leaf(pages, header, data, root)
+        yield parse_leaf(pages, header, data, root)
         return
-    for child in branch(pages, header, data, root)[1]:
-        yield from _leaves(pages, child, depth + 1)
+    for child in parse_branch(pages, header, data, root)[1]:
+        yield from _iter_leaves(pages, child, depth + 1)
 
 
-def _last_revision(pages: Pages, value: bytes | None) -> int:
+def _read_last_revision(pages: PageReader, value: bytes | None) -> int:
     """Return the revision of the last entry in the key bucket, or 0 if the bucket is empty."""
     if value is None:
         return 0
-    root, _ = bucket_header(value)
-    found = _last_leaf(pages, root) if root else inline_leaf(value)
-    return revision(found.keys[-1])[0] if found.keys else 0
+    root, _ = parse_bucket_header(value)
+    last_leaf = _read_last_leaf(pages, root) if root else parse_inline_leaf(value)
+    return parse_revision(last_leaf.keys[-1])[0] if last_leaf.keys else 0
 
 
-def _last_leaf(pages: Pages, root: int) -> Leaf:
-    for _ in range(DEEPEST):
-        header, data = pages.page(root)
+def _read_last_leaf(pages: PageReader, root: int) -> Leaf:
+    for _ in range(MAX_TREE_DEPTH):
+        header, data = pages.read_page(root)
         if header.id != root or header.flags not in (BRANCH, LEAF):
             break
         if header.flags == LEAF:
-            return leaf(pages, header, data, root)
-        root = branch(pages, header, data, root)[1][-1]
-    raise Damaged(f"page {root} does not belong to the key bucket.")
+            return parse_leaf(pages, header, data, root)
+        root = parse_branch(pages, header, data, root)[1][-1]
+    raise DamagedDatabase(f"page {root} does not belong to the key bucket.")

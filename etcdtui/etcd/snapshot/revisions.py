@@ -20,176 +20,201 @@ from itertools import repeat
 from operator import itemgetter, le, sub
 from typing import Final
 
-from etcdtui.etcd.snapshot.bbolt import Damaged
-from etcdtui.etcd.snapshot.bbolt_pages import Leaf, varint
-from etcdtui.text import grouped
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.etcd.snapshot.bbolt_pages import Leaf, parse_varint
+from etcdtui.text import format_number
 
-PLAIN: Final = 17  # length of an entry's name
-TOMBSTONE: Final = 18
-LIMIT: Final = 1 << 20  # about 80 MB
-_MARK: Final = hash(b"")  # stands for the key of a bump marker
+REVISION_BYTES: Final = 17  # length of an entry's name
+TOMBSTONE_BYTES: Final = 18
+MAX_KEYS_IN_MEMORY: Final = 1 << 20  # about 80 MB
+_BUMP_MARKER_HASH: Final = hash(b"")  # stands for the key of a bump marker
 
 
-def revision(name: bytes) -> tuple[int, int]:
+def parse_revision(name: bytes) -> tuple[int, int]:
     """Return the main and the sub revision in an entry's name."""
-    if len(name) not in (PLAIN, TOMBSTONE) or name[8:9] != b"_" or name[17:] not in (b"", b"t"):
-        raise Damaged(f"the key bucket holds an entry that is not a revision: {name[:24]!r}.")
+    if (
+        len(name) not in (REVISION_BYTES, TOMBSTONE_BYTES)
+        or name[8:9] != b"_"
+        or name[17:] not in (b"", b"t")
+    ):
+        raise DamagedDatabase(f"the key bucket holds an entry that is not a revision: {name[:24]!r}.")
     return int.from_bytes(name[:8], "big"), int.from_bytes(name[9:17], "big")
 
 
-def _well_named(page: Leaf) -> bool:
+def _has_valid_revisions(page: Leaf) -> bool:
     count, joined = len(page.keys), b"".join(page.keys)
-    if len(joined) == PLAIN * count and page.key_sizes.count(PLAIN) == count:
-        return joined[8::PLAIN] == b"_" * count
+    if len(joined) == REVISION_BYTES * count and page.key_sizes.count(REVISION_BYTES) == count:
+        return joined[8::REVISION_BYTES] == b"_" * count
     return all(
-        (len(key) == PLAIN or (len(key) == TOMBSTONE and key[17] == 0x74)) and key[8] == 0x5F
+        (len(key) == REVISION_BYTES or (len(key) == TOMBSTONE_BYTES and key[17] == 0x74)) and key[8] == 0x5F
         for key in page.keys
     )
 
 
-def user_keys(page: Leaf) -> list[bytes]:
+def parse_user_keys(page: Leaf) -> list[bytes]:
     """Return the user key of each entry on a page of the bucket ``key``. A bump marker has an empty key."""
     if not page.keys:
         return []
-    if not _well_named(page):
-        revision(next(key for key in page.keys if _misnamed(key)))  # raises for the invalid name
-    data, places, sizes = page.data, page.values_at, page.value_sizes
+    if not _has_valid_revisions(page):
+        parse_revision(
+            next(key for key in page.keys if _is_invalid_revision(key))
+        )  # raises for the invalid name
+    data, offsets, sizes = page.data, page.value_offsets, page.value_sizes
     if min(sizes) >= 2:
         # itemgetter reads the first bytes of all values at C speed.
-        lengths = _bytes_at(data, [at + 1 for at in places])
+        lengths = _gather_bytes(data, [offset + 1 for offset in offsets])
         bounded = min(lengths) > 0 and all(map(le, lengths, map(sub, sizes, repeat(2))))
-        if bounded and set(_bytes_at(data, places)) == {0x0A}:
+        if bounded and set(_gather_bytes(data, offsets)) == {0x0A}:
             if max(lengths) < 0x80:
-                return [data[at + 2 : at + 2 + length] for at, length in zip(places, lengths, strict=True)]
+                return [
+                    data[offset + 2 : offset + 2 + length]
+                    for offset, length in zip(offsets, lengths, strict=True)
+                ]
             return [
-                data[at + 2 : at + 2 + length] if length < 0x80 else _user_key(name, data, at, size)
-                for name, at, length, size in zip(page.keys, places, lengths, sizes, strict=True)
+                data[offset + 2 : offset + 2 + length]
+                if length < 0x80
+                else _parse_user_key(name, data, offset, size)
+                for name, offset, length, size in zip(page.keys, offsets, lengths, sizes, strict=True)
             ]
-    return [_user_key(name, data, at, size) for name, at, size in zip(page.keys, places, sizes, strict=True)]
+    return [
+        _parse_user_key(name, data, offset, size)
+        for name, offset, size in zip(page.keys, offsets, sizes, strict=True)
+    ]
 
 
-def _misnamed(name: bytes) -> bool:
+def _is_invalid_revision(name: bytes) -> bool:
     try:
-        revision(name)
-    except Damaged:
+        parse_revision(name)
+    except DamagedDatabase:
         return True
     return False
 
 
-def _bytes_at(data: bytes, places: Sequence[int]) -> tuple[int, ...]:
-    if len(places) == 1:
-        return (data[places[0]],)
-    return itemgetter(*places)(data)  # type: ignore[no-any-return]
+def _gather_bytes(data: bytes, offsets: Sequence[int]) -> tuple[int, ...]:
+    if len(offsets) == 1:
+        return (data[offsets[0]],)
+    return itemgetter(*offsets)(data)  # type: ignore[no-any-return]
 
 
-def _user_key(name: bytes, data: bytes, at: int, size: int) -> bytes:
-    if size == 0 and len(name) == PLAIN and revision(name)[1] == 0:
+def _parse_user_key(name: bytes, data: bytes, offset: int, size: int) -> bytes:
+    if size == 0 and len(name) == REVISION_BYTES and parse_revision(name)[1] == 0:
         return b""
-    if size < 2 or data[at : at + 1] != b"\x0a":
-        raise Damaged("an entry in the key bucket does not start with a key.")
-    length, begin = varint(data, at + 1)
-    if begin + length > at + size or begin + length > len(data):
-        raise Damaged("the key of an entry extends beyond the end of the entry.")
+    if size < 2 or data[offset : offset + 1] != b"\x0a":
+        raise DamagedDatabase("an entry in the key bucket does not start with a key.")
+    length, start = parse_varint(data, offset + 1)
+    if start + length > offset + size or start + length > len(data):
+        raise DamagedDatabase("the key of an entry extends beyond the end of the entry.")
     if length == 0:
-        raise Damaged("an entry in the key bucket has an empty key.")
-    return data[begin : begin + length]
+        raise DamagedDatabase("an entry in the key bucket has an empty key.")
+    return data[start : start + length]
 
 
-def misplaced(marks: Sequence[int], finished: int | None, scheduled: int | None) -> list[str]:
+def describe_invalid_empty_entries(
+    empty_revisions: Sequence[int], finished: int | None, scheduled: int | None
+) -> list[str]:
     """Return messages about empty entries that cannot be bump markers, given the compaction revisions."""
-    asked, done = max(finished or 0, scheduled or 0), finished or 0
-    known = "etcd leaves an empty entry only where a restore raised the revision"
-    if marks and marks[-1] > asked:
-        return [f"The entry of revision {grouped(marks[-1])} is empty; {known}, and then compacts up to it."]
-    if len(marks) > 1 and marks[1] <= done:
-        both = f"{grouped(marks[0])} and {grouped(marks[1])}"
+    requested, completed = max(finished or 0, scheduled or 0), finished or 0
+    rule = "etcd leaves an empty entry only where a restore raised the revision"
+    if empty_revisions and empty_revisions[-1] > requested:
         return [
-            f"The entries of revisions {both} are empty; {known}, and a compaction keeps only the newest."
+            f"The entry of revision {format_number(empty_revisions[-1])} is empty; {rule}, "
+            "and then compacts up to it."
         ]
+    if len(empty_revisions) > 1 and empty_revisions[1] <= completed:
+        both = f"{format_number(empty_revisions[0])} and {format_number(empty_revisions[1])}"
+        return [f"The entries of revisions {both} are empty; {rule}, and a compaction keeps only the newest."]
     return []
 
 
-class LiveCounter:
+class LiveKeyCounter:
     """Counts live keys. It must receive the pages in the order of their revisions.
 
     Above ``limit`` keys it continues with half of them, then a quarter and so on, chosen by hash.
     ``shard_count`` is then the number of passes needed, including this one.
     """
 
-    def __init__(self, share: int = 0, shares: int = 1, limit: int = LIMIT) -> None:
-        self.share, self.shares, self._limit = share, shares, limit
-        self._alive: set[int] = set()
+    def __init__(self, shard: int = 0, shard_count: int = 1, limit: int = MAX_KEYS_IN_MEMORY) -> None:
+        self.shard, self.shard_count, self._limit = shard, shard_count, limit
+        self._live_hashes: set[int] = set()
         self.tombstones = 0
-        self.marks: list[int] = []  # the first two bump markers and the last one
+        self.bump_revisions: list[int] = []  # the first two bump markers and the last one
 
-    def page(self, leaf: Leaf) -> Sequence[bytes]:
+    def count_page(self, leaf: Leaf) -> Sequence[bytes]:
         """Count the keys of a page, and return them."""
-        keys = user_keys(leaf)
+        keys = parse_user_keys(leaf)
         hashes: Iterable[int] = map(hash, keys)
         if 0 in leaf.value_sizes:
-            self.marks += [
-                revision(name)[0] for name, size in zip(leaf.keys, leaf.value_sizes, strict=True) if not size
+            self.bump_revisions += [
+                parse_revision(name)[0]
+                for name, size in zip(leaf.keys, leaf.value_sizes, strict=True)
+                if not size
             ]
-            del self.marks[2:-1]
-        dead = leaf.key_sizes.count(TOMBSTONE)
-        if dead or self.shares > 1:
-            self.tombstones += dead
-            mask, share, alive = self.shares - 1, self.share, self._alive
-            for key, size in zip(hashes, leaf.key_sizes, strict=True):
-                if key & mask != share:
+            del self.bump_revisions[2:-1]
+        tombstones = leaf.key_sizes.count(TOMBSTONE_BYTES)
+        if tombstones or self.shard_count > 1:
+            self.tombstones += tombstones
+            mask, shard, live_hashes = self.shard_count - 1, self.shard, self._live_hashes
+            for key_hash, size in zip(hashes, leaf.key_sizes, strict=True):
+                if key_hash & mask != shard:
                     continue
-                if size == TOMBSTONE:
-                    alive.discard(key)
+                if size == TOMBSTONE_BYTES:
+                    live_hashes.discard(key_hash)
                 else:
-                    alive.add(key)
+                    live_hashes.add(key_hash)
         else:
-            self._alive.update(hashes)
-        if len(self._alive) > self._limit and self.share == 0:
-            self.shares *= 2
-            mask = self.shares - 1
-            self._alive = {key for key in self._alive if not key & mask}
+            self._live_hashes.update(hashes)
+        if len(self._live_hashes) > self._limit and self.shard == 0:
+            self.shard_count *= 2
+            mask = self.shard_count - 1
+            self._live_hashes = {key_hash for key_hash in self._live_hashes if not key_hash & mask}
         return keys
 
     @property
-    def alive(self) -> int:
+    def live_keys(self) -> int:
         """The number of live keys in this shard."""
-        return len(self._alive) - self.raised
+        return len(self._live_hashes) - self.has_bump_marker
 
     @property
-    def raised(self) -> bool:
+    def has_bump_marker(self) -> bool:
         """Whether a bump marker was found. It always belongs to the first shard."""
-        return _MARK in self._alive
+        return _BUMP_MARKER_HASH in self._live_hashes
 
 
-def live_marks(backwards: Callable[[], Iterable[Leaf]], count: int, limit: int = LIMIT) -> bytearray:
+def flag_live_entries(
+    iter_pages_backwards: Callable[[], Iterable[Leaf]], count: int, limit: int = MAX_KEYS_IN_MEMORY
+) -> bytearray:
     """Return one byte for each entry in the order of revisions, which is 1 for the newest entry of a live
     key.
 
     ``iter_pages_backwards`` returns the pages of keys from last to first, so the first entry found for a key
     is its newest. ``count`` is the number of entries.
     """
-    marks = bytearray(count)
-    shares = 1
-    while count // shares > limit:
-        shares *= 2
-    for share in range(shares):
-        seen = {_MARK}
+    flags = bytearray(count)
+    shard_count = 1
+    while count // shard_count > limit:
+        shard_count *= 2
+    for shard in range(shard_count):
+        visited_hashes = {_BUMP_MARKER_HASH}
         end = count
-        for page in backwards():
-            hashes = list(map(hash, user_keys(page)))
-            begin = end - len(hashes)
-            if begin < 0:
-                raise Damaged("The key bucket holds more entries than were counted.")
-            fresh = set(hashes)
-            if shares == 1 and len(fresh) == len(hashes) and fresh.isdisjoint(seen):
+        for page in iter_pages_backwards():
+            hashes = list(map(hash, parse_user_keys(page)))
+            start = end - len(hashes)
+            if start < 0:
+                raise DamagedDatabase("The key bucket holds more entries than were counted.")
+            page_hashes = set(hashes)
+            if (
+                shard_count == 1
+                and len(page_hashes) == len(hashes)
+                and page_hashes.isdisjoint(visited_hashes)
+            ):
                 # All keys are new: the usual page of a compacted database.
-                marks[begin:end] = bytes(map(PLAIN.__eq__, page.key_sizes))
-                seen |= fresh
+                flags[start:end] = bytes(map(REVISION_BYTES.__eq__, page.key_sizes))
+                visited_hashes |= page_hashes
             else:
-                for place in range(len(hashes) - 1, -1, -1):
-                    key = hashes[place]
-                    if key & (shares - 1) == share and key not in seen:
-                        seen.add(key)
-                        marks[begin + place] = page.key_sizes[place] == PLAIN
-            end = begin
-    return marks
+                for index in range(len(hashes) - 1, -1, -1):
+                    key_hash = hashes[index]
+                    if key_hash & (shard_count - 1) == shard and key_hash not in visited_hashes:
+                        visited_hashes.add(key_hash)
+                        flags[start + index] = page.key_sizes[index] == REVISION_BYTES
+            end = start
+    return flags

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdtui.etcd.snapshot.contents import Contents, Entry
-from etcdtui.etcd.snapshot.stored_value import fields_of
+from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
+from etcdtui.etcd.snapshot.stored_value import parse_key_value
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +29,7 @@ class Sample:
         return self.key.decode("utf-8", "backslashreplace")
 
 
-def sampled(
+def read_samples(
     path: Path, count: int, *, seed: int = 0, cancelled: Callable[[], bool] | None = None
 ) -> tuple[Sample, ...]:
     """Return ``count`` random keys, plus the first, the last and the most recently changed key.
@@ -37,18 +37,18 @@ def sampled(
     ``seed`` determines the choice, and the result is sorted by key. Raises ``DamagedDatabase``,
     ``UnreadableDatabase`` and ``Cancelled``.
     """
-    with Contents(path, cancelled=cancelled) as contents:
-        chosen = {entry.revision: entry for entry in _chosen(contents.live(), count, seed)}
-        samples = [sample_of(value) for value in contents.values(sorted(chosen))]
+    with SnapshotReader(path, cancelled=cancelled) as contents:
+        chosen = {entry.revision: entry for entry in _choose_keys(contents.iter_live_keys(), count, seed)}
+        samples = [parse_sample(value) for value in contents.read_stored_values(sorted(chosen))]
     return tuple(sorted(samples, key=lambda sample: sample.key))
 
 
-def _chosen(entries: Iterator[Entry], count: int, seed: int) -> list[Entry]:
-    first: Entry | None = None
-    last: Entry | None = None
-    newest: Entry | None = None
+def _choose_keys(entries: Iterator[LiveKey], count: int, seed: int) -> list[LiveKey]:
+    first: LiveKey | None = None
+    last: LiveKey | None = None
+    newest: LiveKey | None = None
 
-    def noted() -> Iterator[Entry]:
+    def track_extremes() -> Iterator[LiveKey]:
         nonlocal first, last, newest
         for entry in entries:
             first = entry if first is None or entry.key < first.key else first
@@ -57,12 +57,12 @@ def _chosen(entries: Iterator[Entry], count: int, seed: int) -> list[Entry]:
             yield entry
 
     # The smallest checksums select evenly distributed keys, whatever their names.
-    some = heapq.nsmallest(count, noted(), key=lambda entry: zlib.crc32(entry.key, seed))
-    return [*some, *(entry for entry in (first, last, newest) if entry is not None)]
+    random_keys = heapq.nsmallest(count, track_extremes(), key=lambda entry: zlib.crc32(entry.key, seed))
+    return [*random_keys, *(entry for entry in (first, last, newest) if entry is not None)]
 
 
-def sample_of(value: bytes) -> Sample:
+def parse_sample(value: bytes) -> Sample:
     """Parse a stored KeyValue into a sample. Raises ``DamagedDatabase``."""
-    numbers, texts = fields_of(value)
+    numbers, texts = parse_key_value(value)
     digest = hashlib.sha256(texts[5]).hexdigest()
     return Sample(texts[1], numbers[2], numbers[3], numbers[4], numbers[6], digest)

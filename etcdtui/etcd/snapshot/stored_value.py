@@ -6,63 +6,63 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from typing import Final
 
-from etcdtui.etcd.snapshot.bbolt import Damaged, Pages
-from etcdtui.etcd.snapshot.bbolt_pages import Leaf, leaf, spans, varint
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PageReader
+from etcdtui.etcd.snapshot.bbolt_pages import Leaf, iter_data_spans, parse_leaf, parse_varint
 
-MOST: Final = 1 << 30
+MAX_VALUE_BYTES: Final = 1 << 30
 
 
-def stored(file: Pages, pages: Sequence[int], name: bytes) -> bytes:
+def read_stored_value(file: PageReader, pages: Sequence[int], name: bytes) -> bytes:
     """Return the complete stored value of the revision ``name``, whatever its size.
 
     ``pages`` are the leaves of the bucket in the order of revisions. Raises ``DamagedDatabase`` and
     ``UnreadableDatabase``.
     """
 
-    def read(number: int) -> Leaf:
-        return leaf(file, *file.page(number), number)
+    def read_leaf(number: int) -> Leaf:
+        return parse_leaf(file, *file.read_page(number), number)
 
-    number = pages[max(0, bisect_right(pages, name, key=lambda page: read(page).keys[0]) - 1)]
-    leaf_page = read(number)
-    place = place_of(leaf_page, name)
-    there = list(spans(file, number))
-    before = sum(leaf_page.key_sizes[:place]) + sum(leaf_page.value_sizes[:place])
+    number = pages[max(0, bisect_right(pages, name, key=lambda page: read_leaf(page).keys[0]) - 1)]
+    leaf_page = read_leaf(number)
+    index = find_revision_index(leaf_page, name)
+    data_spans = list(iter_data_spans(file, number))
+    preceding_bytes = sum(leaf_page.key_sizes[:index]) + sum(leaf_page.value_sizes[:index])
     # One span for each entry, or a single one for entries without gaps.
-    offset = there[place][0] if len(there) > 1 else there[0][0] + before
-    return file.read(offset + len(name), leaf_page.value_sizes[place])
+    offset = data_spans[index][0] if len(data_spans) > 1 else data_spans[0][0] + preceding_bytes
+    return file.read(offset + len(name), leaf_page.value_sizes[index])
 
 
-def stored_inline(page: Leaf, name: bytes) -> bytes:
+def read_inline_value(page: Leaf, name: bytes) -> bytes:
     """Return the stored value of the revision ``name`` from an inline bucket. Raises ``DamagedDatabase``."""
-    place = place_of(page, name)
-    return page.data[page.starts[place] + page.key_sizes[place] : page.ends[place]]
+    index = find_revision_index(page, name)
+    return page.data[page.starts[index] + page.key_sizes[index] : page.ends[index]]
 
 
-def place_of(page: Leaf, name: bytes) -> int:
+def find_revision_index(page: Leaf, name: bytes) -> int:
     try:
         return page.keys.index(name)
     except ValueError as exc:
-        raise Damaged("A revision is not where it was a moment ago.") from exc
+        raise DamagedDatabase("A revision is not where it was a moment ago.") from exc
 
 
-def fields_of(value: bytes) -> tuple[dict[int, int], dict[int, bytes]]:
+def parse_key_value(value: bytes) -> tuple[dict[int, int], dict[int, bytes]]:
     """Return the numbers and the strings of a KeyValue, each by field number.
 
     The fields are 1 key, 2 create revision, 3 mod revision, 4 version, 5 value and 6 lease. Raises
     ``DamagedDatabase``.
     """
-    numbers, texts, at = {2: 0, 3: 0, 4: 0, 6: 0}, {1: b"", 5: b""}, 0
-    while at < len(value):
-        tag, at = varint(value, at)
-        field, kind = tag >> 3, tag & 7
-        if kind == 0:
-            numbers[field], at = varint(value, at)
-        elif kind == 2:
-            length, at = varint(value, at)
-            if length > min(MOST, len(value) - at):
-                raise Damaged("a value extends beyond the end of its entry.")
-            texts[field] = value[at : at + length]
-            at += length
+    numbers, texts, offset = {2: 0, 3: 0, 4: 0, 6: 0}, {1: b"", 5: b""}, 0
+    while offset < len(value):
+        tag, offset = parse_varint(value, offset)
+        field, wire_type = tag >> 3, tag & 7
+        if wire_type == 0:
+            numbers[field], offset = parse_varint(value, offset)
+        elif wire_type == 2:
+            length, offset = parse_varint(value, offset)
+            if length > min(MAX_VALUE_BYTES, len(value) - offset):
+                raise DamagedDatabase("a value extends beyond the end of its entry.")
+            texts[field] = value[offset : offset + length]
+            offset += length
         else:
-            raise Damaged("an entry in the key bucket is not readable.")
+            raise DamagedDatabase("an entry in the key bucket is not readable.")
     return numbers, texts

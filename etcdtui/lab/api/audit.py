@@ -5,26 +5,30 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from etcdtui.lab.api import rights
-from etcdtui.lab.metadata import now
+from etcdtui.lab.api import rbac
+from etcdtui.lab.metadata import format_now
 
 
-def log_of(directory: Path) -> Path:
+def get_audit_log_path(directory: Path) -> Path:
     """Return the path of the audit log of the lab in ``directory``."""
     return directory / "api" / "audit.log"
 
 
-def note(directory: Path, user: str, method: str, uri: str) -> None:
+def log_request(directory: Path, user: str, method: str, uri: str) -> None:
     """Log a request before it is processed."""
-    asked = rights.wanted(method, uri.partition("?")[0].rstrip("/"))
+    permission = rbac.get_required_permission(method, uri.partition("?")[0].rstrip("/"))
     event = {
-        "requestReceivedTimestamp": now(),
-        "verb": asked.verb if asked else method.lower(),
+        "requestReceivedTimestamp": format_now(),
+        "verb": permission.verb if permission else method.lower(),
         "user": {"username": user},
         "requestURI": uri,
     }
-    if asked is not None:
-        resource, _, part = asked.resource.partition("/")
-        event["objectRef"] = {"resource": resource, "subresource": part, "namespace": asked.namespace}
-    with log_of(directory).open("a", encoding="utf-8") as log:
+    if permission is not None:
+        resource, _, subresource = permission.resource.partition("/")
+        event["objectRef"] = {
+            "resource": resource,
+            "subresource": subresource,
+            "namespace": permission.namespace,
+        }
+    with get_audit_log_path(directory).open("a", encoding="utf-8") as log:
         log.write(f"{json.dumps(event)}\n")

@@ -9,15 +9,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.lab import paths as places
-from etcdtui.lab.members import access, connect, encode
-from etcdtui.lab.paths import Node
+from etcdtui.lab import paths
+from etcdtui.lab.members import connect_to_etcd, encode_base64, make_ssl_context
+from etcdtui.lab.paths import LabNode
 
-_DEADLINE = 2.0  # seconds
+_CONNECT_TIMEOUT = 2.0  # seconds
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class KeyChange:
     """A changed key; ``value`` is None for a deletion."""
 
     key: bytes
@@ -32,8 +32,8 @@ class WatchEvents:
     ``cancel_reason`` says why etcd ended the watch, for example because the revision has been compacted.
     """
 
-    changes: tuple[Change, ...]
-    cancelled: str = ""
+    changes: tuple[KeyChange, ...]
+    cancel_reason: str = ""
 
 
 def parse_events(line: bytes) -> WatchEvents:
@@ -43,7 +43,7 @@ def parse_events(line: bytes) -> WatchEvents:
         if "error" in document:
             raise OSError(str(document["error"]))
         result = document["result"]
-        changes = tuple(_change(event) for event in result.get("events", []))
+        changes = tuple(_parse_change(event) for event in result.get("events", []))
     except (ValueError, KeyError, TypeError) as exc:
         raise OSError(f"cannot parse etcd's watch response: {exc!r}") from exc
     if not result.get("canceled"):
@@ -52,28 +52,37 @@ def parse_events(line: bytes) -> WatchEvents:
     return WatchEvents(changes, result.get("cancel_reason") or f"compacted at revision {compacted}")
 
 
-def _change(event: dict[str, Any]) -> Change:
+def _parse_change(event: dict[str, Any]) -> KeyChange:
     kv = event["kv"]
     deleted = event.get("type") == "DELETE"  # PUT is the default and omitted
     value = None if deleted else base64.b64decode(kv.get("value", ""))
-    return Change(base64.b64decode(kv["key"]), value, int(kv["mod_revision"]))
+    return KeyChange(base64.b64decode(kv["key"]), value, int(kv["mod_revision"]))
 
 
-def watch(node: Node, key: bytes, end: bytes, start: int, silence: float) -> Iterator[WatchEvents | None]:
+def watch_range(
+    node: LabNode, key: bytes, range_end: bytes, start_revision: int, idle_seconds: float
+) -> Iterator[WatchEvents | None]:
     """Yield the changes to keys in [``key``, ``range_end``), starting at ``start_revision``.
 
     If that revision is in the future, wait for it. Yield None whenever ``idle_seconds`` pass without a
     change. Raises OSError when the connection ends.
     """
-    wanted = {"key": encode(key), "range_end": encode(end), "start_revision": str(start)}
-    body = json.dumps({"create_request": wanted}).encode()
+    create_request = {
+        "key": encode_base64(key),
+        "range_end": encode_base64(range_end),
+        "start_revision": str(start_revision),
+    }
+    body = json.dumps({"create_request": create_request}).encode()
     # HTTP/1.0 has no chunked encoding, so the body is plain lines until the connection closes.
     head = f"POST /v3/watch HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
-    plain = connect(node, _DEADLINE)
-    with plain, access(node).wrap_socket(plain, server_hostname=places.LOOPBACK) as connection:
+    tcp_socket = connect_to_etcd(node, _CONNECT_TIMEOUT)
+    with (
+        tcp_socket,
+        make_ssl_context(node).wrap_socket(tcp_socket, server_hostname=paths.LOOPBACK) as connection,
+    ):
         connection.sendall(head.encode() + body)
-        connection.settimeout(silence)
-        lines = _lines(connection)
+        connection.settimeout(idle_seconds)
+        lines = _read_lines(connection)
         status = next((line for line in lines if line is not None), b"")
         if status.split()[1:2] != [b"200"]:
             raise OSError(f"etcd on {node.name} refused the watch: {status.decode(errors='replace')}")
@@ -87,8 +96,8 @@ def watch(node: Node, key: bytes, end: bytes, start: int, silence: float) -> Ite
                 yield parse_events(line)
 
 
-def _lines(connection: socket.socket) -> Iterator[bytes | None]:
-    rest = b""
+def _read_lines(connection: socket.socket) -> Iterator[bytes | None]:
+    partial_line = b""
     while True:
         try:
             data = connection.recv(65536)
@@ -97,5 +106,5 @@ def _lines(connection: socket.socket) -> Iterator[bytes | None]:
             continue
         if not data:
             raise OSError("etcd closed the watch connection")
-        *lines, rest = (rest + data).split(b"\n")
+        *lines, partial_line = (partial_line + data).split(b"\n")
         yield from (line.rstrip(b"\r") for line in lines)

@@ -12,21 +12,21 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from etcdtui.children import processes
-from etcdtui.lab.api.websocket import Messages
-from etcdtui.lab.hosts.containers import Entered
-from etcdtui.lab.hosts.pod import mounted
+from etcdtui.child_processes import processes
+from etcdtui.lab.api.websocket import MessageChannel
+from etcdtui.lab.hosts.containers import ContainerCommand
+from etcdtui.lab.hosts.pod import translate_mount_paths
 from etcdtui.lab.metadata import Document
 
 V4, V5 = "v4.channel.k8s.io", "v5.channel.k8s.io"
 _STDIN, _STDOUT, _STDERR, _STATUS, _CLOSE = 0, 1, 2, 3, 255
-_PIECE = 32 * 1024  # the same as in the real server
-_INPUT = 256 * 1024
-_LOOK = 0.25  # seconds between checks whether the container still runs
+_MESSAGE_BYTES = 32 * 1024  # the same as in the real server
+_MAX_UNREAD_INPUT_BYTES = 256 * 1024
+_CONTAINER_CHECK_INTERVAL = 0.25  # seconds between checks whether the container still runs
 
 
 @dataclass(frozen=True, slots=True)
-class Rules:
+class ExecOptions:
     """Options of an exec session.
 
     ``idle_timeout`` is the number of seconds without traffic after which a load balancer closes the
@@ -35,115 +35,132 @@ class Rules:
 
     protocol: str
     stdin: bool
-    idle: float
+    idle_timeout: float
 
 
-def run(messages: Messages, entered: Entered, rules: Rules, there: Callable[[], bool]) -> None:
+def run_exec_session(
+    messages: MessageChannel,
+    command: ContainerCommand,
+    options: ExecOptions,
+    is_container_running: Callable[[], bool],
+) -> None:
     """Run the command until it exits, the client disconnects, or its container stops.
 
     As in a real cluster, a disconnect closes the command's input but does not kill it.
     """
     try:
         process = subprocess.Popen(
-            list(entered.words),
-            env=dict(entered.environment),
-            cwd=entered.folder,
-            stdin=subprocess.PIPE if rules.stdin else subprocess.DEVNULL,
+            list(command.argv),
+            env=dict(command.environment),
+            cwd=command.cwd,
+            stdin=subprocess.PIPE if options.stdin else subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             start_new_session=True,
         )
     except OSError as exc:
-        messages.send(bytes([_STATUS]) + json.dumps(_not_started(entered.words[0], exc)).encode())
+        messages.send(bytes([_STATUS]) + json.dumps(_build_start_failure(command.argv[0], exc)).encode())
         messages.close(5)
         return
     with process:
         try:
-            status = _Session(messages, process, rules, entered).serve(there)
-            if status is not None:
-                messages.send(bytes([_STATUS]) + json.dumps(_ended(status)).encode())
+            exit_code = _ExecSession(messages, process, options, command).serve(is_container_running)
+            if exit_code is not None:
+                messages.send(bytes([_STATUS]) + json.dumps(_build_exit_status(exit_code)).encode())
                 messages.close(5)
         finally:
-            if not there():
-                processes.signal_all(processes.family([process.pid]), signal.SIGKILL)
+            if not is_container_running():
+                processes.signal_all(processes.list_process_tree([process.pid]), signal.SIGKILL)
             for stream in (process.stdin, process.stdout, process.stderr):
                 if stream is not None:
                     with contextlib.suppress(OSError):
                         stream.close()
 
 
-class _Session:
+class _ExecSession:
     """Connects one process to one client."""
 
     def __init__(
-        self, messages: Messages, process: subprocess.Popen[bytes], rules: Rules, entered: Entered
+        self,
+        messages: MessageChannel,
+        process: subprocess.Popen[bytes],
+        options: ExecOptions,
+        command: ContainerCommand,
     ) -> None:
         assert process.stdout is not None and process.stderr is not None
-        self._messages, self._process, self._rules = messages, process, rules
+        self._messages, self._process, self._options = messages, process, options
         self._channels = {process.stdout.fileno(): _STDOUT, process.stderr.fileno(): _STDERR}
         self._stdin = process.stdin.fileno() if process.stdin is not None else None
-        self._entered, self._typed = entered, b""
+        self._command, self._partial_line = command, b""
         self._input = bytearray()
-        self._input_ends = False
-        for number in (*self._channels, *([self._stdin] if self._stdin is not None else [])):
-            os.set_blocking(number, False)
+        self._input_finished = False
+        for fd in (*self._channels, *([self._stdin] if self._stdin is not None else [])):
+            os.set_blocking(fd, False)
 
-    def serve(self, there: Callable[[], bool]) -> int | None:
+    def serve(self, is_container_running: Callable[[], bool]) -> int | None:
         """Relay the streams until the command exits.
 
         Return its exit code, or None if the session broke off.
         """
-        heard = time.monotonic()
+        last_activity = time.monotonic()
         while self._channels or self._process.poll() is None:
-            if self._turn():
-                heard = time.monotonic()
-            if self._messages.ended or not there() or time.monotonic() - heard > self._rules.idle:
+            if self._transfer_data():
+                last_activity = time.monotonic()
+            if (
+                self._messages.is_disconnected
+                or not is_container_running()
+                or time.monotonic() - last_activity > self._options.idle_timeout
+            ):
                 return None
         code = self._process.wait()
         return code if code >= 0 else 128 - code
 
-    def _turn(self) -> bool:
+    def _transfer_data(self) -> bool:
         """Wait briefly for events and process them. Return whether any data was transferred."""
         poll = select.poll()
-        poll.register(self._messages, self._messages.events(reading=len(self._input) < _INPUT))
-        if not self._messages.full:
-            for number in self._channels:
-                poll.register(number, select.POLLIN)
+        poll.register(
+            self._messages, self._messages.get_poll_mask(reading=len(self._input) < _MAX_UNREAD_INPUT_BYTES)
+        )
+        if not self._messages.has_unsent_data:
+            for fd in self._channels:
+                poll.register(fd, select.POLLIN)
         if self._input and self._stdin is not None:
             poll.register(self._stdin, select.POLLOUT)
-        ready = dict(poll.poll(_LOOK * 1000 if self._channels else 10))
-        moved = False
+        ready = dict(poll.poll(_CONTAINER_CHECK_INTERVAL * 1000 if self._channels else 10))
+        transferred = False
         if ready.get(self._messages.fileno(), 0) & ~(select.POLLIN | select.POLLOUT):
-            self._messages.ended = True
+            self._messages.is_disconnected = True
         elif self._messages.fileno() in ready:
             self._messages.flush()
-            for message in self._messages.received():
-                self._take(message)
-                moved = True
-        self._feed()
-        for number, channel in list(self._channels.items()):
-            if number in ready:
-                moved = True
-                data = os.read(number, _PIECE)
+            for message in self._messages.receive_messages():
+                self._handle_message(message)
+                transferred = True
+        self._write_stdin()
+        for fd, channel in list(self._channels.items()):
+            if fd in ready:
+                transferred = True
+                data = os.read(fd, _MESSAGE_BYTES)
                 if data:
                     self._messages.send(bytes([channel]) + data)
                 else:
-                    del self._channels[number]
-        return moved
+                    del self._channels[fd]
+        return transferred
 
-    def _take(self, message: bytes) -> None:
+    def _handle_message(self, message: bytes) -> None:
         if message[:1] == bytes([_STDIN]):
-            self._input += self._as_here(message[1:]) if self._entered.typed else message[1:]
-        elif message == bytes([_CLOSE, _STDIN]) and self._rules.protocol == V5:
-            self._input_ends = True
+            self._input += (
+                self._translate_paths(message[1:]) if self._command.is_interactive_shell else message[1:]
+            )
+        elif message == bytes([_CLOSE, _STDIN]) and self._options.protocol == V5:
+            self._input_finished = True
 
-    def _as_here(self, typed: bytes) -> bytes:
+    def _translate_paths(self, typed: bytes) -> bytes:
         """Return the complete lines typed into a shell, with container paths replaced by local ones."""
-        lines, end, self._typed = (self._typed + typed).rpartition(b"\n")
-        text = mounted((lines + end).decode("utf-8", "surrogateescape"), self._entered.mounts)
+        lines, end, self._partial_line = (self._partial_line + typed).rpartition(b"\n")
+        text = translate_mount_paths((lines + end).decode("utf-8", "surrogateescape"), self._command.mounts)
         return text.encode("utf-8", "surrogateescape")
 
-    def _feed(self) -> None:
+    def _write_stdin(self) -> None:
         if self._stdin is None:
             return
         try:
@@ -152,15 +169,15 @@ class _Session:
         except BlockingIOError:
             return
         except OSError:  # the command does not read its input
-            self._input_ends = True
-        if self._input_ends:
+            self._input_finished = True
+        if self._input_finished:
             assert self._process.stdin is not None
             with contextlib.suppress(OSError):
                 self._process.stdin.close()
             self._stdin, self._input = None, bytearray()
 
 
-def _ended(code: int) -> Document:
+def _build_exit_status(code: int) -> Document:
     if code == 0:
         return {"metadata": {}, "status": "Success"}
     return {
@@ -172,9 +189,9 @@ def _ended(code: int) -> Document:
     }
 
 
-def _not_started(program: str, exc: OSError) -> Document:
-    why = "executable file not found in $PATH" if isinstance(exc, FileNotFoundError) else str(exc.strerror)
-    text = f'error executing command in container: exec: "{program}": {why}'
+def _build_start_failure(program: str, exc: OSError) -> Document:
+    reason = "executable file not found in $PATH" if isinstance(exc, FileNotFoundError) else str(exc.strerror)
+    text = f'error executing command in container: exec: "{program}": {reason}'
     return {
         "metadata": {},
         "status": "Failure",

@@ -9,54 +9,66 @@ from pathlib import Path
 
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.hosts import debug_pods
-from etcdtui.lab.hosts.containers import Entered, enter
-from etcdtui.lab.hosts.fleet import Host, Power
-from etcdtui.lab.object_store import ApiRefusal, bad_request, no_such_path, not_found
+from etcdtui.lab.hosts.containers import ContainerCommand, prepare_container_command
+from etcdtui.lab.hosts.fleet import LabHost, PowerState
+from etcdtui.lab.object_store import (
+    LabApiError,
+    make_bad_request_error,
+    make_not_found_error,
+    make_unknown_path_error,
+)
 
-_PATH = re.compile(r"/api/v1/namespaces/([^/]+)/pods/([^/]+)/(?:exec|log)\Z")
-_ETCD = "openshift-etcd"
+_PATH_PATTERN = re.compile(r"/api/v1/namespaces/([^/]+)/pods/([^/]+)/(?:exec|log)\Z")
+_ETCD_NAMESPACE = "openshift-etcd"
 
 
-def find(
-    world: LabObjects, path: str, container: str, words: Sequence[str]
-) -> tuple[Entered, Callable[[], bool]]:
+def resolve_exec_target(
+    lab: LabObjects, path: str, container: str, argv: Sequence[str]
+) -> tuple[ContainerCommand, Callable[[], bool]]:
     """Return the command as it runs in its container, and a function that checks that the container is
     running.
 
     Raises ApiRefusal.
     """
-    match = _PATH.match(path)
+    match = _PATH_PATTERN.match(path)
     if match is None:
-        raise no_such_path()
-    if not words:
-        raise bad_request("you must specify at least one command for the container")
+        raise make_unknown_path_error()
+    if not argv:
+        raise make_bad_request_error("you must specify at least one command for the container")
     namespace, pod = match.groups()
-    made = world.pods.find(namespace, pod)
-    if made is not None:
-        if not made.runs:
-            text = f"cannot exec into a container in a completed pod; current phase is {made.phase}"
-            raise bad_request(text)
-        _reached(made.host)
-        return debug_pods.enter(made, words)
-    hosts = [host for host in world.cluster_hosts() if pod == f"etcd-{host.node.name}"]
-    if namespace != _ETCD or not hosts or "etcd" not in hosts[0].kubelet.pods():
-        raise not_found("pods", pod)
-    return _static(hosts[0], pod, container, words)
+    debug_pod = lab.pods.find(namespace, pod)
+    if debug_pod is not None:
+        if not debug_pod.is_running:
+            text = f"cannot exec into a container in a completed pod; current phase is {debug_pod.phase}"
+            raise make_bad_request_error(text)
+        _require_reachable_kubelet(debug_pod.host)
+        return debug_pods.prepare_pod_command(debug_pod, argv)
+    hosts = [host for host in lab.list_cluster_hosts() if pod == f"etcd-{host.node.name}"]
+    if namespace != _ETCD_NAMESPACE or not hosts or "etcd" not in hosts[0].kubelet.get_pods():
+        raise make_not_found_error("pods", pod)
+    return _enter_etcd_container(hosts[0], pod, container, argv)
 
 
-def log(world: LabObjects, path: str, query: Mapping[str, str]) -> str:
+def read_container_log(lab: LabObjects, path: str, query: Mapping[str, str]) -> str:
     """Return the log of a container in the etcd pod, or of its previous instance. Raises ApiRefusal."""
-    match = _PATH.match(path)
-    host = next((h for h in world.cluster_hosts() if match and match[2] == f"etcd-{h.node.name}"), None)
-    if match is None or host is None or "etcd" not in host.kubelet.pods():
-        raise not_found("pods", match[2] if match else path)
-    _reached(host)
+    match = _PATH_PATTERN.match(path)
+    host = next(
+        (
+            candidate
+            for candidate in lab.list_cluster_hosts()
+            if match and match[2] == f"etcd-{candidate.node.name}"
+        ),
+        None,
+    )
+    if match is None or host is None or "etcd" not in host.kubelet.get_pods():
+        raise make_not_found_error("pods", match[2] if match else path)
+    _require_reachable_kubelet(host)
     name = query.get("container", "")
-    state = next((state for state in host.kubelet.containers("etcd") if state.name == name), None)
+    state = next((state for state in host.kubelet.list_containers("etcd") if state.name == name), None)
     if state is not None and query.get("previous") == "true":
-        state = host.kubelet.previous(state)
+        state = host.kubelet.get_previous_container(state)
     if state is None:
-        raise bad_request(f'previous terminated container "{name}" in pod "{match[2]}" not found')
+        raise make_bad_request_error(f'previous terminated container "{name}" in pod "{match[2]}" not found')
     try:
         lines = Path(state.log).read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
     except OSError:
@@ -64,26 +76,30 @@ def log(world: LabObjects, path: str, query: Mapping[str, str]) -> str:
     return "".join(lines[-int(query.get("tailLines") or len(lines) or 1) :])
 
 
-def _static(host: Host, pod: str, container: str, words: Sequence[str]) -> tuple[Entered, Callable[[], bool]]:
-    _reached(host)
-    states = host.kubelet.containers("etcd")
+def _enter_etcd_container(
+    host: LabHost, pod: str, container: str, argv: Sequence[str]
+) -> tuple[ContainerCommand, Callable[[], bool]]:
+    _require_reachable_kubelet(host)
+    states = host.kubelet.list_containers("etcd")
     # Like the real server, default to the first container.
-    found = next((state for state in states if state.name == (container or states[0].name)), None)
-    if found is None:
-        raise bad_request(f"container {container} is not valid for pod {pod}")
-    if found.state != "running":
-        text = f'Internal error occurred: unable to upgrade connection: container not found ("{found.name}")'
-        raise ApiRefusal(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", text)
+    target = next((state for state in states if state.name == (container or states[0].name)), None)
+    if target is None:
+        raise make_bad_request_error(f"container {container} is not valid for pod {pod}")
+    if target.state != "running":
+        text = f'Internal error occurred: unable to upgrade connection: container not found ("{target.name}")'
+        raise LabApiError(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", text)
 
-    def there() -> bool:
-        now = host.kubelet.containers("etcd")
-        return host.power is Power.ON and any(s.id == found.id and s.state == "running" for s in now)
+    def is_running() -> bool:
+        current_states = host.kubelet.list_containers("etcd")
+        return host.power is PowerState.ON and any(
+            current.id == target.id and current.state == "running" for current in current_states
+        )
 
-    return enter(host, found, words), there
+    return prepare_container_command(host, target, argv), is_running
 
 
-def _reached(host: Host) -> None:
+def _require_reachable_kubelet(host: LabHost) -> None:
     """Raise ApiRefusal if the kubelet does not accept connections. The API reports an internal error."""
-    if host.power is not Power.ON or not host.serving:
+    if host.power is not PowerState.ON or not host.serving:
         text = "error dialing backend: dial tcp 127.0.0.1:10250: connect: connection refused"
-        raise ApiRefusal(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", text)
+        raise LabApiError(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", text)

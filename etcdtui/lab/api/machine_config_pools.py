@@ -8,56 +8,70 @@ from __future__ import annotations
 
 from etcdtui.lab.api import objects
 from etcdtui.lab.api.objects import LabObjects
-from etcdtui.lab.metadata import Document, condition
+from etcdtui.lab.metadata import Document, build_condition
 from etcdtui.lab.object_store import POOLS
-from etcdtui.lab.operators.machine_config_pools import CURRENT, DESIRED, STATE
+from etcdtui.lab.operators.machine_config_pools import (
+    CURRENT_CONFIG_ANNOTATION,
+    DESIRED_CONFIG_ANNOTATION,
+    STATE_ANNOTATION,
+)
 
-_FAILED = ("Degraded", "Unreconcilable")
+_FAILED_STATES = ("Degraded", "Unreconcilable")
 
 
-def pools(world: LabObjects) -> list[Document]:
+def list_pools(lab: LabObjects) -> list[Document]:
     """Return all pools, each with a status computed from its nodes."""
-    nodes = objects.nodes(world)
-    return [{**kept, "status": _status(world, kept, nodes)} for kept in world.store.list(POOLS)]
+    nodes = objects.list_nodes(lab)
+    return [{**pool, "status": _compute_pool_status(lab, pool, nodes)} for pool in lab.store.list(POOLS)]
 
 
-def _status(world: LabObjects, pool: Document, nodes: list[Document]) -> Document:
-    spec, born = pool["spec"], world.maker.born
-    wanted = spec["configuration"]["name"]
+def _compute_pool_status(lab: LabObjects, pool: Document, nodes: list[Document]) -> Document:
+    spec, created_at = pool["spec"], lab.metadata_factory.created_at
+    config_name = spec["configuration"]["name"]
     labels = spec["nodeSelector"]["matchLabels"]
-    mine = [node for node in nodes if labels.items() <= node["metadata"]["labels"].items()]
-    updated = [node for node in mine if _has(node, wanted)]
-    ready = [node for node in updated if _available(node)]
-    failed = [node for node in mine if _annotation(node, STATE) in _FAILED]
-    away = [node for node in mine if not _available(node) or not (_has(node) or node in failed)]
-    done = len(ready) == len(mine) and not away
-    message = "" if done else f"All nodes are updating to MachineConfig {wanted}"
+    pool_nodes = [node for node in nodes if labels.items() <= node["metadata"]["labels"].items()]
+    updated = [node for node in pool_nodes if _has_desired_config(node, config_name)]
+    ready = [node for node in updated if _is_available(node)]
+    failed = [node for node in pool_nodes if _get_annotation(node, STATE_ANNOTATION) in _FAILED_STATES]
+    unavailable = [
+        node
+        for node in pool_nodes
+        if not _is_available(node) or not (_has_desired_config(node) or node in failed)
+    ]
+    done = len(ready) == len(pool_nodes) and not unavailable
+    message = "" if done else f"All nodes are updating to MachineConfig {config_name}"
     if spec.get("paused") and not done:
-        message = f"Pool is paused; will not update to MachineConfig {wanted}"
+        message = f"Pool is paused; will not update to MachineConfig {config_name}"
     return {
-        "machineCount": len(mine),
+        "machineCount": len(pool_nodes),
         "updatedMachineCount": len(updated),
         "readyMachineCount": len(ready),
-        "unavailableMachineCount": len(away),
+        "unavailableMachineCount": len(unavailable),
         "degradedMachineCount": len(failed),
         "conditions": [
-            condition("Updated", done, "", "", born),
-            condition("Updating", not done and not spec.get("paused"), "", message, born),
-            condition("Degraded", bool(failed), "", "", born),
+            build_condition("Updated", done, "", "", created_at),
+            build_condition("Updating", not done and not spec.get("paused"), "", message, created_at),
+            build_condition("Degraded", bool(failed), "", "", created_at),
         ],
     }
 
 
-def _has(node: Document, wanted: str = "") -> bool:
+def _has_desired_config(node: Document, config_name: str = "") -> bool:
     """Return whether a node has its desired configuration and no update is in progress."""
-    current = _annotation(node, CURRENT)
-    return current == _annotation(node, DESIRED) == (wanted or current) and _annotation(node, STATE) == "Done"
+    current = _get_annotation(node, CURRENT_CONFIG_ANNOTATION)
+    return (
+        current == _get_annotation(node, DESIRED_CONFIG_ANNOTATION) == (config_name or current)
+        and _get_annotation(node, STATE_ANNOTATION) == "Done"
+    )
 
 
-def _available(node: Document) -> bool:
-    ready = any(c["type"] == "Ready" and c["status"] == "True" for c in node["status"]["conditions"])
+def _is_available(node: Document) -> bool:
+    ready = any(
+        node_condition["type"] == "Ready" and node_condition["status"] == "True"
+        for node_condition in node["status"]["conditions"]
+    )
     return ready and not node["spec"].get("unschedulable")
 
 
-def _annotation(node: Document, annotation: str) -> str:
+def _get_annotation(node: Document, annotation: str) -> str:
     return str(node["metadata"].get("annotations", {}).get(annotation, ""))

@@ -6,22 +6,22 @@ import uuid
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
-from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.debug_pods import DebugPods
-from etcdtui.lab.hosts.fleet import Fleet, Host
-from etcdtui.lab.members import Monitor
-from etcdtui.lab.metadata import NAMESPACE, Document, Maker, condition
-from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, NODES, Store
-from etcdtui.lab.operators.conditions import summarize
-from etcdtui.lab.operators.control_plane import OTHERS, ControlPlaneOperators
-from etcdtui.lab.operators.machines import Machines
-from etcdtui.lab.paths import Plan
-from etcdtui.lab.timing import Pace
+from etcdtui.lab import paths
+from etcdtui.lab.hosts.debug_pods import DebugPodRegistry
+from etcdtui.lab.hosts.fleet import Fleet, LabHost
+from etcdtui.lab.members import LabMemberMonitor
+from etcdtui.lab.metadata import UUID_NAMESPACE, Document, MetadataFactory, build_condition
+from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, NODES, LabObjectStore
+from etcdtui.lab.operators.conditions import summarize_conditions
+from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS, ControlPlaneOperators
+from etcdtui.lab.operators.machines import SimulatedMachineApi
+from etcdtui.lab.paths import LabLayout
+from etcdtui.lab.timing import LabDelays
 
-AGE = timedelta(days=120)
-_UNREACHABLE = "node.kubernetes.io/unreachable"
-_COMPUTED = (_UNREACHABLE, "node.kubernetes.io/unschedulable", "node.kubernetes.io/not-ready")
-_ROLLOUTS = {pod.removesuffix("-pod"): plural for plural, pod in OTHERS.items()}
+CLUSTER_AGE = timedelta(days=120)
+_UNREACHABLE_TAINT = "node.kubernetes.io/unreachable"
+_COMPUTED_TAINTS = (_UNREACHABLE_TAINT, "node.kubernetes.io/unschedulable", "node.kubernetes.io/not-ready")
+_PLURAL_BY_OPERATOR = {pod.removesuffix("-pod"): plural for plural, pod in OTHER_OPERATOR_PODS.items()}
 CLUSTER_OPERATORS = (
     "authentication",
     "console",
@@ -41,113 +41,117 @@ class LabObjects:
     """The parts of the lab from which all API objects are built."""
 
     fleet: Fleet
-    store: Store
-    monitor: Monitor
+    store: LabObjectStore
+    monitor: LabMemberMonitor
     operator: ControlPlaneOperators
-    machines: Machines
-    pace: Pace
-    maker: Maker
-    pods: DebugPods = field(default_factory=DebugPods)
+    machines: SimulatedMachineApi
+    pace: LabDelays
+    metadata_factory: MetadataFactory
+    pods: DebugPodRegistry = field(default_factory=DebugPodRegistry)
 
     @property
-    def plan(self) -> Plan:
+    def layout(self) -> LabLayout:
         """The layout of the lab, limited to the nodes that the API knows."""
-        return self.operator.plan()
+        return self.operator.get_layout()
 
     @property
-    def hosted(self) -> bool:
+    def is_hosted(self) -> bool:
         """Whether the control plane runs in another cluster, so that this API does not show it."""
         return self.machines.topology == "External"
 
-    def cluster_hosts(self) -> list[Host]:
+    def list_cluster_hosts(self) -> list[LabHost]:
         """Return the hosts of the nodes that the API knows."""
-        return [host for node in self.plan.nodes if (host := self.fleet.find(node.name)) is not None]
+        return [host for node in self.layout.nodes if (host := self.fleet.find(node.name)) is not None]
 
-    def pod_is_there(self, host: Host, name: str) -> bool:
-        return host.ready and name in host.kubelet.pods()
+    def is_pod_running(self, host: LabHost, name: str) -> bool:
+        return host.is_ready and name in host.kubelet.get_pods()
 
 
-def nodes(lab: LabObjects) -> list[Document]:
+def list_nodes(lab: LabObjects) -> list[Document]:
     """Return all Nodes. A Node is Ready if the kubelet on its host is."""
-    return [_node(lab, kept) for kept in lab.store.list(NODES)]
+    return [_build_node(lab, stored) for stored in lab.store.list(NODES)]
 
 
-def _node(lab: LabObjects, kept: Document) -> Document:
-    host = lab.fleet.find(kept["metadata"]["name"])
-    since = host.since if host else lab.maker.born
-    taints = list(kept["spec"].get("taints") or [])
-    if host is None or host.silent(lab.pace.notice):
-        since = host.silent_since if host else since
-        ready = condition("Ready", None, "NodeStatusUnknown", "Kubelet stopped posting node status.", since)
-        taints += [{"key": _UNREACHABLE, "effect": effect} for effect in ("NoSchedule", "NoExecute")]
+def _build_node(lab: LabObjects, stored: Document) -> Document:
+    host = lab.fleet.find(stored["metadata"]["name"])
+    since = host.changed_at if host else lab.metadata_factory.created_at
+    taints = list(stored["spec"].get("taints") or [])
+    if host is None or host.is_unreachable_for(lab.pace.notice):
+        since = host.unreachable_since if host else since
+        ready = build_condition(
+            "Ready", None, "NodeStatusUnknown", "Kubelet stopped posting node status.", since
+        )
+        taints += [{"key": _UNREACHABLE_TAINT, "effect": effect} for effect in ("NoSchedule", "NoExecute")]
     elif not host.serving:
-        ready = condition("Ready", False, "KubeletNotReady", "container runtime network not ready", since)
+        ready = build_condition(
+            "Ready", False, "KubeletNotReady", "container runtime network not ready", since
+        )
         taints += [{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}]
     else:
-        ready = condition("Ready", True, "KubeletReady", "kubelet is posting ready status", since)
-    if kept["spec"].get("unschedulable"):
+        ready = build_condition("Ready", True, "KubeletReady", "kubelet is posting ready status", since)
+    if stored["spec"].get("unschedulable"):
         taints.append({"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"})
     return {
-        **kept,
-        "spec": {**kept["spec"], "taints": taints},
+        **stored,
+        "spec": {**stored["spec"], "taints": taints},
         "status": {
             "addresses": [
-                {"type": "InternalIP", "address": places.LOOPBACK},
-                {"type": "Hostname", "address": kept["metadata"]["name"]},
+                {"type": "InternalIP", "address": paths.LOOPBACK},
+                {"type": "Hostname", "address": stored["metadata"]["name"]},
             ],
             "conditions": [ready],
-            "nodeInfo": {"kubeletVersion": lab.plan.era.kubernetes, "osImage": "a folder"},
+            "nodeInfo": {"kubeletVersion": lab.layout.release.kubernetes_version, "osImage": "a folder"},
         },
     }
 
 
-def own_taints(node: Document) -> Document:
+def strip_computed_taints(node: Document) -> Document:
     """Return the Node without the taints that are computed from its state."""
-    taints = [taint for taint in node["spec"].get("taints") or [] if taint.get("key") not in _COMPUTED]
+    taints = [taint for taint in node["spec"].get("taints") or [] if taint.get("key") not in _COMPUTED_TAINTS]
     return {**node, "spec": {**node["spec"], "taints": taints}}
 
 
-def machines(lab: LabObjects) -> list[Document]:
+def list_machines(lab: LabObjects) -> list[Document]:
     """Return the control plane machines with their status."""
-    return [{**kept, "status": lab.machines.status(kept)} for kept in lab.store.list(MACHINES)]
+    return [{**stored, "status": lab.machines.compute_status(stored)} for stored in lab.store.list(MACHINES)]
 
 
-def machine_sets(lab: LabObjects) -> list[Document]:
+def list_machine_sets(lab: LabObjects) -> list[Document]:
     """Return the active control plane machine set, if there is one."""
-    replicas = len(lab.store.names(MACHINES))
-    status = {"replicas": replicas, "readyReplicas": sum(host.ready for host in lab.cluster_hosts())}
-    return [{**kept, "status": status} for kept in lab.store.list(MACHINE_SETS)]
+    replicas = len(lab.store.list_names(MACHINES))
+    status = {"replicas": replicas, "readyReplicas": sum(host.is_ready for host in lab.list_cluster_hosts())}
+    return [{**stored, "status": status} for stored in lab.store.list(MACHINE_SETS)]
 
 
-def etcd_resource(lab: LabObjects) -> list[Document]:
+def list_etcd_resources(lab: LabObjects) -> list[Document]:
     """Return etcds/cluster as its operator maintains it."""
-    if lab.hosted:
+    if lab.is_hosted:
         return []
     return [lab.operator.read_resource("etcds")]
 
 
-def other_operator(lab: LabObjects, plural: str) -> list[Document]:
+def list_operator_resources(lab: LabObjects, plural: str) -> list[Document]:
     """Return the one object, "cluster", of kubeapiservers, kubecontrollermanagers or kubeschedulers."""
     return [lab.operator.read_resource(plural)]
 
 
-def cluster_operators(lab: LabObjects) -> list[Document]:
+def list_cluster_operators(lab: LabObjects) -> list[Document]:
     """Return the cluster operators. Only those for etcd and the other static pods change their status."""
-    elsewhere = ("etcd", *_ROLLOUTS) if lab.hosted else ()
-    return [_cluster_operator(lab, name) for name in CLUSTER_OPERATORS if name not in elsewhere]
+    hidden = ("etcd", *_PLURAL_BY_OPERATOR) if lab.is_hosted else ()
+    return [_build_cluster_operator(lab, name) for name in CLUSTER_OPERATORS if name not in hidden]
 
 
-def cluster_version(lab: LabObjects) -> Document:
+def build_cluster_version(lab: LabObjects) -> Document:
     """Build the ClusterVersion. It is dated in the past, because a new cluster would need no backup yet."""
-    installed = datetime.fromisoformat(lab.maker.born) - AGE
-    told = installed.strftime("%Y-%m-%dT%H:%M:%SZ")
-    version = lab.plan.era.openshift
+    installed = datetime.fromisoformat(lab.metadata_factory.created_at) - CLUSTER_AGE
+    installed_at = installed.strftime("%Y-%m-%dT%H:%M:%SZ")
+    version = lab.layout.release.openshift_version
     return {
         "apiVersion": "config.openshift.io/v1",
         "kind": "ClusterVersion",
-        "metadata": lab.maker.meta("clusterversion", "version"),
+        "metadata": lab.metadata_factory.make_metadata("clusterversion", "version"),
         "spec": {
-            "clusterID": str(uuid.uuid5(NAMESPACE, lab.maker.identity)),
+            "clusterID": str(uuid.uuid5(UUID_NAMESPACE, lab.metadata_factory.identity)),
             "channel": f"stable-{version.rpartition('.')[0]}",
         },
         "status": {
@@ -156,28 +160,32 @@ def cluster_version(lab: LabObjects) -> Document:
                 {
                     "state": "Completed",
                     "version": version,
-                    "startedTime": told,
-                    "completionTime": told,
+                    "startedTime": installed_at,
+                    "completionTime": installed_at,
                 }
             ],
             "conditions": [
-                condition("Available", True, "", f"Done applying {version}", lab.maker.born),
-                condition("Progressing", False, "", f"Cluster version is {version}", lab.maker.born),
+                build_condition(
+                    "Available", True, "", f"Done applying {version}", lab.metadata_factory.created_at
+                ),
+                build_condition(
+                    "Progressing", False, "", f"Cluster version is {version}", lab.metadata_factory.created_at
+                ),
             ],
         },
     }
 
 
-def infrastructure(lab: LabObjects) -> Document:
+def build_infrastructure(lab: LabObjects) -> Document:
     """Build the Infrastructure object. Its platform is "None" if hosts are installed by hand."""
-    platform = lab.machines.platform if lab.store.names(MACHINES) else "None"
+    platform = lab.machines.platform if lab.store.list_names(MACHINES) else "None"
     return {
-        "metadata": lab.maker.meta("infrastructure", "cluster"),
+        "metadata": lab.metadata_factory.make_metadata("infrastructure", "cluster"),
         "spec": {"platformSpec": {"type": platform}},
         "status": {
-            "apiServerURL": lab.plan.api_url,
+            "apiServerURL": lab.layout.api_url,
             "controlPlaneTopology": lab.machines.topology,
-            "infrastructureName": f"lab-{lab.maker.identity[:5]}",
+            "infrastructureName": f"lab-{lab.metadata_factory.identity[:5]}",
             "infrastructureTopology": "HighlyAvailable",
             "platform": platform,
             "platformStatus": {"type": platform},
@@ -185,41 +193,45 @@ def infrastructure(lab: LabObjects) -> Document:
     }
 
 
-def network(lab: LabObjects) -> Document:
+def build_network(lab: LabObjects) -> Document:
     """Build the Network object, as installers have created it since 4.12."""
-    told = {
+    settings = {
         "networkType": "OVNKubernetes",
         "clusterNetwork": [{"cidr": "10.128.0.0/14", "hostPrefix": 23}],
         "serviceNetwork": ["172.30.0.0/16"],
     }
-    return {"metadata": lab.maker.meta("network", "cluster"), "spec": told, "status": told}
+    return {
+        "metadata": lab.metadata_factory.make_metadata("network", "cluster"),
+        "spec": settings,
+        "status": settings,
+    }
 
 
-def _cluster_operator(lab: LabObjects, name: str) -> Document:
+def _build_cluster_operator(lab: LabObjects, name: str) -> Document:
     available, degraded, progressing = (True, "All is well"), (False, "All is well"), (False, "All is well")
     if name == "etcd":
-        summary = summarize(lab.operator.read_resource("etcds")["status"]["conditions"])
+        summary = summarize_conditions(lab.operator.read_resource("etcds")["status"]["conditions"])
         available, progressing, degraded = ((report.status, report.message) for report in summary)
-    elif name in _ROLLOUTS:
-        rollout = lab.operator.read_rollout(_ROLLOUTS[name])
-        hosts = lab.cluster_hosts()
-        missing = [host.node.name for host in hosts if not lab.pod_is_there(host, name)]
+    elif name in _PLURAL_BY_OPERATOR:
+        rollout = lab.operator.read_rollout(_PLURAL_BY_OPERATOR[name])
+        hosts = lab.list_cluster_hosts()
+        missing = [host.node.name for host in hosts if not lab.is_pod_running(host, name)]
         running = len(hosts) - len(missing)
         available = (running > 0, f"StaticPodsAvailable: {running} nodes are active")
-        if not rollout.done:
+        if not rollout.is_done:
             progressing = (True, f"NodeInstallerProgressing: {rollout.message}")
         if missing:
             degraded = (True, f"StaticPodsDegraded: missing on {', '.join(missing)}")
-    born = lab.maker.born
+    created_at = lab.metadata_factory.created_at
     return {
-        "metadata": lab.maker.meta("clusteroperator", name),
+        "metadata": lab.metadata_factory.make_metadata("clusteroperator", name),
         "spec": {},
         "status": {
             "conditions": [
-                condition("Available", available[0], "AsExpected", available[1], born),
-                condition("Progressing", progressing[0], "AsExpected", progressing[1], born),
-                condition("Degraded", degraded[0], "AsExpected", degraded[1], born),
+                build_condition("Available", available[0], "AsExpected", available[1], created_at),
+                build_condition("Progressing", progressing[0], "AsExpected", progressing[1], created_at),
+                build_condition("Degraded", degraded[0], "AsExpected", degraded[1], created_at),
             ],
-            "versions": [{"name": "operator", "version": lab.plan.era.openshift}],
+            "versions": [{"name": "operator", "version": lab.layout.release.openshift_version}],
         },
     }

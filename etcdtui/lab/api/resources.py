@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from functools import partial
 
 from etcdtui.lab.api import objects, ovn
-from etcdtui.lab.api.machine_config_pools import pools
+from etcdtui.lab.api.machine_config_pools import list_pools
 from etcdtui.lab.api.objects import LabObjects
-from etcdtui.lab.api.pods import pods
+from etcdtui.lab.api.pods import list_etcd_pods
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import invalid
+from etcdtui.lab.object_store import make_invalid_error
 from etcdtui.lab.releases import LabRelease
 
 _CORE, _CONFIG, _OPERATOR = "v1", "config.openshift.io/v1", "operator.openshift.io/v1"
@@ -20,7 +20,7 @@ _MACHINE_CONFIG = "machineconfiguration.openshift.io/v1"
 
 
 @dataclass(frozen=True, slots=True)
-class Resource:
+class ServedResource:
     """A collection in the API.
 
     ``verbs`` lists the permitted writes. ``prepare_for_storage`` returns the part of a changed object that is
@@ -30,12 +30,12 @@ class Resource:
     path: str
     kind: str
     version: str
-    made: Callable[[LabObjects], list[Document]]
+    list_objects: Callable[[LabObjects], list[Document]]
     verbs: frozenset[str] = frozenset()
-    check: Callable[[Document], None] = lambda document: None
-    keep: Callable[[Document], Document] = lambda document: document
-    parts: frozenset[str] = frozenset()
-    served: Callable[[LabRelease], bool] = lambda era: True
+    validate: Callable[[Document], None] = lambda document: None
+    prepare_for_storage: Callable[[Document], Document] = lambda document: document
+    subresources: frozenset[str] = frozenset()
+    is_served: Callable[[LabRelease], bool] = lambda release: True
 
     @property
     def plural(self) -> str:
@@ -48,137 +48,147 @@ class Resource:
         return f"{self.plural}.{group}" if group else self.plural
 
     @property
-    def custom(self) -> bool:
+    def is_custom(self) -> bool:
         return self.version.rpartition("/")[0].endswith(".openshift.io")
 
 
-def stored(name: str, world: LabObjects) -> list[Document]:
+def list_stored_objects(name: str, lab: LabObjects) -> list[Document]:
     """Return the objects of a resource exactly as they are stored."""
-    return world.store.list(name)
+    return lab.store.list(name)
 
 
-def _operator_is_sound(kind: str, document: Document) -> None:
+def _validate_operator(kind: str, document: Document) -> None:
     spec = document.get("spec") or {}
     if not isinstance(spec.get("forceRedeploymentReason", ""), str):
-        raise invalid(
+        raise make_invalid_error(
             kind, "cluster", 'spec.forceRedeploymentReason: Invalid value: "object": must be of type string'
         )
     if not isinstance(spec.get("unsupportedConfigOverrides") or {}, dict):
-        raise invalid(
+        raise make_invalid_error(
             kind, "cluster", "spec.unsupportedConfigOverrides: Invalid value: must be of type object"
         )
 
 
-def _machine_is_sound(document: Document) -> None:
+def _validate_machine(document: Document) -> None:
     name = document["metadata"]["name"]
     provider = (document.get("spec") or {}).get("providerSpec")
     if not isinstance(provider, dict) or not isinstance(provider.get("value"), dict):
-        raise invalid("Machine", name, "spec.providerSpec.value: Required value: must not be empty")
+        raise make_invalid_error(
+            "Machine", name, "spec.providerSpec.value: Required value: must not be empty"
+        )
     labels = document["metadata"].get("labels") or {}
     if labels.get("machine.openshift.io/cluster-api-machine-role") != "master":
-        raise invalid(
+        raise make_invalid_error(
             "Machine", name, "metadata.labels: Invalid value: this lab only creates control plane machines"
         )
 
 
-def _operator_resource(plural: str, kind: str, made: Callable[[LabObjects], list[Document]]) -> Resource:
-    check = partial(_operator_is_sound, kind)
-    return Resource(f"/apis/{_OPERATOR}/{plural}", kind, _OPERATOR, made, frozenset({"change"}), check)
-
-
-def _made_pods(namespace: str) -> Resource:
-    """Return the pods resource of a namespace that holds only pods created by clients."""
-    path = f"/api/v1/namespaces/{namespace}/pods"
-    return Resource(path, "Pod", _CORE, lambda world: world.pods.listed(namespace))
-
-
-def _requests(version: str, served: Callable[[LabRelease], bool]) -> Resource:
-    return Resource(
-        f"/apis/{version}/certificatesigningrequests",
-        "CertificateSigningRequest",
-        version,
-        partial(stored, "certificatesigningrequests.certificates.k8s.io"),
-        frozenset({"delete"}),
-        parts=frozenset({"approval"}),
-        served=served,
+def _make_operator_resource(
+    plural: str, kind: str, list_objects: Callable[[LabObjects], list[Document]]
+) -> ServedResource:
+    validate = partial(_validate_operator, kind)
+    return ServedResource(
+        f"/apis/{_OPERATOR}/{plural}", kind, _OPERATOR, list_objects, frozenset({"change"}), validate
     )
 
 
-_ALL = (
-    Resource(
+def _make_client_pods_resource(namespace: str) -> ServedResource:
+    """Return the pods resource of a namespace that holds only pods created by clients."""
+    path = f"/api/v1/namespaces/{namespace}/pods"
+    return ServedResource(path, "Pod", _CORE, lambda lab: lab.pods.list_pods(namespace))
+
+
+def _make_csr_resource(version: str, is_served: Callable[[LabRelease], bool]) -> ServedResource:
+    return ServedResource(
+        f"/apis/{version}/certificatesigningrequests",
+        "CertificateSigningRequest",
+        version,
+        partial(list_stored_objects, "certificatesigningrequests.certificates.k8s.io"),
+        frozenset({"delete"}),
+        subresources=frozenset({"approval"}),
+        is_served=is_served,
+    )
+
+
+_RESOURCES = (
+    ServedResource(
         "/api/v1/nodes",
         "Node",
         _CORE,
-        objects.nodes,
+        objects.list_nodes,
         frozenset({"change", "delete"}),
-        keep=objects.own_taints,
+        prepare_for_storage=objects.strip_computed_taints,
     ),
-    Resource(
+    ServedResource(
         "/api/v1/namespaces/openshift-etcd/pods",
         "Pod",
         _CORE,
-        lambda world: [*pods(world), *world.pods.listed("openshift-etcd")],
+        lambda lab: [*list_etcd_pods(lab), *lab.pods.list_pods("openshift-etcd")],
     ),
-    *(_made_pods(namespace) for namespace in ("default", "etcdtui")),
-    Resource(
+    *(_make_client_pods_resource(namespace) for namespace in ("default", "etcdtui")),
+    ServedResource(
         "/api/v1/namespaces/openshift-etcd/secrets",
         "Secret",
         _CORE,
-        partial(stored, "secrets"),
+        partial(list_stored_objects, "secrets"),
         frozenset({"delete"}),
     ),
-    Resource(
+    ServedResource(
         "/apis/coordination.k8s.io/v1/namespaces/openshift-etcd-operator/leases",
         "Lease",
         "coordination.k8s.io/v1",
-        partial(stored, "leases.coordination.k8s.io"),
+        partial(list_stored_objects, "leases.coordination.k8s.io"),
     ),
-    _operator_resource("etcds", "Etcd", objects.etcd_resource),
+    _make_operator_resource("etcds", "Etcd", objects.list_etcd_resources),
     *(
-        _operator_resource(plural, kind, partial(objects.other_operator, plural=plural))
+        _make_operator_resource(plural, kind, partial(objects.list_operator_resources, plural=plural))
         for plural, kind in (
             ("kubeapiservers", "KubeAPIServer"),
             ("kubecontrollermanagers", "KubeControllerManager"),
             ("kubeschedulers", "KubeScheduler"),
         )
     ),
-    Resource(f"/apis/{_CONFIG}/clusteroperators", "ClusterOperator", _CONFIG, objects.cluster_operators),
-    Resource(
+    ServedResource(
+        f"/apis/{_CONFIG}/clusteroperators", "ClusterOperator", _CONFIG, objects.list_cluster_operators
+    ),
+    ServedResource(
         f"/apis/{_CONFIG}/clusterversions",
         "ClusterVersion",
         _CONFIG,
-        lambda world: [objects.cluster_version(world)],
+        lambda lab: [objects.build_cluster_version(lab)],
     ),
-    Resource(
+    ServedResource(
         f"/apis/{_CONFIG}/infrastructures",
         "Infrastructure",
         _CONFIG,
-        lambda world: [objects.infrastructure(world)],
+        lambda lab: [objects.build_infrastructure(lab)],
     ),
-    Resource(f"/apis/{_CONFIG}/networks", "Network", _CONFIG, lambda world: [objects.network(world)]),
-    Resource(f"/api/v1/namespaces/{ovn.NAMESPACE}/pods", "Pod", _CORE, ovn.pods, frozenset({"delete"})),
-    Resource(
+    ServedResource(f"/apis/{_CONFIG}/networks", "Network", _CONFIG, lambda lab: [objects.build_network(lab)]),
+    ServedResource(
+        f"/api/v1/namespaces/{ovn.NAMESPACE}/pods", "Pod", _CORE, ovn.list_ovn_pods, frozenset({"delete"})
+    ),
+    ServedResource(
         f"/apis/{_MACHINE}/namespaces/openshift-machine-api/machines",
         "Machine",
         _MACHINE,
-        objects.machines,
+        objects.list_machines,
         frozenset({"create", "change", "delete"}),
-        _machine_is_sound,
+        _validate_machine,
     ),
-    Resource(
+    ServedResource(
         "/apis/machine.openshift.io/v1/namespaces/openshift-machine-api/controlplanemachinesets",
         "ControlPlaneMachineSet",
         "machine.openshift.io/v1",
-        objects.machine_sets,
+        objects.list_machine_sets,
     ),
-    Resource(
+    ServedResource(
         f"/apis/{_MACHINE_CONFIG}/machineconfigpools",
         "MachineConfigPool",
         _MACHINE_CONFIG,
-        pools,
+        list_pools,
         frozenset({"change"}),
     ),
-    _requests("certificates.k8s.io/v1", lambda era: "csr-v1" in era.has),
-    _requests("certificates.k8s.io/v1beta1", lambda era: "csr-v1" not in era.has),
+    _make_csr_resource("certificates.k8s.io/v1", lambda release: "csr-v1" in release.features),
+    _make_csr_resource("certificates.k8s.io/v1beta1", lambda release: "csr-v1" not in release.features),
 )
-BY_PATH = {resource.path: resource for resource in _ALL}
+RESOURCES_BY_PATH = {resource.path: resource for resource in _RESOURCES}

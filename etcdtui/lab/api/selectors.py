@@ -8,29 +8,29 @@ from typing import Any
 from etcdtui.lab.metadata import Document
 
 
-def selected(item: Document, query: dict[str, str]) -> bool:
+def matches_selectors(item: Document, query: dict[str, str]) -> bool:
     """Return whether an object matches the query's labelSelector and fieldSelector.
 
     Equality, set and presence terms are supported.
     """
     labels: dict[str, str] = item["metadata"].get("labels", {})
     for term in re.split(r",(?![^(]*\))", query.get("labelSelector", "")):
-        if term.strip() and not _label_fits(labels, term.strip()):
+        if term.strip() and not _matches_label_term(labels, term.strip()):
             return False
     for term in filter(None, query.get("fieldSelector", "").split(",")):
-        path, _, wanted = term.replace("==", "=").partition("=")
+        path, _, expected = term.replace("==", "=").partition("=")
         value: Any = item
         for part in path.split("."):
             value = value.get(part, "") if isinstance(value, dict) else ""
-        if str(value) != wanted:
+        if str(value) != expected:
             return False
     return True
 
 
-def _label_fits(labels: dict[str, str], term: str) -> bool:
+def _matches_label_term(labels: dict[str, str], term: str) -> bool:
     if match := re.fullmatch(r"(\S+)\s+(in|notin)\s+\(([^)]*)\)", term):
-        inside = labels.get(match[1]) in [word.strip() for word in match[3].split(",")]
-        return inside == (match[2] == "in")
+        in_set = labels.get(match[1]) in [option.strip() for option in match[3].split(",")]
+        return in_set == (match[2] == "in")
     if "!=" in term:
         key, _, value = term.partition("!=")
         return labels.get(key) != value

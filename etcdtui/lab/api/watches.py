@@ -9,151 +9,167 @@ from collections.abc import Callable, Iterator
 from http import HTTPStatus
 
 from etcdtui.lab.api import configmaps
-from etcdtui.lab.api.configmaps import KIND, VERSION, Asked
+from etcdtui.lab.api.configmaps import KIND, VERSION, ConfigMapQuery
 from etcdtui.lab.api.objects import LabObjects
-from etcdtui.lab.api.watch_cache import Follower, WatchCache
+from etcdtui.lab.api.watch_cache import WatchCache, WatchCacheUpdater
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import ApiRefusal, bad_request, not_found, retry_later
+from etcdtui.lab.object_store import (
+    LabApiError,
+    make_bad_request_error,
+    make_not_found_error,
+    make_retry_later_error,
+)
 
-MOST = 100
-FRESH_WITHIN = 3.0  # seconds that a list waits for a future revision
-_BEAT = 1.0  # seconds between checks whether the client is still connected
-_LASTS = 1800.0
-_AGAIN = 0.1
+MAX_WATCHES = 100
+REVISION_WAIT_TIMEOUT = 3.0  # seconds that a list waits for a future revision
+_CLIENT_CHECK_INTERVAL = 1.0  # seconds between checks whether the client is still connected
+_DEFAULT_WATCH_SECONDS = 1800.0
+_RETRY_INTERVAL = 0.1
 
-Fits = Callable[["Document"], bool]
+ObjectFilter = Callable[["Document"], bool]
 
 
-class Watches:
+class WatchManager:
     """Serves the lists and watches of an API server, and keeps a cache while that server is running."""
 
-    def __init__(self, world: LabObjects) -> None:
-        self._world = world
-        self._slots = threading.Semaphore(MOST)
-        self._follower: Follower | None = None
+    def __init__(self, objects: LabObjects) -> None:
+        self._objects = objects
+        self._slots = threading.Semaphore(MAX_WATCHES)
+        self._updater: WatchCacheUpdater | None = None
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Start listing and watching etcd. This ends any existing watches."""
-        self.end()
-        self._follower = Follower(self._world.monitor, lambda: self._world.plan.nodes)
+        self.stop()
+        self._updater = WatchCacheUpdater(self._objects.monitor, lambda: self._objects.layout.nodes)
 
-    def end(self) -> None:
+    def stop(self) -> None:
         """End all watches."""
-        follower, self._follower = self._follower, None
-        if follower is not None:
-            follower.close()
+        updater, self._updater = self._updater, None
+        if updater is not None:
+            updater.close()
 
-    def cache(self) -> WatchCache:
+    def get_cache(self) -> WatchCache:
         """Return the current cache. Raises ApiRefusal."""
-        follower = self._follower
-        if follower is None:
-            raise retry_later("apiserver is shutting down")
-        return follower.cache(FRESH_WITHIN)
+        updater = self._updater
+        if updater is None:
+            raise make_retry_later_error("apiserver is shutting down")
+        return updater.wait_for_cache(REVISION_WAIT_TIMEOUT)
 
     @contextlib.contextmanager
-    def slot(self) -> Iterator[None]:
+    def reserve_slot(self) -> Iterator[None]:
         """Reserve capacity for one more watch. Raises ApiRefusal if there is none."""
         if not self._slots.acquire(blocking=False):
-            raise retry_later("Too many requests, please try again later.")
+            raise make_retry_later_error("Too many requests, please try again later.")
         try:
             yield
         finally:
             self._slots.release()
 
-    def one(self, wanted: Asked) -> Document:
+    def get_configmap(self, configmap_query: ConfigMapQuery) -> Document:
         """Return the current object from etcd. Raises ApiRefusal."""
-        found, _ = self._held()
-        for item in filter(wanted.fits, found):
+        items, _ = self._read_from_etcd()
+        for item in filter(configmap_query.matches, items):
             return {"kind": KIND, "apiVersion": VERSION, **item}
-        raise not_found("configmaps", wanted.name)
+        raise make_not_found_error("configmaps", configmap_query.name)
 
-    def listed(self, query: dict[str, str], fits: Fits) -> Document:
+    def list_configmaps(self, query: dict[str, str], matches: ObjectFilter) -> Document:
         """Return a list that is at least as recent as the query's ``resourceVersion``.
 
         Without a resourceVersion, return the current list from etcd. Raises ApiRefusal.
         """
         if query.get("resourceVersionMatch") == "Exact":
-            raise bad_request("resourceVersionMatch: Forbidden: this lab cannot list at an exact revision")
-        wanted = _number(query, "resourceVersion")
-        found, revision = ([], -1) if wanted is None else self.cache().listed()
-        if revision < (wanted or 0):
-            found, revision = self._not_older(wanted or 0)
+            raise make_bad_request_error(
+                "resourceVersionMatch: Forbidden: this lab cannot list at an exact revision"
+            )
+        min_revision = _parse_int_parameter(query, "resourceVersion")
+        items, revision = ([], -1) if min_revision is None else self.get_cache().list_objects()
+        if revision < (min_revision or 0):
+            items, revision = self._wait_for_revision(min_revision or 0)
         return {
             "kind": f"{KIND}List",
             "apiVersion": VERSION,
             "metadata": {"resourceVersion": str(revision)},
-            "items": [item for item in found if fits(item)],
+            "items": [item for item in items if matches(item)],
         }
 
-    def _not_older(self, wanted: int) -> tuple[list[Document], int]:
-        deadline = time.monotonic() + FRESH_WITHIN
+    def _wait_for_revision(self, min_revision: int) -> tuple[list[Document], int]:
+        deadline = time.monotonic() + REVISION_WAIT_TIMEOUT
         while True:
-            found, revision = self._held()
-            if revision >= wanted:
-                return found, revision
+            items, revision = self._read_from_etcd()
+            if revision >= min_revision:
+                return items, revision
             if time.monotonic() >= deadline:
-                text = f"Timeout: Too large resource version: {wanted}, current: {revision}"
+                text = f"Timeout: Too large resource version: {min_revision}, current: {revision}"
                 cause = {"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}
                 details: Document = {"causes": [cause], "retryAfterSeconds": 1}
-                raise ApiRefusal(HTTPStatus.GATEWAY_TIMEOUT, "Timeout", text, details)
-            time.sleep(_AGAIN)
+                raise LabApiError(HTTPStatus.GATEWAY_TIMEOUT, "Timeout", text, details)
+            time.sleep(_RETRY_INTERVAL)
 
-    def _held(self) -> tuple[list[Document], int]:
-        monitor = self._world.monitor
-        monitor.wait_for_quorum(FRESH_WITHIN)
-        told: OSError | str = "request timed out"
-        for node in self._world.plan.nodes:
-            if monitor.healthy(node.name):
+    def _read_from_etcd(self) -> tuple[list[Document], int]:
+        monitor = self._objects.monitor
+        monitor.wait_for_quorum(REVISION_WAIT_TIMEOUT)
+        error: OSError | str = "request timed out"
+        for node in self._objects.layout.nodes:
+            if monitor.is_healthy(node.name):
                 try:
-                    answer = configmaps.ask(monitor, node)
-                    return list(configmaps.held(answer).values()), int(answer["header"]["revision"])
+                    response = configmaps.fetch_configmaps(monitor, node)
+                    return list(configmaps.parse_range_response(response).values()), int(
+                        response["header"]["revision"]
+                    )
                 except OSError as exc:
-                    told = exc
-        raise ApiRefusal(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", f"etcdserver: {told}")
+                    error = exc
+        raise LabApiError(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", f"etcdserver: {error}")
 
 
-def begun(cache: WatchCache, query: dict[str, str], fits: Fits) -> Iterator[Document | None]:
+def start_watch(cache: WatchCache, query: dict[str, str], matches: ObjectFilter) -> Iterator[Document | None]:
     """Return the events of a watch in order, until it times out or the cache is closed.
 
     The iterator also yields None at regular intervals, even without events. An invalid query raises
     ApiRefusal immediately. Other errors are sent as events, as in the real server.
     """
     if "sendInitialEvents" in query:
-        why = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"
-        text = f"ListOptions.meta.k8s.io is invalid: sendInitialEvents: Forbidden: {why}"
-        raise ApiRefusal(HTTPStatus.UNPROCESSABLE_ENTITY, "Invalid", text)
-    since, lasts = _number(query, "resourceVersion"), _number(query, "timeoutSeconds")
-    return _events(cache, since or 0, time.monotonic() + (lasts or _LASTS), fits)
+        reason = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"
+        text = f"ListOptions.meta.k8s.io is invalid: sendInitialEvents: Forbidden: {reason}"
+        raise LabApiError(HTTPStatus.UNPROCESSABLE_ENTITY, "Invalid", text)
+    start_revision, timeout = (
+        _parse_int_parameter(query, "resourceVersion"),
+        _parse_int_parameter(query, "timeoutSeconds"),
+    )
+    return _stream_events(
+        cache, start_revision or 0, time.monotonic() + (timeout or _DEFAULT_WATCH_SECONDS), matches
+    )
 
 
-def _events(cache: WatchCache, seen: int, deadline: float, fits: Fits) -> Iterator[Document | None]:
-    if not seen:
-        found, seen = cache.listed()
-        yield from (_event("ADDED", item) for item in found if fits(item))
-    while not cache.over and (left := deadline - time.monotonic()) > 0:
+def _stream_events(
+    cache: WatchCache, last_revision: int, deadline: float, matches: ObjectFilter
+) -> Iterator[Document | None]:
+    if not last_revision:
+        items, last_revision = cache.list_objects()
+        yield from (_build_event("ADDED", item) for item in items if matches(item))
+    while not cache.is_closed and (remaining := deadline - time.monotonic()) > 0:
         try:
-            news = cache.after(seen, min(left, _BEAT))
-        except ApiRefusal as exc:
-            yield {"type": "ERROR", "object": exc.document()}
+            events = cache.wait_for_events(last_revision, min(remaining, _CLIENT_CHECK_INTERVAL))
+        except LabApiError as exc:
+            yield {"type": "ERROR", "object": exc.to_document()}
             return
-        yield from (_event(one.type, one.object) for one in news if fits(one.object))
-        seen = news[-1].revision if news else seen
+        yield from (_build_event(event.type, event.object) for event in events if matches(event.object))
+        last_revision = events[-1].revision if events else last_revision
         yield None
 
 
-def _event(kind: str, item: Document) -> Document:
-    return {"type": kind, "object": {"kind": KIND, "apiVersion": VERSION, **item}}
+def _build_event(event_type: str, item: Document) -> Document:
+    return {"type": event_type, "object": {"kind": KIND, "apiVersion": VERSION, **item}}
 
 
-def watching(query: dict[str, str]) -> bool:
+def is_watch_request(query: dict[str, str]) -> bool:
     """Return whether a query requests a watch instead of a list."""
     return query.get("watch", "0").lower() not in ("0", "false")
 
 
-def _number(query: dict[str, str], name: str) -> int | None:
-    told = query.get(name, "")
-    if not told:
+def _parse_int_parameter(query: dict[str, str], name: str) -> int | None:
+    value = query.get(name, "")
+    if not value:
         return None
-    if not (told.isascii() and told.isdigit()):
-        raise bad_request(f"{name}: Invalid value: {told!r}: must be a number")
-    return int(told)
+    if not (value.isascii() and value.isdigit()):
+        raise make_bad_request_error(f"{name}: Invalid value: {value!r}: must be a number")
+    return int(value)

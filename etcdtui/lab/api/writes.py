@@ -9,171 +9,197 @@ from http import HTTPStatus
 from typing import Any
 
 from etcdtui.lab.api.objects import LabObjects
-from etcdtui.lab.api.resources import Resource
-from etcdtui.lab.metadata import Document, now
+from etcdtui.lab.api.resources import ServedResource
+from etcdtui.lab.metadata import Document, format_now
 from etcdtui.lab.object_store import (
-    ApiRefusal,
-    already_exists,
-    bad_request,
-    conflict,
-    invalid,
-    no_such_path,
-    not_allowed,
-    not_found,
+    LabApiError,
+    make_already_exists_error,
+    make_bad_request_error,
+    make_conflict_error,
+    make_invalid_error,
+    make_not_allowed_error,
+    make_not_found_error,
+    make_unknown_path_error,
 )
 from etcdtui.lab.operators.machines import FINALIZER
 
-MERGE = "application/merge-patch+json"  # the only kind of patch that etcdtui sends
-_MODIFIED = "the object has been modified; please apply your changes to the latest version and try again"
-_TRIES = 5
-_METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
+MERGE_PATCH_TYPE = "application/merge-patch+json"  # the only kind of patch that etcdtui sends
+_MODIFIED_MESSAGE = (
+    "the object has been modified; please apply your changes to the latest version and try again"
+)
+_MAX_PATCH_ATTEMPTS = 5
+_WRITABLE_METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
 
 
-def find(world: LabObjects, resource: Resource, name: str) -> Document:
+def get_object(objects: LabObjects, resource: ServedResource, name: str) -> Document:
     """Return one object as clients see it. Raises ApiRefusal."""
-    for item in resource.made(world):
+    for item in resource.list_objects(objects):
         if item["metadata"]["name"] == name:
             return item
-    raise not_found(resource.name, name)
+    raise make_not_found_error(resource.name, name)
 
 
-def create(world: LabObjects, resource: Resource, body: Any, *, dry: bool) -> Document:
+def create_object(objects: LabObjects, resource: ServedResource, body: Any, *, dry_run: bool) -> Document:
     """Handle a POST. Raises ApiRefusal."""
-    _allow(resource, "create")
-    document = _object(resource, body)
+    _require_verb(resource, "create")
+    document = _parse_object(resource, body)
     meta = document["metadata"]
     if not meta.get("name") and meta.get("generateName"):
         meta["name"] = meta["generateName"] + secrets.token_hex(3)[:5]
     if not meta.get("name"):
-        raise invalid(resource.kind, "", "metadata.name: Required value: name or generateName is required")
+        raise make_invalid_error(
+            resource.kind, "", "metadata.name: Required value: name or generateName is required"
+        )
     if meta.get("resourceVersion"):
-        raise bad_request("resourceVersion should not be set on objects to be created")
-    resource.check(document)
-    for given in ("uid", "creationTimestamp", "deletionTimestamp", "generation", "managedFields"):
-        meta.pop(given, None)
+        raise make_bad_request_error("resourceVersion should not be set on objects to be created")
+    resource.validate(document)
+    for server_field in ("uid", "creationTimestamp", "deletionTimestamp", "generation", "managedFields"):
+        meta.pop(server_field, None)
     meta["finalizers"] = [FINALIZER]
     document.pop("status", None)
-    kept = {key: value for key, value in document.items() if key not in ("kind", "apiVersion")}
-    if dry:
-        if meta["name"] in world.store.names(resource.name):
-            raise already_exists(resource.name, meta["name"])
-        return kept
-    world.store.create(resource.name, kept)
-    return find(world, resource, meta["name"])
+    stored = {key: value for key, value in document.items() if key not in ("kind", "apiVersion")}
+    if dry_run:
+        if meta["name"] in objects.store.list_names(resource.name):
+            raise make_already_exists_error(resource.name, meta["name"])
+        return stored
+    objects.store.create(resource.name, stored)
+    return get_object(objects, resource, meta["name"])
 
 
-def change(
-    world: LabObjects, resource: Resource, name: str, part: str, body: Any, media: str | None, *, dry: bool
+def update_object(
+    objects: LabObjects,
+    resource: ServedResource,
+    name: str,
+    subresource: str,
+    body: Any,
+    patch_type: str | None,
+    *,
+    dry_run: bool,
 ) -> Document:
     """Handle a PATCH or PUT of an object or its subresource. Raises ApiRefusal.
 
     ``patch_type`` is the media type of a PATCH, or None for a PUT.
     """
-    if not part:
-        _allow(resource, "change")
-    elif part not in resource.parts:
-        raise no_such_path()
-    tries = _TRIES if media is not None else 1
-    for left in reversed(range(tries)):
-        before = find(world, resource, name)
-        after = _object(resource, body) if media is None else _patched(resource, before, body, media)
+    if not subresource:
+        _require_verb(resource, "change")
+    elif subresource not in resource.subresources:
+        raise make_unknown_path_error()
+    attempts = _MAX_PATCH_ATTEMPTS if patch_type is not None else 1
+    for attempts_left in reversed(range(attempts)):
+        before = get_object(objects, resource, name)
+        after = (
+            _parse_object(resource, body)
+            if patch_type is None
+            else _patch_object(resource, before, body, patch_type)
+        )
         _check_identity(resource, before["metadata"], after["metadata"])
-        if part:
+        if subresource:
             _check_approval(resource, name, after)
         else:
-            resource.check(after)
-        written = partial(_written, resource, before, resource.keep(after), part)
-        if dry:
-            return {**before, **written(world.store.find(resource.name, name) or before)}
+            resource.validate(after)
+        apply_update = partial(
+            _apply_update, resource, before, resource.prepare_for_storage(after), subresource
+        )
+        if dry_run:
+            return {**before, **apply_update(objects.store.find(resource.name, name) or before)}
         try:
-            world.store.change(resource.name, name, written)
-        except ApiRefusal as exc:
+            objects.store.update(resource.name, name, apply_update)
+        except LabApiError as exc:
             # After a concurrent write a patch is applied again, as in the real server.
-            if exc.reason != "Conflict" or not left:
+            if exc.reason != "Conflict" or not attempts_left:
                 raise
         else:
             break
-    return find(world, resource, name)
+    return get_object(objects, resource, name)
 
 
-def _written(resource: Resource, before: Document, after: Document, part: str, known: Document) -> Document:
+def _apply_update(
+    resource: ServedResource, before: Document, after: Document, subresource: str, stored: Document
+) -> Document:
     """Return ``stored`` with its writable parts replaced by those of ``after``."""
-    meta, name = after["metadata"], known["metadata"]["name"]
-    if known["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"]:
-        raise conflict(resource.name, name, _MODIFIED)
-    if part:
-        conditions = [_dated(item) for item in after["status"]["conditions"]]
-        return {**known, "status": {**known.get("status", {}), "conditions": conditions}}
-    merged = {key: meta[key] for key in _METADATA if key in meta}
-    own = {key: value for key, value in known["metadata"].items() if key not in _METADATA}
-    return {**known, "metadata": {**own, **merged}, "spec": after.get("spec") or {}}
+    meta, name = after["metadata"], stored["metadata"]["name"]
+    if stored["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"]:
+        raise make_conflict_error(resource.name, name, _MODIFIED_MESSAGE)
+    if subresource:
+        conditions = [_add_timestamps(item) for item in after["status"]["conditions"]]
+        return {**stored, "status": {**stored.get("status", {}), "conditions": conditions}}
+    writable_metadata = {key: meta[key] for key in _WRITABLE_METADATA if key in meta}
+    server_metadata = {
+        key: value for key, value in stored["metadata"].items() if key not in _WRITABLE_METADATA
+    }
+    return {**stored, "metadata": {**server_metadata, **writable_metadata}, "spec": after.get("spec") or {}}
 
 
-def _check_identity(resource: Resource, before: Document, after: Document) -> None:
+def _check_identity(resource: ServedResource, before: Document, after: Document) -> None:
     name = before["name"]
     if after.get("name") != name:
         text = f"the name of the object ({after.get('name')}) does not match the name on the URL ({name})"
-        raise bad_request(text)
+        raise make_bad_request_error(text)
     if after.get("resourceVersion", before["resourceVersion"]) != before["resourceVersion"]:
-        raise conflict(resource.name, name, _MODIFIED)
+        raise make_conflict_error(resource.name, name, _MODIFIED_MESSAGE)
     if after.get("uid", before["uid"]) != before["uid"]:
-        raise conflict(resource.name, name, "Precondition failed: UID in precondition")
+        raise make_conflict_error(resource.name, name, "Precondition failed: UID in precondition")
 
 
-def delete(world: LabObjects, resource: Resource, name: str, body: Any, *, dry: bool) -> Document:
+def delete_object(
+    objects: LabObjects, resource: ServedResource, name: str, body: Any, *, dry_run: bool
+) -> Document:
     """Handle a DELETE. Return the object itself if finalizers keep it in place. Raises ApiRefusal."""
-    _allow(resource, "delete")
-    found = find(world, resource, name)
+    _require_verb(resource, "delete")
+    current = get_object(objects, resource, name)
     preconditions = (body.get("preconditions") or {}) if isinstance(body, dict) else {}
     for key, value in preconditions.items():
-        if found["metadata"].get(key) != value:
-            have = found["metadata"].get(key)
-            why = f"Precondition failed: {key} in precondition: {value}, {key} in object meta: {have}"
-            raise conflict(resource.name, name, why)
-    if found["metadata"].get("finalizers"):
-        if not dry:
-            world.store.change(resource.name, name, _condemned)
-            found = find(world, resource, name)
-        return {"kind": resource.kind, "apiVersion": resource.version, **found}
-    if not dry:
-        world.store.delete(resource.name, name)
-    details = {"name": name, "kind": resource.plural, "uid": found["metadata"].get("uid", "")}
+        if current["metadata"].get(key) != value:
+            actual = current["metadata"].get(key)
+            reason = f"Precondition failed: {key} in precondition: {value}, {key} in object meta: {actual}"
+            raise make_conflict_error(resource.name, name, reason)
+    if current["metadata"].get("finalizers"):
+        if not dry_run:
+            objects.store.update(resource.name, name, _mark_for_deletion)
+            current = get_object(objects, resource, name)
+        return {"kind": resource.kind, "apiVersion": resource.version, **current}
+    if not dry_run:
+        objects.store.delete(resource.name, name)
+    details = {"name": name, "kind": resource.plural, "uid": current["metadata"].get("uid", "")}
     return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details}
 
 
-def _condemned(document: Document) -> Document:
-    document["metadata"].setdefault("deletionTimestamp", now())
+def _mark_for_deletion(document: Document) -> Document:
+    document["metadata"].setdefault("deletionTimestamp", format_now())
     return document
 
 
-def _allow(resource: Resource, verb: str) -> None:
+def _require_verb(resource: ServedResource, verb: str) -> None:
     if verb not in resource.verbs:
-        raise not_allowed()
+        raise make_not_allowed_error()
 
 
-def _object(resource: Resource, body: Any) -> Document:
+def _parse_object(resource: ServedResource, body: Any) -> Document:
     if not isinstance(body, dict) or not isinstance(body.get("metadata"), dict):
-        raise bad_request(f"the object provided is unrecognized: expected a {resource.kind}")
+        raise make_bad_request_error(f"the object provided is unrecognized: expected a {resource.kind}")
     if (
         body.get("kind", resource.kind) != resource.kind
         or body.get("apiVersion", resource.version) != resource.version
     ):
-        given, version = body.get("kind"), body.get("apiVersion")
-        text = f"{given} of {version} cannot be handled as a {resource.kind} of {resource.version}"
-        raise bad_request(text)
+        kind, version = body.get("kind"), body.get("apiVersion")
+        text = f"{kind} of {version} cannot be handled as a {resource.kind} of {resource.version}"
+        raise make_bad_request_error(text)
     return copy.deepcopy(body)
 
 
-def _patched(resource: Resource, before: Document, body: Any, media: str) -> Document:
-    if media != MERGE:
-        text = f"the body of the request was in an unknown format - accepted media types include: {MERGE}"
-        raise ApiRefusal(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, "UnsupportedMediaType", text)
+def _patch_object(resource: ServedResource, before: Document, body: Any, patch_type: str) -> Document:
+    if patch_type != MERGE_PATCH_TYPE:
+        text = (
+            "the body of the request was in an unknown format - accepted media types include: "
+            f"{MERGE_PATCH_TYPE}"
+        )
+        raise LabApiError(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, "UnsupportedMediaType", text)
     if not isinstance(body, dict):
-        raise bad_request("a merge patch must be an object")
-    return _object(resource, merge(before, body))
+        raise make_bad_request_error("a merge patch must be an object")
+    return _parse_object(resource, apply_merge_patch(before, body))
 
 
-def merge(document: Any, patch: Any) -> Any:
+def apply_merge_patch(document: Any, patch: Any) -> Any:
     """Return ``document`` with a merge patch (RFC 7386) applied. A null value removes its key."""
     if not isinstance(patch, dict):
         return patch
@@ -182,24 +208,26 @@ def merge(document: Any, patch: Any) -> Any:
         if value is None:
             result.pop(key, None)
         else:
-            result[key] = merge(result.get(key), value)
+            result[key] = apply_merge_patch(result.get(key), value)
     return result
 
 
-def _check_approval(resource: Resource, name: str, after: Document) -> None:
+def _check_approval(resource: ServedResource, name: str, after: Document) -> None:
     conditions = (after.get("status") or {}).get("conditions")
     if not isinstance(conditions, list):
-        raise invalid(resource.kind, name, "status.conditions: Required value")
-    kinds = [item.get("type") for item in conditions if isinstance(item, dict)]
-    if "Approved" in kinds and "Denied" in kinds:
-        raise invalid(
+        raise make_invalid_error(resource.kind, name, "status.conditions: Required value")
+    condition_types = [item.get("type") for item in conditions if isinstance(item, dict)]
+    if "Approved" in condition_types and "Denied" in condition_types:
+        raise make_invalid_error(
             resource.kind, name, "status.conditions: Approved and Denied conditions are mutually exclusive"
         )
-    for place, item in enumerate(conditions):
+    for index, item in enumerate(conditions):
         if not isinstance(item, dict) or item.get("status") != "True":
-            why = f'status.conditions[{place}].status: Invalid value: must be "True" for Approved conditions'
-            raise invalid(resource.kind, name, why)
+            reason = (
+                f'status.conditions[{index}].status: Invalid value: must be "True" for Approved conditions'
+            )
+            raise make_invalid_error(resource.kind, name, reason)
 
 
-def _dated(item: Document) -> Document:
-    return {"lastUpdateTime": now(), "lastTransitionTime": now(), **item}
+def _add_timestamps(item: Document) -> Document:
+    return {"lastUpdateTime": format_now(), "lastTransitionTime": format_now(), **item}

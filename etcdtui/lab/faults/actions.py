@@ -6,7 +6,7 @@ import time
 
 from etcdtui.errors import NotAllowed
 from etcdtui.lab import status, user_keys
-from etcdtui.lab.action_registry import ACTIONS, Action, On, Order
+from etcdtui.lab.action_registry import ACTIONS, ActionTarget, LabAction, LoggedAction
 from etcdtui.lab.faults import (
     api_access,
     database,
@@ -15,10 +15,10 @@ from etcdtui.lab.faults import (
     healing,
     http_ports,
     load,
+    minor_faults,
     nodes,
-    troubles,
 )
-from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.supervisor import LabSupervisor
 
 # These modules register their actions when they are imported.
 _MODULES = (
@@ -31,39 +31,43 @@ _MODULES = (
     load,
     nodes,
     status,
-    troubles,
+    minor_faults,
     user_keys,
 )
-__all__ = ["ACTIONS", "check", "perform"]
+__all__ = ["ACTIONS", "perform_action", "validate_action"]
 
 
-def perform(lab: Supervisor, name: str, node: str | None) -> str:
+def perform_action(lab: LabSupervisor, name: str, node: str | None) -> str:
     """Run an action and return a message for the user. Raises NotAllowed for an unknown name."""
-    action = check(name, node)
-    said = _run(lab, action, node)
-    if not action.looks:
-        lab.orders.append(Order(name, node, time.time()))
-    return said
+    action = validate_action(name, node)
+    message = _call_with_target(lab, action, node)
+    if not action.read_only:
+        lab.action_log.append(LoggedAction(name, node, time.time()))
+    return message
 
 
-def _run(lab: Supervisor, action: Action, node: str | None) -> str:
-    if node is None or action.on is On.LAB:
+def _call_with_target(lab: LabSupervisor, action: LabAction, node: str | None) -> str:
+    if node is None or action.target is ActionTarget.LAB:
         return action.run(lab)
-    if action.on in (On.NAME, On.NAMESPACE):
+    if action.target in (ActionTarget.NAME, ActionTarget.NAMESPACE):
         return action.run(lab, node)
-    host = lab.fleet.running(node) if action.on is On.RUNNING else lab.fleet.host(node)
+    host = (
+        lab.fleet.get_running_host(node)
+        if action.target is ActionTarget.RUNNING_HOST
+        else lab.fleet.get_host(node)
+    )
     return action.run(lab, host)
 
 
-def check(name: str, node: str | None) -> Action:
+def validate_action(name: str, node: str | None) -> LabAction:
     """Return the action with that name. Raises NotAllowed if it is unknown or its argument is wrong."""
     action = ACTIONS.get(name)
     if action is None:
         raise NotAllowed(f"There is no lab action {name!r}.", f"Actions: {', '.join(sorted(ACTIONS))}.")
-    if action.on is On.NAMESPACE and not node:
+    if action.target is ActionTarget.NAMESPACE and not node:
         raise NotAllowed(f"{name} needs a namespace.", f"For example: {name} default")
-    if action.on is not On.LAB and not node:
+    if action.target is not ActionTarget.LAB and not node:
         raise NotAllowed(f"{name} needs a node.", f"For example: {name} masternode1")
-    if node and action.on is On.LAB:
+    if node and action.target is ActionTarget.LAB:
         raise NotAllowed(f"{name} applies to the whole lab, not to {node}.")
     return action

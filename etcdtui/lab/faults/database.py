@@ -6,40 +6,40 @@ import os
 import time
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab import paths as places
-from etcdtui.lab.action_registry import On, action
-from etcdtui.lab.faults.http_ports import roll_out
-from etcdtui.lab.members import encode
-from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab import paths
+from etcdtui.lab.action_registry import ActionTarget, register_action
+from etcdtui.lab.faults.http_ports import rewrite_etcd_manifest
+from etcdtui.lab.members import encode_base64
+from etcdtui.lab.supervisor import LabSupervisor
 
 MIB = 1 << 20
-CHURN = 48  # written to the same few keys
-KEYS = 4
-_KEY = "/kubernetes.io/events/shop-production/restarted-{:02d}"
-_FILLS = 30.0  # seconds without a successful write before filling gives up
-_BACK = 45.0  # seconds for a member to come back with a new quota
+CHURN_MIB = 48  # written to the same few keys
+CHURN_KEY_COUNT = 4
+_KEY_TEMPLATE = "/kubernetes.io/events/shop-production/restarted-{:02d}"
+_STALLED_WRITE_TIMEOUT = 30.0  # seconds without a successful write before filling gives up
+_RESTART_TIMEOUT = 45.0  # seconds for a member to come back with a new quota
 
 
-@action("fragment", On.LAB)
-def fragment(lab: Supervisor) -> str:
+@register_action("fragment", ActionTarget.LAB)
+def fragment_database(lab: LabSupervisor) -> str:
     """Fragment the database by overwriting a few keys many times and then compacting."""
-    for turn in range(CHURN):
-        _write(lab, turn)
-    revision = _write(lab, 0)
-    lab.post("/v3/kv/compaction", {"revision": revision, "physical": True})
-    return f"The database now has about {CHURN} MiB of free pages."
+    for write_count in range(CHURN_MIB):
+        _write_one_mib(lab, write_count)
+    revision = _write_one_mib(lab, 0)
+    lab.post_to_etcd("/v3/kv/compaction", {"revision": revision, "physical": True})
+    return f"The database now has about {CHURN_MIB} MiB of free pages."
 
 
-@action("fill-database", On.LAB)
-def fill_database(lab: Supervisor) -> str:
+@register_action("fill-database", ActionTarget.LAB)
+def fill_database(lab: LabSupervisor) -> str:
     """Fill the database up to its quota, so that all writes fail."""
-    size = max(_size(lab, name) for name in _names(lab))
-    _with_quota(lab, str(size + CHURN * MIB))
-    turn, end = 0, time.monotonic() + _FILLS
-    while turn < 3 * CHURN and time.monotonic() < end:
+    size = max(_read_database_size(lab, name) for name in _list_node_names(lab))
+    _restart_with_quota(lab, str(size + CHURN_MIB * MIB))
+    write_count, deadline = 0, time.monotonic() + _STALLED_WRITE_TIMEOUT
+    while write_count < 3 * CHURN_MIB and time.monotonic() < deadline:
         try:
-            _write(lab, turn)
-            turn, end = turn + 1, time.monotonic() + _FILLS
+            _write_one_mib(lab, write_count)
+            write_count, deadline = write_count + 1, time.monotonic() + _STALLED_WRITE_TIMEOUT
         except OSError as exc:
             if "database space exceeded" in str(exc):
                 return "The database has reached its quota."
@@ -47,49 +47,53 @@ def fill_database(lab: Supervisor) -> str:
     raise NotAllowed("Could not fill the database up to its quota.")
 
 
-@action("tight-quota", On.LAB)
-def tight_quota(lab: Supervisor) -> str:
+@register_action("tight-quota", ActionTarget.LAB)
+def tighten_quota(lab: LabSupervisor) -> str:
     """Set the quota to half the database size: the next write raises NOSPACE until keys are deleted."""
-    _with_quota(lab, str(min(_size(lab, name) for name in _names(lab)) // 2))
+    _restart_with_quota(lab, str(min(_read_database_size(lab, name) for name in _list_node_names(lab)) // 2))
     return "The database is over its quota."
 
 
-@action("roomy-quota", On.LAB)
-def roomy_quota(lab: Supervisor) -> str:
+@register_action("roomy-quota", ActionTarget.LAB)
+def reset_quota(lab: LabSupervisor) -> str:
     """Restore the default quota; an alarm that was already raised stays."""
-    _with_quota(lab, "")
+    _restart_with_quota(lab, "")
     return "The quota is back to its default."
 
 
-def _with_quota(lab: Supervisor, quota: str) -> None:
+def _restart_with_quota(lab: LabSupervisor, quota: str) -> None:
     """Restart the members one at a time with this quota. An empty string means the default quota."""
-    for host in [lab.fleet.running(name) for name in _names(lab)]:
-        mark = host.node.at(places.QUOTA)
+    for host in [lab.fleet.get_running_host(name) for name in _list_node_names(lab)]:
+        quota_file = host.node.local_path(paths.QUOTA_MARKER)
         if quota:
-            mark.write_text(quota)
+            quota_file.write_text(quota)
         else:
-            mark.unlink(missing_ok=True)
-        before, name = host.kubelet.pid, host.node.name
-        roll_out(lab, host)
-        end, restarted = time.monotonic() + _BACK, 0.0
-        while not restarted or lab.monitor.seen(name).at <= restarted or not lab.monitor.healthy(name):
-            if not restarted and host.kubelet.pid not in (None, before):
-                restarted = time.monotonic()
-            if time.monotonic() > end:
+            quota_file.unlink(missing_ok=True)
+        old_pid, name = host.kubelet.pid, host.node.name
+        rewrite_etcd_manifest(lab, host)
+        deadline, restarted_at = time.monotonic() + _RESTART_TIMEOUT, 0.0
+        while (
+            not restarted_at
+            or lab.monitor.get_last_result(name).at <= restarted_at
+            or not lab.monitor.is_healthy(name)
+        ):
+            if not restarted_at and host.kubelet.pid not in (None, old_pid):
+                restarted_at = time.monotonic()
+            if time.monotonic() > deadline:
                 raise NotAllowed(f"etcd on {name} did not come back.")
             time.sleep(0.1)
 
 
-def _names(lab: Supervisor) -> list[str]:
-    return [node.name for node in lab.operator.plan().nodes]
+def _list_node_names(lab: LabSupervisor) -> list[str]:
+    return [node.name for node in lab.operator.get_layout().nodes]
 
 
-def _size(lab: Supervisor, name: str) -> int:
+def _read_database_size(lab: LabSupervisor, name: str) -> int:
     return int(lab.monitor.post(name, "/v3/maintenance/status", {}).get("dbSize", 0))
 
 
-def _write(lab: Supervisor, turn: int) -> str:
+def _write_one_mib(lab: LabSupervisor, write_count: int) -> str:
     """Write one MiB to one of a few keys, and return the revision. Raises OSError."""
-    key = _KEY.format(turn % KEYS).encode()
-    body = {"key": encode(key), "value": encode(os.urandom(MIB))}
-    return str(lab.post("/v3/kv/put", body)["header"]["revision"])
+    key = _KEY_TEMPLATE.format(write_count % CHURN_KEY_COUNT).encode()
+    body = {"key": encode_base64(key), "value": encode_base64(os.urandom(MIB))}
+    return str(lab.post_to_etcd("/v3/kv/put", body)["header"]["revision"])

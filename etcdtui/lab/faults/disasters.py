@@ -7,165 +7,167 @@ import shutil
 import time
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab import paths as places
-from etcdtui.lab import sample_keys as content
-from etcdtui.lab import tree
-from etcdtui.lab.action_registry import On, action
-from etcdtui.lab.faults.troubles import mark
-from etcdtui.lab.hosts.fleet import Host, Power
-from etcdtui.lab.metadata import Document, now
-from etcdtui.lab.object_store import CSRS, MACHINE_SETS, ApiRefusal
-from etcdtui.lab.operators import csrs, machines
-from etcdtui.lab.operators import machine_set as machineset
-from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab import host_files, paths, sample_keys
+from etcdtui.lab.action_registry import ActionTarget, register_action
+from etcdtui.lab.faults.minor_faults import get_marker_path
+from etcdtui.lab.hosts.fleet import LabHost, PowerState
+from etcdtui.lab.metadata import Document, format_now
+from etcdtui.lab.object_store import CSRS, MACHINE_SETS, LabApiError
+from etcdtui.lab.operators import csrs, machine_set, machines
+from etcdtui.lab.supervisor import LabSupervisor
 
-_PAGE = 4096
-_DAMAGE = b"\xde\xad\xbe\xef"
+_PAGE_BYTES = 4096
+_DAMAGE_MARKER = b"\xde\xad\xbe\xef"
 # Seconds. etcd adds no member until the existing ones have been connected for a few seconds.
-_CONNECTED = 20.0
-_CLOCK = 90  # added by clock-off
+_ADD_MEMBER_TIMEOUT = 20.0
+_CLOCK_OFFSET_SECONDS = 90  # added by clock-off
 # The loop in which cluster-restore.sh restarts the other static pods, and its variant in late 4.x
 # releases, which iterates over a list that is never filled.
-ALL_PODS, NO_PODS = "for pod in ${OTHER_PODS}; do", 'for pod in "${STATIC_POD_LIST[@]}"; do'
+LOOP_OVER_ALL_PODS, LOOP_OVER_NO_PODS = (
+    "for pod in ${OTHER_PODS}; do",
+    'for pod in "${STATIC_POD_LIST[@]}"; do',
+)
 # Edits that make the script fail after it has started the restored etcd. It then finds no other pod in the
 # backup, as happens with a tar that does not match patterns by default. The variant of the script that
 # restores only etcd simply exits with an error.
-PATTERNS = {
+LATE_FAILURE_EDITS = {
     """grep "^static-pod-resources/[^/]*/${pod}\\$" """: """grep "[*]${pod}\\$" """,
     'told "SNAPSHOT RESTORE COMPLETED"': 'exit 1; told "SNAPSHOT RESTORE COMPLETED"',
 }
 
 
-@action("power-off", On.RUNNING)
-def power_off(lab: Supervisor, host: Host) -> str:
+@register_action("power-off", ActionTarget.RUNNING_HOST)
+def power_off(lab: LabSupervisor, host: LabHost) -> str:
     """Power off a node, so that neither SSH nor etcd nor anything else responds."""
     lab.fleet.power_off(host.node.name)
     return f"{host.node.name} is powered off."
 
 
-@action("power-on", On.HOST)
-def power_on(lab: Supervisor, host: Host) -> str:
+@register_action("power-on", ActionTarget.HOST)
+def power_on(lab: LabSupervisor, host: LabHost) -> str:
     """Power a node back on."""
     lab.fleet.power_on(host.node.name)
     return f"{host.node.name} is powered on."
 
 
-@action("quorum-loss", On.LAB)
-def quorum_loss(lab: Supervisor) -> str:
+@register_action("quorum-loss", ActionTarget.LAB)
+def break_quorum(lab: LabSupervisor) -> str:
     """Power off the last nodes, just enough of them to lose quorum."""
-    hosts = [host for host in lab.fleet.hosts if host.power is Power.ON]
-    spared = len(lab.operator.plan().nodes) // 2
-    for host in hosts[spared:]:
+    hosts = [host for host in lab.fleet.hosts if host.power is PowerState.ON]
+    survivor_count = len(lab.operator.get_layout().nodes) // 2
+    for host in hosts[survivor_count:]:
         lab.fleet.power_off(host.node.name)
-    return f"Powered off: {', '.join(host.node.name for host in hosts[spared:]) or 'none'}."
+    return f"Powered off: {', '.join(host.node.name for host in hosts[survivor_count:]) or 'none'}."
 
 
-@action("quorum-back", On.LAB)
-def quorum_back(lab: Supervisor) -> str:
+@register_action("quorum-back", ActionTarget.LAB)
+def power_on_all(lab: LabSupervisor) -> str:
     """Power on every node that is off."""
-    hosts = [host for host in lab.fleet.hosts if host.power is Power.OFF]
+    hosts = [host for host in lab.fleet.hosts if host.power is PowerState.OFF]
     for host in hosts:
         lab.fleet.power_on(host.node.name)
     return f"Powered on: {', '.join(host.node.name for host in hosts) or 'none'}."
 
 
-@action("destroy-node", On.HOST)
-def destroy_node(lab: Supervisor, host: Host) -> str:
+@register_action("destroy-node", ActionTarget.HOST)
+def destroy_node(lab: LabSupervisor, host: LabHost) -> str:
     """Destroy a node for good, along with its disk."""
     lab.fleet.destroy(host.node.name)
     return f"{host.node.name} was destroyed."
 
 
-@action("build-node", On.NAME)
-def build_node(lab: Supervisor, name: str) -> str:
+@register_action("build-node", ActionTarget.NAME)
+def build_node(lab: LabSupervisor, name: str) -> str:
     """Build a node with an empty disk, which then sends CSRs; to reuse a name, run delete-node first."""
-    host = lab.machines.build(name)
-    return f"{name} was built, with SSH on port {host.node.ssh}."
+    host = lab.machines.build_host(name)
+    return f"{name} was built, with SSH on port {host.node.ssh_port}."
 
 
-@action("reuse-address", On.HOST)
-def reuse_address(lab: Supervisor, host: Host) -> str:
+@register_action("reuse-address", ActionTarget.HOST)
+def reuse_address(lab: LabSupervisor, host: LabHost) -> str:
     """Give the next new node the address (the ports) of a destroyed one, whatever its name."""
-    lab.machines.address_of(host.node.name)
+    lab.machines.set_next_address(host.node.name)
     return f"The next new node will get the address of {host.node.name}."
 
 
-@action("new-address", On.LAB)
-def new_address(lab: Supervisor) -> str:
+@register_action("new-address", ActionTarget.LAB)
+def use_new_address(lab: LabSupervisor) -> str:
     """Give the next new node its own address, even if it has the name of a former node."""
-    lab.machines.address_of("")
+    lab.machines.set_next_address("")
     return "The next new node will get a new address."
 
 
-@action("machine-api-off", On.LAB)
-def machine_api_off(lab: Supervisor) -> str:
+@register_action("machine-api-off", ActionTarget.LAB)
+def disable_machine_api(lab: LabSupervisor) -> str:
     """Remove all Machine objects, so that hosts must be built by hand (build-node)."""
-    lab.machines.abolish()
+    lab.machines.delete_all_machines()
     return "All Machine objects were removed."
 
 
-@action("machine-api-on", On.LAB)
-def machine_api_on(lab: Supervisor) -> str:
+@register_action("machine-api-on", ActionTarget.LAB)
+def enable_machine_api(lab: LabSupervisor) -> str:
     """Undo machine-api-off."""
-    lab.machines.begin()
+    lab.machines.create_initial_machines()
     return "Every node has a Machine object again."
 
 
-@action("bare-metal", On.LAB)
-def bare_metal(lab: Supervisor) -> str:
+@register_action("bare-metal", ActionTarget.LAB)
+def switch_to_bare_metal(lab: LabSupervisor) -> str:
     """Switch to bare-metal machines: a new machine gets no host, because no spare is registered."""
-    lab.machines.become_bare_metal()
+    lab.machines.convert_to_bare_metal()
     return "The machines are now bare-metal machines."
 
 
-@action("machine-set-on", On.LAB)
-def machine_set_on(lab: Supervisor) -> str:
+@register_action("machine-set-on", ActionTarget.LAB)
+def enable_machine_set(lab: LabSupervisor) -> str:
     """Activate a control plane machine set, which replaces deleted machines automatically."""
-    with contextlib.suppress(ApiRefusal):
-        machineset.make(lab.store, machines.NAMESPACE, len(lab.plan.nodes))
+    with contextlib.suppress(LabApiError):
+        machine_set.create_machine_set(lab.store, machines.NAMESPACE, len(lab.layout.nodes))
     return "A control plane machine set is active."
 
 
-@action("machine-set-off", On.LAB)
-def machine_set_off(lab: Supervisor) -> str:
+@register_action("machine-set-off", ActionTarget.LAB)
+def disable_machine_set(lab: LabSupervisor) -> str:
     """Undo machine-set-on."""
-    with contextlib.suppress(ApiRefusal):
-        lab.store.delete(MACHINE_SETS, machineset.NAME)
+    with contextlib.suppress(LabApiError):
+        lab.store.delete(MACHINE_SETS, machine_set.MACHINE_SET_NAME)
     return "There is no control plane machine set."
 
 
-@action("approve-csrs", On.LAB)
-def approve_csrs(lab: Supervisor) -> str:
+@register_action("approve-csrs", ActionTarget.LAB)
+def approve_csrs(lab: LabSupervisor) -> str:
     """Approve every pending certificate signing request, as another administrator might."""
-    approved = [name for name in lab.store.names(CSRS) if csrs.verdict(lab.store, name) == "Pending"]
+    approved = [
+        name for name in lab.store.list_names(CSRS) if csrs.get_csr_state(lab.store, name) == "Pending"
+    ]
     for name in approved:
-        lab.store.change(CSRS, name, _approved)
+        lab.store.update(CSRS, name, _mark_approved)
     return f"Approved: {', '.join(approved) or 'none'}."
 
 
-@action("expire-kubelet-cert", On.RUNNING)
-def expire_kubelet_cert(lab: Supervisor, host: Host) -> str:
+@register_action("expire-kubelet-cert", ActionTarget.RUNNING_HOST)
+def expire_kubelet_cert(lab: LabSupervisor, host: LabHost) -> str:
     """Expire the certificates of a node's kubelet, so that it requests new ones."""
     host.registered = host.serving = False
-    host.mark()
+    host.record_change()
     return f"The kubelet on {host.node.name} is requesting new certificates."
 
 
-@action("stranger-csr", On.LAB)
-def stranger_csr(lab: Supervisor) -> str:
+@register_action("stranger-csr", ActionTarget.LAB)
+def submit_foreign_csr(lab: LabSupervisor) -> str:
     """Submit a certificate signing request from a host that is not part of the cluster."""
-    name = csrs.ask(lab.store, "intruder", csrs.CLIENT)
+    name = csrs.create_csr(lab.store, "intruder", csrs.CLIENT_SIGNER)
     return f"{name} is pending."
 
 
-@action("leftover-member", On.LAB)
-def leftover_member(lab: Supervisor) -> str:
+@register_action("leftover-member", ActionTarget.LAB)
+def add_leftover_member(lab: LabSupervisor) -> str:
     """Add a member that never starts, like one left behind by an interrupted addition."""
-    url = f"https://{places.LOOPBACK}:9"  # the discard service, which is not used here
-    deadline = time.monotonic() + _CONNECTED
+    url = f"https://{paths.LOOPBACK}:9"  # the discard service, which is not used here
+    deadline = time.monotonic() + _ADD_MEMBER_TIMEOUT
     while True:
         try:
-            lab.post("/v3/cluster/member/add", {"peerURLs": [url]})
+            lab.post_to_etcd("/v3/cluster/member/add", {"peerURLs": [url]})
         except OSError as exc:
             if time.monotonic() > deadline:
                 raise NotAllowed(f"Cannot add a member right now: {exc}.") from exc
@@ -174,146 +176,152 @@ def leftover_member(lab: Supervisor) -> str:
             return f"Added a member at {url}. It will never start."
 
 
-@action("delete-namespace", On.LAB)
-def delete_namespace(lab: Supervisor) -> str:
+@register_action("delete-namespace", ActionTarget.LAB)
+def delete_namespace(lab: LabSupervisor) -> str:
     """Delete everything in the namespace shop-production, as if by accident."""
-    count = content.delete_namespace(lab.post)
-    return f"Deleted {count} keys of {content.VICTIM}."
+    count = sample_keys.delete_namespace(lab.post_to_etcd)
+    return f"Deleted {count} keys of {sample_keys.NAMESPACE_TO_DELETE}."
 
 
-@action("damage-data", On.RUNNING)
-def damage_data(lab: Supervisor, host: Host) -> str:
+@register_action("damage-data", ActionTarget.RUNNING_HOST)
+def damage_data(lab: LabSupervisor, host: LabHost) -> str:
     """Corrupt etcd's database on a node, so that etcd crashes on every start."""
-    database, kept = host.node.at(places.DATABASE), mark(host.node, "sound-db")
+    database, saved_copy = host.node.local_path(paths.DATABASE_FILE), get_marker_path(host.node, "sound-db")
     if not database.is_file():
         raise NotAllowed(f"{host.node.name} has no etcd data to damage.")
-    host.kubelet.hold(True)
+    host.kubelet.set_stopped(True)
     if not is_damaged(host):  # a copy from before a replacement belongs to another member
-        shutil.copy2(database, kept)
+        shutil.copy2(database, saved_copy)
     with database.open("r+b") as file:
         # Overwrite both meta pages, because one would be enough to open the database.
-        file.write(_DAMAGE * (2 * _PAGE // len(_DAMAGE)))
-    host.kubelet.hold(False)
+        file.write(_DAMAGE_MARKER * (2 * _PAGE_BYTES // len(_DAMAGE_MARKER)))
+    host.kubelet.set_stopped(False)
     return f"The etcd data on {host.node.name} is damaged."
 
 
-def is_damaged(host: Host) -> bool:
+def is_damaged(host: LabHost) -> bool:
     """Return whether the host's database is the one that damage-data corrupted."""
-    with contextlib.suppress(FileNotFoundError), host.node.at(places.DATABASE).open("rb") as file:
-        return file.read(len(_DAMAGE)) == _DAMAGE
+    with contextlib.suppress(FileNotFoundError), host.node.local_path(paths.DATABASE_FILE).open("rb") as file:
+        return file.read(len(_DAMAGE_MARKER)) == _DAMAGE_MARKER
     return False
 
 
-@action("repair-data", On.RUNNING)
-def repair_data(lab: Supervisor, host: Host) -> str:
+@register_action("repair-data", ActionTarget.RUNNING_HOST)
+def repair_data(lab: LabSupervisor, host: LabHost) -> str:
     """Undo damage-data, unless the data has been removed since."""
-    database, kept = host.node.at(places.DATABASE), mark(host.node, "sound-db")
-    if not kept.exists() or not database.exists():
+    database, saved_copy = host.node.local_path(paths.DATABASE_FILE), get_marker_path(host.node, "sound-db")
+    if not saved_copy.exists() or not database.exists():
         raise NotAllowed(f"The etcd data on {host.node.name} was not damaged, or has been removed.")
-    host.kubelet.hold(True)
-    kept.replace(database)
-    host.kubelet.hold(False)
+    host.kubelet.set_stopped(True)
+    saved_copy.replace(database)
+    host.kubelet.set_stopped(False)
     return f"The etcd data on {host.node.name} is repaired."
 
 
-@action("wipe-data", On.RUNNING)
-def wipe_data(lab: Supervisor, host: Host) -> str:
+@register_action("wipe-data", ActionTarget.RUNNING_HOST)
+def wipe_data(lab: LabSupervisor, host: LabHost) -> str:
     """Empty etcd's data directory on a node; the member stays in the member list."""
-    data, kept = host.node.at(f"{places.DATA}/member"), mark(host.node, "wiped-member")
-    if not data.is_dir():
+    member_dir, saved_copy = (
+        host.node.local_path(f"{paths.DATA_DIR}/member"),
+        get_marker_path(host.node, "wiped-member"),
+    )
+    if not member_dir.is_dir():
         raise NotAllowed(f"{host.node.name} has no etcd data to wipe.")
-    host.kubelet.hold(True)
-    shutil.rmtree(kept, ignore_errors=True)
-    data.rename(kept)
-    host.kubelet.hold(False)
+    host.kubelet.set_stopped(True)
+    shutil.rmtree(saved_copy, ignore_errors=True)
+    member_dir.rename(saved_copy)
+    host.kubelet.set_stopped(False)
     return f"The etcd data on {host.node.name} is gone."
 
 
-@action("unwipe-data", On.RUNNING)
-def unwipe_data(lab: Supervisor, host: Host) -> str:
+@register_action("unwipe-data", ActionTarget.RUNNING_HOST)
+def unwipe_data(lab: LabSupervisor, host: LabHost) -> str:
     """Undo wipe-data, unless etcd has started with new data since."""
-    data, kept = host.node.at(f"{places.DATA}/member"), mark(host.node, "wiped-member")
-    if not kept.is_dir():
+    member_dir, saved_copy = (
+        host.node.local_path(f"{paths.DATA_DIR}/member"),
+        get_marker_path(host.node, "wiped-member"),
+    )
+    if not saved_copy.is_dir():
         raise NotAllowed(f"The etcd data on {host.node.name} was not wiped.")
-    host.kubelet.hold(True)
+    host.kubelet.set_stopped(True)
     # Remove the files that etcd created before it refused to start.
-    shutil.rmtree(data, ignore_errors=True)
-    kept.rename(data)
-    host.kubelet.hold(False)
+    shutil.rmtree(member_dir, ignore_errors=True)
+    saved_copy.rename(member_dir)
+    host.kubelet.set_stopped(False)
     return f"The etcd data on {host.node.name} is back."
 
 
-@action("clock-off", On.RUNNING)
-def clock_off(lab: Supervisor, host: Host) -> str:
+@register_action("clock-off", ActionTarget.RUNNING_HOST)
+def skew_clock(lab: LabSupervisor, host: LabHost) -> str:
     """Make the date command on a node report a time that is a minute and a half ahead."""
-    tree.write_tool(lab.plan, host.node, "date", {"OFFSET": str(_CLOCK)})
-    return f"The clock of {host.node.name} is {_CLOCK} s ahead."
+    host_files.write_tool(lab.layout, host.node, "date", {"OFFSET": str(_CLOCK_OFFSET_SECONDS)})
+    return f"The clock of {host.node.name} is {_CLOCK_OFFSET_SECONDS} s ahead."
 
 
-@action("clock-right", On.RUNNING)
-def clock_right(lab: Supervisor, host: Host) -> str:
+@register_action("clock-right", ActionTarget.RUNNING_HOST)
+def correct_clock(lab: LabSupervisor, host: LabHost) -> str:
     """Undo clock-off."""
     with contextlib.suppress(FileNotFoundError):
-        host.node.at(f"{places.BIN}/date").unlink()
+        host.node.local_path(f"{paths.BIN_DIR}/date").unlink()
     return f"The clock of {host.node.name} is correct again."
 
 
-@action("stop-chrony", On.RUNNING)
-def stop_chrony(lab: Supervisor, host: Host) -> str:
+@register_action("stop-chrony", ActionTarget.RUNNING_HOST)
+def stop_chrony(lab: LabSupervisor, host: LabHost) -> str:
     """Stop chrony on a node, so that nothing synchronizes its clock."""
-    mark(host.node, "chrony-stopped").touch()
+    get_marker_path(host.node, "chrony-stopped").touch()
     return f"chrony on {host.node.name} is stopped."
 
 
-@action("start-chrony", On.RUNNING)
-def start_chrony(lab: Supervisor, host: Host) -> str:
+@register_action("start-chrony", ActionTarget.RUNNING_HOST)
+def start_chrony(lab: LabSupervisor, host: LabHost) -> str:
     """Undo stop-chrony."""
-    mark(host.node, "chrony-stopped").unlink(missing_ok=True)
+    get_marker_path(host.node, "chrony-stopped").unlink(missing_ok=True)
     return f"chrony on {host.node.name} is running."
 
 
-@action("forget-pods", On.RUNNING)
-def forget_pods(lab: Supervisor, host: Host) -> str:
+@register_action("forget-pods", ActionTarget.RUNNING_HOST)
+def make_restore_skip_pods(lab: LabSupervisor, host: LabHost) -> str:
     """Make cluster-restore.sh on a node restart only etcd, as it does in late 4.x releases."""
-    _restoring(host, ALL_PODS, NO_PODS)
+    _edit_restore_script(host, LOOP_OVER_ALL_PODS, LOOP_OVER_NO_PODS)
     return f"cluster-restore.sh on {host.node.name} now restarts only etcd."
 
 
-@action("know-pods", On.RUNNING)
-def know_pods(lab: Supervisor, host: Host) -> str:
+@register_action("know-pods", ActionTarget.RUNNING_HOST)
+def make_restore_start_pods(lab: LabSupervisor, host: LabHost) -> str:
     """Undo forget-pods."""
-    _restoring(host, NO_PODS, ALL_PODS)
+    _edit_restore_script(host, LOOP_OVER_NO_PODS, LOOP_OVER_ALL_PODS)
     return f"cluster-restore.sh on {host.node.name} now restarts every pod that it stopped."
 
 
-@action("fail-restore", On.RUNNING)
-def fail_restore(lab: Supervisor, host: Host) -> str:
+@register_action("fail-restore", ActionTarget.RUNNING_HOST)
+def break_restore_script(lab: LabSupervisor, host: LabHost) -> str:
     """Make cluster-restore.sh on a node fail after it has started the restored etcd."""
-    for before, after in PATTERNS.items():
-        _restoring(host, before, after)
+    for old_text, new_text in LATE_FAILURE_EDITS.items():
+        _edit_restore_script(host, old_text, new_text)
     return f"cluster-restore.sh on {host.node.name} will fail after starting etcd."
 
 
-@action("mend-restore", On.RUNNING)
-def mend_restore(lab: Supervisor, host: Host) -> str:
+@register_action("mend-restore", ActionTarget.RUNNING_HOST)
+def repair_restore_script(lab: LabSupervisor, host: LabHost) -> str:
     """Undo fail-restore."""
-    for before, after in PATTERNS.items():
-        _restoring(host, after, before)
+    for old_text, new_text in LATE_FAILURE_EDITS.items():
+        _edit_restore_script(host, new_text, old_text)
     return f"cluster-restore.sh on {host.node.name} will run to completion."
 
 
-def _restoring(host: Host, before: str, after: str) -> None:
-    script = host.node.at(f"{places.BIN}/cluster-restore.sh")
-    script.write_text(script.read_text().replace(before, after))
+def _edit_restore_script(host: LabHost, old_text: str, new_text: str) -> None:
+    script = host.node.local_path(f"{paths.BIN_DIR}/cluster-restore.sh")
+    script.write_text(script.read_text().replace(old_text, new_text))
 
 
-def _approved(document: Document) -> Document:
-    verdict = {
+def _mark_approved(document: Document) -> Document:
+    approval = {
         "type": "Approved",
         "status": "True",
         "reason": "KubectlApprove",
         "message": "This CSR was approved by kubectl certificate approve.",
-        "lastUpdateTime": now(),
-        "lastTransitionTime": now(),
+        "lastUpdateTime": format_now(),
+        "lastTransitionTime": format_now(),
     }
-    return {**document, "status": {**document.get("status", {}), "conditions": [verdict]}}
+    return {**document, "status": {**document.get("status", {}), "conditions": [approval]}}

@@ -5,40 +5,43 @@ from __future__ import annotations
 import time
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab import paths as places
-from etcdtui.lab.action_registry import On, action
-from etcdtui.lab.faults import database, disasters, etcd_process, load, troubles
-from etcdtui.lab.hosts.fleet import Power
+from etcdtui.lab import paths
+from etcdtui.lab.action_registry import ActionTarget, register_action
+from etcdtui.lab.faults import database, disasters, etcd_process, load, minor_faults
+from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.runaway import NAMESPACE
-from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.supervisor import LabSupervisor
 
-PATIENCE = 50.0  # seconds for all members to become healthy
+HEALTHY_TIMEOUT = 50.0  # seconds for all members to become healthy
 
 
-@action("heal", On.LAB)
-def heal(lab: Supervisor) -> str:
+@register_action("heal", ActionTarget.LAB)
+def heal_lab(lab: LabSupervisor) -> str:
     """Undo stop, power-off, slow, expire-cert, damage-data, runaway and fill-database on all nodes."""
     load.scale_down(lab, NAMESPACE)
-    disasters.quorum_back(lab)
-    hosts = [host for host in lab.fleet.hosts if host.power is Power.ON]
+    disasters.power_on_all(lab)
+    hosts = [host for host in lab.fleet.hosts if host.power is PowerState.ON]
     for host in hosts:
         if disasters.is_damaged(host):
             disasters.repair_data(lab, host)
-        troubles.right_cert(lab, host)
-        etcd_process.start(lab, host)
+        minor_faults.restore_certs(lab, host)
+        etcd_process.start_etcd(lab, host)
     _wait_for_members(lab)
-    if any(host.node.at(places.QUOTA).exists() for host in hosts):
-        database.roomy_quota(lab)
-    for alarm in lab.post("/v3/maintenance/alarm", {"action": "GET"}).get("alarms", []):
-        lab.post("/v3/maintenance/alarm", {"action": "DEACTIVATE", **alarm})
+    if any(host.node.local_path(paths.QUOTA_MARKER).exists() for host in hosts):
+        database.reset_quota(lab)
+    for alarm in lab.post_to_etcd("/v3/maintenance/alarm", {"action": "GET"}).get("alarms", []):
+        lab.post_to_etcd("/v3/maintenance/alarm", {"action": "DEACTIVATE", **alarm})
     return "Healed. Metrics take a minute to settle."
 
 
-def _wait_for_members(lab: Supervisor) -> None:
-    end = time.monotonic() + PATIENCE
-    while down := [node.name for node in lab.operator.plan().nodes if not lab.monitor.healthy(node.name)]:
-        if time.monotonic() > end:
+def _wait_for_members(lab: LabSupervisor) -> None:
+    deadline = time.monotonic() + HEALTHY_TIMEOUT
+    while unhealthy := [
+        node.name for node in lab.operator.get_layout().nodes if not lab.monitor.is_healthy(node.name)
+    ]:
+        if time.monotonic() > deadline:
             raise NotAllowed(
-                f"The faults were undone, but {down[0]} is not healthy.", "Press Enter on it to diagnose it."
+                f"The faults were undone, but {unhealthy[0]} is not healthy.",
+                "Press Enter on it to diagnose it.",
             )
         time.sleep(0.2)

@@ -2,58 +2,58 @@
 
 from __future__ import annotations
 
-from etcdtui.lab import paths as places
-from etcdtui.lab import tree
-from etcdtui.lab import yaml_file as yamlfile
-from etcdtui.lab.action_registry import On, action
-from etcdtui.lab.hosts.fleet import Host
-from etcdtui.lab.hosts.powered_off import Hole
-from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab import host_files, paths, yaml_file
+from etcdtui.lab.action_registry import ActionTarget, register_action
+from etcdtui.lab.hosts.fleet import LabHost
+from etcdtui.lab.hosts.powered_off import PortBlackHole
+from etcdtui.lab.supervisor import LabSupervisor
 
 
-@action("split-http", On.RUNNING)
-def split_http(lab: Supervisor, host: Host) -> str:
+@register_action("split-http", ActionTarget.RUNNING_HOST)
+def split_http_port(lab: LabSupervisor, host: LabHost) -> str:
     """Make etcd on a node serve HTTP on a separate port, as in OpenShift 4.23 and later."""
-    _join(host)
-    host.node.at(places.HTTP_PORT).write_text(str(places.free_ports(1)[0]))
-    return _served(lab, host)
+    _remove_http_port(host)
+    host.node.local_path(paths.HTTP_PORT_MARKER).write_text(str(paths.find_free_ports(1)[0]))
+    return _apply_http_port(lab, host)
 
 
-@action("hide-http", On.RUNNING)
-def hide_http(lab: Supervisor, host: Host) -> str:
+@register_action("hide-http", ActionTarget.RUNNING_HOST)
+def firewall_http_port(lab: LabSupervisor, host: LabHost) -> str:
     """Like split-http, but with a firewall that drops all traffic to that port."""
-    _join(host)
-    port, named = places.free_ports(2)
-    host.node.at(places.HTTP_PORT).write_text(str(port))
-    host.node.at(places.HTTP_FIREWALL).write_text(str(named))
-    host.firewall = Hole([named])
-    return _served(lab, host)
+    _remove_http_port(host)
+    port, advertised_port = paths.find_free_ports(2)
+    host.node.local_path(paths.HTTP_PORT_MARKER).write_text(str(port))
+    host.node.local_path(paths.HTTP_FIREWALL_MARKER).write_text(str(advertised_port))
+    host.firewall = PortBlackHole([advertised_port])
+    return _apply_http_port(lab, host)
 
 
-@action("join-http", On.RUNNING)
-def join_http(lab: Supervisor, host: Host) -> str:
+@register_action("join-http", ActionTarget.RUNNING_HOST)
+def rejoin_http_port(lab: LabSupervisor, host: LabHost) -> str:
     """Undo split-http and hide-http."""
-    _join(host)
-    return _served(lab, host)
+    _remove_http_port(host)
+    return _apply_http_port(lab, host)
 
 
-def _join(host: Host) -> None:
-    for mark in (places.HTTP_PORT, places.HTTP_FIREWALL):
-        host.node.at(mark).unlink(missing_ok=True)
+def _remove_http_port(host: LabHost) -> None:
+    for marker in (paths.HTTP_PORT_MARKER, paths.HTTP_FIREWALL_MARKER):
+        host.node.local_path(marker).unlink(missing_ok=True)
     firewall, host.firewall = host.firewall, None
     if firewall is not None:
         firewall.close()
 
 
-def _served(lab: Supervisor, host: Host) -> str:
-    roll_out(lab, host)
-    return f"etcd on {host.node.name} serves HTTP on port {host.node.http}."
+def _apply_http_port(lab: LabSupervisor, host: LabHost) -> str:
+    rewrite_etcd_manifest(lab, host)
+    return f"etcd on {host.node.name} serves HTTP on port {host.node.http_port}."
 
 
-def roll_out(lab: Supervisor, host: Host) -> None:
+def rewrite_etcd_manifest(lab: LabSupervisor, host: LabHost) -> None:
     """Rewrite etcd's static pod manifest, which makes the kubelet restart etcd."""
     node = host.node
-    manifest = yamlfile.load(node.at(f"{places.MANIFESTS}/etcd-pod.yaml").read_text())
+    manifest = yaml_file.parse_yaml(node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").read_text())
     revision = int(manifest["metadata"]["labels"]["revision"])
-    pairs = lab.keyring.pairs(node)
-    tree.write_etcd(lab.operator.plan(), node, lab.keyring.bundle, pairs, revision, founding=False)
+    pairs = lab.certificate_secrets.get_certificates(node)
+    host_files.install_etcd(
+        lab.operator.get_layout(), node, lab.certificate_secrets.ca_bundle, pairs, revision, new_cluster=False
+    )

@@ -6,24 +6,24 @@ import uuid
 from collections.abc import Callable
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab.action_registry import On, action
-from etcdtui.lab.hosts.fleet import Host
-from etcdtui.lab.hosts.manifests import COMPANIONS
+from etcdtui.lab.action_registry import ActionTarget, register_action
+from etcdtui.lab.hosts.fleet import LabHost
+from etcdtui.lab.hosts.manifests import COMPANION_PODS
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import NODES, POOLS, ApiRefusal, Store
+from etcdtui.lab.object_store import NODES, POOLS, LabApiError, LabObjectStore
 from etcdtui.lab.operators.machine_config_pools import (
-    DESIRED,
-    STATE,
-    WANTED_DRAIN,
-    configured,
-    found,
-    name_configuration,
+    DESIRED_CONFIG_ANNOTATION,
+    DESIRED_DRAIN_ANNOTATION,
+    STATE_ANNOTATION,
+    create_pools,
+    get_up_to_date_annotations,
+    make_config_name,
 )
-from etcdtui.lab.paths import MANIFESTS
-from etcdtui.lab.supervisor import Supervisor
+from etcdtui.lab.paths import MANIFESTS_DIR
+from etcdtui.lab.supervisor import LabSupervisor
 
 HIGHLY_AVAILABLE, EXTERNAL = "HighlyAvailable", "External"
-NODES_OF = {
+NODE_COUNT_BY_TOPOLOGY = {
     HIGHLY_AVAILABLE: 3,
     "SingleReplica": 1,
     "HighlyAvailableArbiter": 3,
@@ -32,134 +32,152 @@ NODES_OF = {
 }
 """Initial number of nodes for each topology."""
 
-_ROLE = "node-role.kubernetes.io/"
+_ROLE_LABEL_PREFIX = "node-role.kubernetes.io/"
 
 
-@action("topology", On.NAME)
-def topology(lab: Supervisor, name: str) -> str:
+@register_action("topology", ActionTarget.NAME)
+def set_topology(lab: LabSupervisor, name: str) -> str:
     """Switch the control plane to another topology, such as External or DualReplica."""
-    if name not in NODES_OF:
-        raise NotAllowed(f"There is no topology {name!r}.", f"Known topologies: {', '.join(NODES_OF)}.")
+    if name not in NODE_COUNT_BY_TOPOLOGY:
+        raise NotAllowed(
+            f"There is no topology {name!r}.", f"Known topologies: {', '.join(NODE_COUNT_BY_TOPOLOGY)}."
+        )
     lab.machines.topology = name
     if name == "HighlyAvailableArbiter":
-        arbiter(lab, lab.fleet.host(lab.plan.nodes[-1].name))
-    for node in lab.plan.nodes:
-        corosync = node.at("/etc/corosync/corosync.conf")
+        make_arbiter(lab, lab.fleet.get_host(lab.layout.nodes[-1].name))
+    for node in lab.layout.nodes:
+        corosync = node.local_path("/etc/corosync/corosync.conf")
         if name == "DualReplica":
             corosync.parent.mkdir(parents=True, exist_ok=True)
             corosync.write_text("totem {\n    cluster_name: TNF\n}\n")
         else:
             corosync.unlink(missing_ok=True)
     if name == EXTERNAL:
-        for node in lab.plan.nodes:
-            lab.store.change(NODES, node.name, _worker)
+        for node in lab.layout.nodes:
+            lab.store.update(NODES, node.name, _convert_to_worker)
     return f"The control plane topology is now {name}."
 
 
-@action("cordon", On.HOST)
-def cordon(lab: Supervisor, host: Host) -> str:
+@register_action("cordon", ActionTarget.HOST)
+def cordon_node(lab: LabSupervisor, host: LabHost) -> str:
     """Cordon a node, as oc adm cordon does."""
-    _write(lab.store, host.node.name, {}, cordoned=True)
+    _annotate_and_cordon(lab.store, host.node.name, {}, cordoned=True)
     return f"{host.node.name} is cordoned."
 
 
-@action("uncordon", On.HOST)
-def uncordon(lab: Supervisor, host: Host) -> str:
+@register_action("uncordon", ActionTarget.HOST)
+def uncordon_node(lab: LabSupervisor, host: LabHost) -> str:
     """Undo cordon."""
-    _write(lab.store, host.node.name, {}, cordoned=False)
+    _annotate_and_cordon(lab.store, host.node.name, {}, cordoned=False)
     return f"{host.node.name} is no longer cordoned."
 
 
-@action("delete-node", On.NAME)
-def delete_node(lab: Supervisor, name: str) -> str:
+@register_action("delete-node", ActionTarget.NAME)
+def delete_node(lab: LabSupervisor, name: str) -> str:
     """Delete a Node from the API, as oc delete node does; its host is not touched."""
     try:
         lab.store.delete(NODES, name)
-    except ApiRefusal as exc:
+    except LabApiError as exc:
         raise NotAllowed(f"The API has no node {name}.") from exc
     return f"The Node {name} was deleted."
 
 
-@action("pool-rollout", On.HOST)
-def pool_rollout(lab: Supervisor, host: Host) -> str:
+@register_action("pool-rollout", ActionTarget.HOST)
+def start_pool_rollout(lab: LabSupervisor, host: LabHost) -> str:
     """Start a machine config rollout on the control plane, and drain this node."""
-    wanted = name_configuration("master", str(uuid.uuid4()))
-    notes = {DESIRED: wanted, STATE: "Working", WANTED_DRAIN: f"drain-{wanted}"}
-    _write(lab.store, host.node.name, notes, cordoned=True)
-    lab.store.change(
-        POOLS, "master", lambda pool: {**pool, "spec": {**pool["spec"], "configuration": {"name": wanted}}}
+    config_name = make_config_name("master", str(uuid.uuid4()))
+    new_annotations = {
+        DESIRED_CONFIG_ANNOTATION: config_name,
+        STATE_ANNOTATION: "Working",
+        DESIRED_DRAIN_ANNOTATION: f"drain-{config_name}",
+    }
+    _annotate_and_cordon(lab.store, host.node.name, new_annotations, cordoned=True)
+    lab.store.update(
+        POOLS,
+        "master",
+        lambda pool: {**pool, "spec": {**pool["spec"], "configuration": {"name": config_name}}},
     )
     return f"The control plane pool is updating, and {host.node.name} is being drained."
 
 
-@action("pool-updated", On.LAB)
-def pool_updated(lab: Supervisor) -> str:
+@register_action("pool-updated", ActionTarget.LAB)
+def finish_pool_rollout(lab: LabSupervisor) -> str:
     """Finish pool-rollout, so that every control plane node has the new configuration."""
     for node in lab.store.list(NODES):
-        pool = "arbiter" if f"{_ROLE}arbiter" in node["metadata"]["labels"] else "master"
-        _write(lab.store, node["metadata"]["name"], configured(lab.store, pool), cordoned=False)
+        pool = "arbiter" if f"{_ROLE_LABEL_PREFIX}arbiter" in node["metadata"]["labels"] else "master"
+        _annotate_and_cordon(
+            lab.store, node["metadata"]["name"], get_up_to_date_annotations(lab.store, pool), cordoned=False
+        )
     return "The control plane pool is up to date."
 
 
-@action("forbid-pools", On.LAB)
-def forbid_pools(lab: Supervisor) -> str:
+@register_action("forbid-pools", ActionTarget.LAB)
+def forbid_pools(lab: LabSupervisor) -> str:
     """Make the API refuse to show machine config pools, as it does for a restricted account."""
     lab.api.forbidden = frozenset({POOLS})
     return "Reading the machine config pools is now forbidden."
 
 
-@action("allow-pools", On.LAB)
-def allow_pools(lab: Supervisor) -> str:
+@register_action("allow-pools", ActionTarget.LAB)
+def allow_pools(lab: LabSupervisor) -> str:
     """Undo forbid-pools."""
     lab.api.forbidden = frozenset()
     return "Reading the machine config pools is allowed again."
 
 
-@action("arbiter", On.HOST)
-def arbiter(lab: Supervisor, host: Host) -> str:
+@register_action("arbiter", ActionTarget.HOST)
+def make_arbiter(lab: LabSupervisor, host: LabHost) -> str:
     """Make a node the arbiter for two control plane nodes: it runs etcd and little else."""
     if lab.store.find(POOLS, "arbiter") is None:
-        found(lab.store, "arbiter")
+        create_pools(lab.store, "arbiter")
 
-    def changed(node: Document) -> Document:
+    def convert_to_arbiter(node: Document) -> Document:
         meta = node["metadata"]
-        others = {key: value for key, value in meta["labels"].items() if not key.startswith(_ROLE)}
-        notes = meta.get("annotations", {}) | configured(lab.store, "arbiter")
-        taint = {"key": f"{_ROLE}arbiter", "effect": "NoSchedule"}
-        labels = {**others, f"{_ROLE}arbiter": ""}
+        other_labels = {
+            key: value for key, value in meta["labels"].items() if not key.startswith(_ROLE_LABEL_PREFIX)
+        }
+        new_annotations = meta.get("annotations", {}) | get_up_to_date_annotations(lab.store, "arbiter")
+        taint = {"key": f"{_ROLE_LABEL_PREFIX}arbiter", "effect": "NoSchedule"}
+        labels = {**other_labels, f"{_ROLE_LABEL_PREFIX}arbiter": ""}
         spec = {**node["spec"], "taints": [taint]}
-        return {**node, "metadata": {**meta, "labels": labels, "annotations": notes}, "spec": spec}
+        return {**node, "metadata": {**meta, "labels": labels, "annotations": new_annotations}, "spec": spec}
 
-    _change(lab.store, host.node.name, changed)
-    for pod in COMPANIONS:
-        host.node.at(f"{MANIFESTS}/{pod}.yaml").unlink(missing_ok=True)
+    _update_node(lab.store, host.node.name, convert_to_arbiter)
+    for pod in COMPANION_PODS:
+        host.node.local_path(f"{MANIFESTS_DIR}/{pod}.yaml").unlink(missing_ok=True)
     return f"{host.node.name} is the arbiter."
 
 
-def _write(store: Store, name: str, notes: dict[str, str], *, cordoned: bool) -> None:
+def _annotate_and_cordon(
+    store: LabObjectStore, name: str, new_annotations: dict[str, str], *, cordoned: bool
+) -> None:
     """Add annotations to a Node, and cordon or uncordon it. Raises NotAllowed if there is no such Node."""
 
-    def written(node: Document) -> Document:
+    def apply_changes(node: Document) -> Document:
         meta = node["metadata"]
         spec = {key: value for key, value in node["spec"].items() if key != "unschedulable"}
         return {
             **node,
-            "metadata": {**meta, "annotations": meta.get("annotations", {}) | notes},
+            "metadata": {**meta, "annotations": meta.get("annotations", {}) | new_annotations},
             "spec": {**spec, **({"unschedulable": True} if cordoned else {})},
         }
 
-    _change(store, name, written)
+    _update_node(store, name, apply_changes)
 
 
-def _change(store: Store, name: str, how: Callable[[Document], Document]) -> None:
+def _update_node(store: LabObjectStore, name: str, transform: Callable[[Document], Document]) -> None:
     try:
-        store.change(NODES, name, how)
-    except ApiRefusal as exc:
+        store.update(NODES, name, transform)
+    except LabApiError as exc:
         raise NotAllowed(f"The API has no node {name}.") from exc
 
 
-def _worker(node: Document) -> Document:
+def _convert_to_worker(node: Document) -> Document:
     """Return the Node as a worker, because the API of a hosted control plane shows only workers."""
     meta = node["metadata"]
-    labels = {key: value for key, value in meta["labels"].items() if not key.startswith(_ROLE)}
-    return {**node, "metadata": {**meta, "labels": {**labels, f"{_ROLE}worker": ""}}, "spec": {"taints": []}}
+    labels = {key: value for key, value in meta["labels"].items() if not key.startswith(_ROLE_LABEL_PREFIX)}
+    return {
+        **node,
+        "metadata": {**meta, "labels": {**labels, f"{_ROLE_LABEL_PREFIX}worker": ""}},
+        "spec": {"taints": []},
+    }

@@ -15,17 +15,17 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
-    State = dict[str, Any]
+    ContainerRecord = dict[str, Any]
 
 
-def fail(text: str) -> int:
+def report_fatal(text: str) -> int:
     print(f"FATA[0000] {text}", file=sys.stderr)
     return 1
 
 
-def main(root: str, system_path: str, image: str, words: list[str]) -> int:
+def main(root: str, system_path: str, image: str, args: list[str]) -> int:
     if os.environ.get("LAB_SUDO") != "yes":
-        return fail(
+        return report_fatal(
             "validate service connection: validate CRI v1 runtime API for endpoint "
             '"unix:///var/run/crio/crio.sock": connect: permission denied'
         )
@@ -34,75 +34,75 @@ def main(root: str, system_path: str, image: str, words: list[str]) -> int:
             containers = json.load(file)["containers"]
     except OSError:
         containers = []
-    if not words:
-        return fail("no command given")
-    verb, rest = words[0], words[1:]
-    if verb == "ps":
-        return ps(containers, rest)
-    if verb in ("exec", "logs", "inspect"):
-        return on_one(verb, containers, rest, system_path, image)
-    if verb == "stop":
-        return stop(containers, rest)
-    if verb == "version":
+    if not args:
+        return report_fatal("no command given")
+    subcommand, rest = args[0], args[1:]
+    if subcommand == "ps":
+        return run_ps(containers, rest)
+    if subcommand in ("exec", "logs", "inspect"):
+        return run_container_command(subcommand, containers, rest, system_path, image)
+    if subcommand == "stop":
+        return run_stop(containers, rest)
+    if subcommand == "version":
         print("RuntimeName:  lab\nRuntimeApiVersion:  v1")
         return 0
-    return fail(f"this lab's crictl does not support {verb!r}")
+    return report_fatal(f"this lab's crictl does not support {subcommand!r}")
 
 
-def ps(containers: list[State], rest: list[str]) -> int:
-    show_all, quiet, form, state = False, False, "table", ""
-    filters: list[Callable[[State], bool]] = []
-    words = iter(rest)
-    for word in words:
-        word, has_value, value = word.partition("=") if word.startswith("--") else (word, "", "")
-        if word in ("-a", "--all"):
+def run_ps(containers: list[ContainerRecord], rest: list[str]) -> int:
+    show_all, quiet, output_format, state = False, False, "table", ""
+    filters: list[Callable[[ContainerRecord], bool]] = []
+    args = iter(rest)
+    for arg in args:
+        arg, has_value, value = arg.partition("=") if arg.startswith("--") else (arg, "", "")
+        if arg in ("-a", "--all"):
             show_all = True
-        elif word in ("-q", "--quiet"):
+        elif arg in ("-q", "--quiet"):
             quiet = True
-        elif word in ("-qa", "-aq"):
+        elif arg in ("-qa", "-aq"):
             show_all = quiet = True
-        elif word in ("-o", "--output", "--name", "--label", "--state", "-s"):
-            value = value if has_value else next(words, "")
-            if word in ("-o", "--output"):
-                form = value
-            elif word in ("--state", "-s"):
+        elif arg in ("-o", "--output", "--name", "--label", "--state", "-s"):
+            value = value if has_value else next(args, "")
+            if arg in ("-o", "--output"):
+                output_format = value
+            elif arg in ("--state", "-s"):
                 state = value.lower()
-            elif word == "--name":
-                filters.append(named(value))
+            elif arg == "--name":
+                filters.append(make_name_filter(value))
             else:
-                filters.append(labelled(value))
+                filters.append(make_label_filter(value))
         else:
-            return fail(f"this lab's crictl ps does not support {word!r}")
+            return report_fatal(f"this lab's crictl ps does not support {arg!r}")
     if state:
-        wanted = [c for c in containers if c["state"] == state]
+        selected = [entry for entry in containers if entry["state"] == state]
     else:
-        wanted = [c for c in containers if show_all or c["state"] == "running"]
-    wanted = [c for c in wanted if all(test(c) for test in filters)]
+        selected = [entry for entry in containers if show_all or entry["state"] == "running"]
+    selected = [entry for entry in selected if all(matches(entry) for matches in filters)]
     if quiet:
-        for container in wanted:
+        for container in selected:
             print(container["id"])
-    elif form == "json":
-        print(json.dumps({"containers": [described(c) for c in wanted]}, indent=2))
+    elif output_format == "json":
+        print(json.dumps({"containers": [build_container_json(entry) for entry in selected]}, indent=2))
     else:
         print(f"{'CONTAINER':<20}{'IMAGE':<40}{'CREATED':<24}{'STATE':<12}{'NAME':<36}{'ATTEMPT':<10}POD")
-        for c in wanted:
+        for entry in selected:
             print(
-                f"{c['id'][:13]:<20}{c['image']:<40}{c['started_at']:<24}{c['state'].title():<12}"
-                f"{c['name']:<36}{c['restarts']:<10}{c['pod']}"
+                f"{entry['id'][:13]:<20}{entry['image']:<40}{entry['started_at']:<24}{entry['state'].title():<12}"
+                f"{entry['name']:<36}{entry['restarts']:<10}{entry['pod']}"
             )
     return 0
 
 
-def named(pattern: str) -> Callable[[State], bool]:
+def make_name_filter(pattern: str) -> Callable[[ContainerRecord], bool]:
     return lambda container: re.search(pattern, container["name"]) is not None
 
 
-def labelled(label: str) -> Callable[[State], bool]:
+def make_label_filter(label: str) -> Callable[[ContainerRecord], bool]:
     key, _, value = label.partition("=")
-    return lambda container: labels(container).get(key) == value
+    return lambda container: get_labels(container).get(key) == value
 
 
-def labels(container: State) -> dict[str, str]:
+def get_labels(container: ContainerRecord) -> dict[str, str]:
     return {
         "io.kubernetes.container.name": container["name"],
         "io.kubernetes.pod.name": container["pod"],
@@ -110,58 +110,60 @@ def labels(container: State) -> dict[str, str]:
     }
 
 
-def described(container: State) -> State:
+def build_container_json(container: ContainerRecord) -> ContainerRecord:
     return {
         "id": container["id"],
         "metadata": {"name": container["name"], "attempt": container["restarts"]},
         "image": {"image": container["image"]},
         "state": f"CONTAINER_{container['state'].upper()}",
         "createdAt": container["started_at"],
-        "labels": labels(container),
+        "labels": get_labels(container),
     }
 
 
-def ended(container: State) -> str:
+def get_exit_reason(container: ContainerRecord) -> str:
     if container["state"] == "running":
         return ""
     return "Error" if container["exit_code"] else "Completed"
 
 
-def stop(containers: list[State], rest: list[str]) -> int:
+def run_stop(containers: list[ContainerRecord], rest: list[str]) -> int:
     """Terminate containers, and kill them after the timeout."""
-    patience, ids, words = 0.0, [], iter(rest)
-    for word in words:
-        name, _, value = word.partition("=")
+    timeout, ids, args = 0.0, [], iter(rest)
+    for arg in args:
+        name, _, value = arg.partition("=")
         if name in ("-t", "--timeout"):
-            patience = float(value or next(words, "0"))
+            timeout = float(value or next(args, "0"))
         else:
-            ids.append(word)
+            ids.append(arg)
     if not ids:
-        return fail("ID cannot be empty")
-    for wanted in ids:
-        matching = [c for c in containers if c["id"].startswith(wanted)]
+        return report_fatal("ID cannot be empty")
+    for container_id in ids:
+        matching = [entry for entry in containers if entry["id"].startswith(container_id)]
         if len(matching) != 1:
-            return fail(f'stopping the container "{wanted}": rpc error: code = NotFound')
+            return report_fatal(f'stopping the container "{container_id}": rpc error: code = NotFound')
         pid = matching[0]["pid"] if matching[0]["state"] == "running" else None
-        if pid and signalled(pid, signal.SIGTERM):
-            end = time.monotonic() + patience
-            while time.monotonic() < end and signalled(pid, 0):
+        if pid and try_signal_group(pid, signal.SIGTERM):
+            deadline = time.monotonic() + timeout
+            while time.monotonic() < deadline and try_signal_group(pid, 0):
                 time.sleep(0.05)
-            signalled(pid, signal.SIGKILL)
-        print(wanted)
+            try_signal_group(pid, signal.SIGKILL)
+        print(container_id)
     return 0
 
 
-def signalled(pid: int, number: int) -> bool:
+def try_signal_group(pid: int, signum: int) -> bool:
     """Send a signal to a process group, and return whether the group existed."""
     try:
-        os.killpg(pid, number)
+        os.killpg(pid, signum)
     except OSError:
         return False
     return True
 
 
-def on_one(verb: str, containers: list[State], rest: list[str], system_path: str, image: str) -> int:
+def run_container_command(
+    subcommand: str, containers: list[ContainerRecord], rest: list[str], system_path: str, image: str
+) -> int:
     """Run exec, logs or inspect on one container."""
     rest = list(rest)
     tail = None
@@ -172,57 +174,57 @@ def on_one(verb: str, containers: list[State], rest: list[str], system_path: str
         elif option.startswith("--tail="):
             tail = option.partition("=")[2]
     if not rest:
-        return fail("ID cannot be empty")
-    wanted, words = rest[0], rest[1:]
-    matching = [c for c in containers if wanted and c["id"].startswith(wanted)]
+        return report_fatal("ID cannot be empty")
+    container_id, args = rest[0], rest[1:]
+    matching = [entry for entry in containers if container_id and entry["id"].startswith(container_id)]
     if len(matching) != 1:
-        return fail(
-            f'could not find container "{wanted}": rpc error: code = NotFound desc = could not find '
-            f'container "{wanted}": container with ID starting with {wanted} not found'
+        return report_fatal(
+            f'could not find container "{container_id}": rpc error: code = NotFound desc = could not find '
+            f'container "{container_id}": container with ID starting with {container_id} not found'
         )
     container = matching[0]
-    if verb == "inspect":
+    if subcommand == "inspect":
         status = {
-            **described(container),
+            **build_container_json(container),
             "startedAt": container["started_at"],
             "finishedAt": container["finished_at"] or "0001-01-01T00:00:00Z",
             "exitCode": container["exit_code"] or 0,
-            "reason": ended(container),
+            "reason": get_exit_reason(container),
             "message": container["message"] if container["exit_code"] else "",
             "logPath": container["log"],
         }
         print(json.dumps({"status": status, "info": {"pid": container["pid"] or 0}}, indent=2))
         return 0
-    if verb == "logs":
+    if subcommand == "logs":
         if not os.path.exists(container["log"]):
             return 0
         os.execvp("tail", ["tail", "-n", tail or "+1", container["log"]])
     if container["state"] != "running":
-        return fail(
+        return report_fatal(
             f"execing command in container: rpc error: code = Unknown desc = container {container['id']} "
             "is not created or running"
         )
-    while words and words[0] in ("-i", "-t", "-it", "-s", "--sync", "--"):
-        words.pop(0)
-    if not words:
-        return fail("no command given to exec")
+    while args and args[0] in ("-i", "-t", "-it", "-s", "--sync", "--"):
+        args.pop(0)
+    if not args:
+        return report_fatal("no command given to exec")
     mounts = container["mounts"]
     env = {**os.environ, **container["env"], "PATH": f"{image}:{system_path}"}
-    words = [mounted(word, mounts) for word in words]
+    args = [translate_mount_paths(arg, mounts) for arg in args]
     try:
-        os.execvpe(words[0], words, env)
+        os.execvpe(args[0], args, env)
     except OSError:
-        return fail(
-            f"execing command in container: executable file `{words[0]}` not found in $PATH: "
+        return report_fatal(
+            f"execing command in container: executable file `{args[0]}` not found in $PATH: "
             "No such file or directory"
         )
 
 
-def mounted(text: str, mounts: dict[str, str]) -> str:
+def translate_mount_paths(text: str, mounts: dict[str, str]) -> str:
     if not mounts:
         return text
-    inside = "|".join(re.escape(path) for path in sorted(mounts, key=len, reverse=True))
-    return re.sub(rf"(?<![\w./-])({inside})(?![\w.-])", lambda match: mounts[match.group(1)], text)
+    mount_points = "|".join(re.escape(path) for path in sorted(mounts, key=len, reverse=True))
+    return re.sub(rf"(?<![\w./-])({mount_points})(?![\w.-])", lambda match: mounts[match.group(1)], text)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ import urllib.error
 import urllib.request
 from typing import Any
 
-KINDS = {
+PATH_BY_KIND = {
     "co": "apis/config.openshift.io/v1/clusteroperators",
     "clusteroperator": "apis/config.openshift.io/v1/clusteroperators",
     "clusteroperators": "apis/config.openshift.io/v1/clusteroperators",
@@ -34,57 +34,57 @@ KINDS = {
 }
 
 
-def main(kubeconfig: str, words: list[str]) -> int:
+def main(kubeconfig: str, args: list[str]) -> int:
     kubeconfig = os.environ.get("KUBECONFIG") or kubeconfig
-    plain, form, namespace = [], "name", "openshift-etcd"
+    positional, output_format, namespace = [], "name", "openshift-etcd"
     options: dict[str, str] = {}
-    rest = iter(words)
-    for word in rest:
-        if word in ("-o", "--output"):
-            form = next(rest, "")
-        elif word.startswith("-o"):
-            form = word[2:].lstrip("=")
-        elif word in ("-n", "--namespace"):
+    rest = iter(args)
+    for arg in rest:
+        if arg in ("-o", "--output"):
+            output_format = next(rest, "")
+        elif arg.startswith("-o"):
+            output_format = arg[2:].lstrip("=")
+        elif arg in ("-n", "--namespace"):
             namespace = next(rest, "")
-        elif word.startswith("--kubeconfig="):
-            kubeconfig = word.partition("=")[2]
-        elif word == "--kubeconfig":
+        elif arg.startswith("--kubeconfig="):
+            kubeconfig = arg.partition("=")[2]
+        elif arg == "--kubeconfig":
             kubeconfig = next(rest, "")
-        elif word.startswith("--"):
-            name, _, value = word[2:].partition("=")
+        elif arg.startswith("--"):
+            name, _, value = arg[2:].partition("=")
             options[name] = value
         else:
-            plain.append(word)
-    if plain[:2] == ["adm", "wait-for-stable-cluster"]:
-        stable = seconds(options.get("minimum-stable-period", "5m"))
-        return wait_for_stable(kubeconfig, stable, seconds(options.get("timeout", "1h")))
-    if plain == ["get"] and "raw" in options:
-        return raw(kubeconfig, options["raw"])
-    if len(plain) < 2 or plain[0] != "get" or plain[1].split("/")[0] not in KINDS:
-        print(f"error: this lab's oc only supports: oc get {'|'.join(KINDS)}", file=sys.stderr)
+            positional.append(arg)
+    if positional[:2] == ["adm", "wait-for-stable-cluster"]:
+        stable_period = parse_duration(options.get("minimum-stable-period", "5m"))
+        return wait_for_stable(kubeconfig, stable_period, parse_duration(options.get("timeout", "1h")))
+    if positional == ["get"] and "raw" in options:
+        return print_raw_response(kubeconfig, options["raw"])
+    if len(positional) < 2 or positional[0] != "get" or positional[1].split("/")[0] not in PATH_BY_KIND:
+        print(f"error: this lab's oc only supports: oc get {'|'.join(PATH_BY_KIND)}", file=sys.stderr)
         return 1
-    kind, _, name = plain[1].partition("/")
-    path = KINDS[kind].format(namespace=namespace)
-    name = name or (plain[2] if len(plain) > 2 else "")
+    kind, _, name = positional[1].partition("/")
+    path = PATH_BY_KIND[kind].format(namespace=namespace)
+    name = name or (positional[2] if len(positional) > 2 else "")
     try:
-        answer = ask(kubeconfig, f"{path}/{name}" if name else path)
+        response = fetch_json(kubeconfig, f"{path}/{name}" if name else path)
     except urllib.error.HTTPError as exc:
         print(f"Error from server: {json.load(exc).get('message', exc)}", file=sys.stderr)
         return 1
     except (OSError, ValueError, KeyError) as exc:
         print(f"Unable to connect to the server: {exc}", file=sys.stderr)
         return 1
-    if form == "json":
-        print(json.dumps(answer, indent=4))
-    elif form.startswith("jsonpath="):
-        print(" ".join(texts(answer, form.partition("=")[2].strip("'"))), end="")
+    if output_format == "json":
+        print(json.dumps(response, indent=4))
+    elif output_format.startswith("jsonpath="):
+        print(" ".join(evaluate_jsonpath(response, output_format.partition("=")[2].strip("'"))), end="")
     else:
-        for item in answer.get("items", [answer]):
+        for item in response.get("items", [response]):
             print(item["metadata"]["name"])
     return 0
 
 
-def seconds(text: str) -> float:
+def parse_duration(text: str) -> float:
     """Parse a duration such as ``1h``, ``5m`` or ``30s`` into seconds."""
     return sum(
         float(number) * {"h": 3600, "m": 60, "s": 1}[unit]
@@ -97,42 +97,46 @@ def wait_for_stable(kubeconfig: str, period: float, timeout: float) -> int:
 
     An operator is stable if it is available, not progressing and not degraded.
     """
-    end, since, printed = time.monotonic() + timeout, None, ""
+    deadline, stable_since, last_printed = time.monotonic() + timeout, None, ""
     while True:
         try:
-            unstable = [w for item in ask(kubeconfig, KINDS["co"])["items"] for w in unsettled(item)]
+            unstable = [
+                reason
+                for item in fetch_json(kubeconfig, PATH_BY_KIND["co"])["items"]
+                for reason in list_instability_reasons(item)
+            ]
         except (OSError, ValueError, KeyError) as exc:
             unstable = [f"clusteroperators are not yet reported: {exc}"]
         now = time.monotonic()
-        since = None if unstable else since or now
+        stable_since = None if unstable else stable_since or now
         state = "\n".join(unstable) or "All clusteroperators are stable"
-        if state != printed:
-            printed = state
+        if state != last_printed:
+            last_printed = state
             print(state, flush=True)
-        if since is not None and now - since >= period:
+        if stable_since is not None and now - stable_since >= period:
             return 0
-        if now >= end:
+        if now >= deadline:
             print("error: wait aborted: clusteroperators did not stabilize in time", file=sys.stderr)
             return 1
         time.sleep(1)
 
 
-def unsettled(operator: Any) -> list[str]:
+def list_instability_reasons(operator: Any) -> list[str]:
     """Return one message for each condition that keeps an operator from being stable."""
     name = operator["metadata"]["name"]
-    told = {c["type"]: c for c in operator["status"]["conditions"]}
-    wanted = {"Available": "True", "Progressing": "False", "Degraded": "False"}
+    conditions = {condition["type"]: condition for condition in operator["status"]["conditions"]}
+    stable_status = {"Available": "True", "Progressing": "False", "Degraded": "False"}
     return [
-        f"clusteroperators/{name}: {kind} is {told[kind]['status']}: {told[kind]['message']}"
-        for kind, value in wanted.items()
-        if kind in told and told[kind]["status"] != value
+        f"clusteroperators/{name}: {kind} is {conditions[kind]['status']}: {conditions[kind]['message']}"
+        for kind, value in stable_status.items()
+        if kind in conditions and conditions[kind]["status"] != value
     ]
 
 
-def raw(kubeconfig: str, path: str) -> int:
+def print_raw_response(kubeconfig: str, path: str) -> int:
     """Print the unmodified response for a path."""
     try:
-        print(read(kubeconfig, path.lstrip("/")).decode(), end="")
+        print(fetch_bytes(kubeconfig, path.lstrip("/")).decode(), end="")
     except urllib.error.HTTPError as exc:
         print(f"Error from server: {exc.read().decode()}", file=sys.stderr)
         return 1
@@ -142,38 +146,38 @@ def raw(kubeconfig: str, path: str) -> int:
     return 0
 
 
-def ask(kubeconfig: str, path: str) -> Any:
-    return json.loads(read(kubeconfig, path))
+def fetch_json(kubeconfig: str, path: str) -> Any:
+    return json.loads(fetch_bytes(kubeconfig, path))
 
 
-def read(kubeconfig: str, path: str) -> bytes:
+def fetch_bytes(kubeconfig: str, path: str) -> bytes:
     with open(kubeconfig, encoding="utf-8") as file:
-        known = json.load(file)
-    cluster = known["clusters"][0]["cluster"]
+        config = json.load(file)
+    cluster = config["clusters"][0]["cluster"]
     context = ssl.create_default_context(
         cadata=base64.b64decode(cluster["certificate-authority-data"]).decode()
     )
     request = urllib.request.Request(
         f"{cluster['server']}/{path}",
-        headers={"Authorization": f"Bearer {known['users'][0]['user']['token']}"},
+        headers={"Authorization": f"Bearer {config['users'][0]['user']['token']}"},
     )
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
     )
-    with opener.open(request, timeout=10) as answer:
-        return bytes(answer.read())
+    with opener.open(request, timeout=10) as response:
+        return bytes(response.read())
 
 
-def texts(document: Any, template: str) -> list[str]:
+def evaluate_jsonpath(document: Any, template: str) -> list[str]:
     """Return the values that a template such as {.a.b[?(@.type=="X")].c} selects."""
     values = [document]
     for part in re.findall(r"\.(\w+)|\[\?\(@\.(\w+)==\"([^\"]*)\"\)\]|\[(\*)\]", template):
-        field, key, value, every = part
+        field, key, value, wildcard = part
         if field:
             values = [item[field] for item in values if isinstance(item, dict) and field in item]
         elif key:
             values = [item for items in values for item in items if str(item.get(key)) == value]
-        elif every:
+        elif wildcard:
             values = [item for items in values for item in items]
     return [item if isinstance(item, str) else json.dumps(item) for item in values]
 

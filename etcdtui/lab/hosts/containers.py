@@ -6,36 +6,38 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab import paths
+from etcdtui.lab.hosts.fleet import LabHost
 from etcdtui.lab.hosts.kubelet import ContainerState
-from etcdtui.lab.hosts.pod import mounted
+from etcdtui.lab.hosts.pod import translate_mount_paths
 
 
 @dataclass(frozen=True, slots=True)
-class Entered:
+class ContainerCommand:
     """A container's command, translated so that it can run on this machine."""
 
-    words: tuple[str, ...]
+    argv: tuple[str, ...]
     environment: Mapping[str, str]
-    folder: Path
+    cwd: Path
     mounts: Mapping[str, str]  # maps container paths to local paths
 
     @property
-    def typed(self) -> bool:
+    def is_interactive_shell(self) -> bool:
         """Whether this is a shell that reads its commands from stdin. Those contain container paths too."""
-        return self.words in (("sh",), ("bash",))
+        return self.argv in (("sh",), ("bash",))
 
 
-def enter(host: Host, container: ContainerState, words: Sequence[str]) -> Entered:
+def prepare_container_command(
+    host: LabHost, container: ContainerState, container_argv: Sequence[str]
+) -> ContainerCommand:
     """Return the local command that runs ``container_argv`` in a container of a static pod."""
-    node, given = host.node, host.kubelet.environment
+    node, base_environment = host.node, host.kubelet.environment
     environment = {
-        **given,
+        **base_environment,
         **container.env,
-        "PATH": f"{node.at(places.CONTAINER_TOOLS)}:{given['PATH']}",
+        "PATH": f"{node.local_path(paths.CONTAINER_TOOLS_DIR)}:{base_environment['PATH']}",
         # Identifies the host's processes when its power is cut.
-        "HOME": str(node.at("/root")),
+        "HOME": str(node.local_path("/root")),
     }
-    argv = tuple(mounted(word, container.mounts) for word in words)
-    return Entered(argv, environment, node.root, container.mounts)
+    argv = tuple(translate_mount_paths(word, container.mounts) for word in container_argv)
+    return ContainerCommand(argv, environment, node.root, container.mounts)

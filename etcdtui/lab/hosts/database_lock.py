@@ -15,7 +15,7 @@ class DatabaseLock:
         self.database = database
         self._file: IO[bytes] | None = None
 
-    def take(self) -> None:
+    def acquire(self) -> None:
         """Lock the database, if it exists and nobody else has locked it."""
         self.release()
         with contextlib.suppress(OSError):

@@ -14,16 +14,16 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from etcdtui.children import processes
-from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.containers import Entered
-from etcdtui.lab.hosts.fleet import Host, Power
-from etcdtui.lab.hosts.pod import mounted
-from etcdtui.lab.metadata import Document, condition, now
+from etcdtui.child_processes import processes
+from etcdtui.lab import paths
+from etcdtui.lab.hosts.containers import ContainerCommand
+from etcdtui.lab.hosts.fleet import LabHost, PowerState
+from etcdtui.lab.hosts.pod import translate_mount_paths
+from etcdtui.lab.metadata import Document, build_condition, format_now
 
-POD = "LAB_POD"  # set for every process in a pod
-_HOST = "/host"
-_FOLDERS = (
+POD_ENV_VAR = "LAB_POD"  # set for every process in a pod
+_HOST_MOUNT = "/host"
+_HOST_DIRECTORIES = (
     "/etc/kubernetes",
     "/home",
     "/usr/local/bin",
@@ -36,143 +36,160 @@ _FOLDERS = (
 
 
 @dataclass(slots=True)
-class Made:
+class LabDebugPod:
     """A pod and its process. ``process`` is None if the host was off when the pod was created."""
 
     document: Document
-    host: Host
+    host: LabHost
     process: subprocess.Popen[bytes] | None
-    limit: float | None
-    began: float = field(default_factory=time.monotonic)
-    failed: str = ""
+    active_deadline_seconds: float | None
+    started_at: float = field(default_factory=time.monotonic)
+    failure_reason: str = ""
 
     @property
     def uid(self) -> str:
         return str(self.document["metadata"]["uid"])
 
     @property
-    def runs(self) -> bool:
-        return not self.failed and self.process is not None and self.process.poll() is None
+    def is_running(self) -> bool:
+        return not self.failure_reason and self.process is not None and self.process.poll() is None
 
     @property
     def phase(self) -> str:
         if self.process is None:
             return "Pending"
-        if self.runs:
+        if self.is_running:
             return "Running"
-        return "Succeeded" if self.process.poll() == 0 and not self.failed else "Failed"
+        return "Succeeded" if self.process.poll() == 0 and not self.failure_reason else "Failed"
 
 
-class DebugPods:
+class DebugPodRegistry:
     """A thread-safe registry of the pods that clients created, by namespace and name."""
 
     def __init__(self) -> None:
-        self.security: dict[str, str] = {}  # by namespace; the default is "privileged"
-        self.denied: set[str] = set()  # of the token's user, such as "create pods"
+        self.security_levels: dict[str, str] = {}  # by namespace; the default is "privileged"
+        self.denied_permissions: set[str] = set()  # of the token's user, such as "create pods"
         self._lock = threading.Lock()
-        self._pods: dict[tuple[str, str], Made] = {}
+        self._pods: dict[tuple[str, str], LabDebugPod] = {}
 
-    def add(self, namespace: str, document: Document, host: Host) -> None:
+    def add(self, namespace: str, document: Document, host: LabHost) -> None:
         """Run the pod's container on the host, unless its kubelet is down."""
         spec = document["spec"]
         container = spec["containers"][0]
-        words = [*(container.get("command") or ["sleep", "infinity"]), *(container.get("args") or [])]
+        argv = [*(container.get("command") or ["sleep", "infinity"]), *(container.get("args") or [])]
         process = None
-        if host.power is Power.ON and host.serving:
-            entered = _entered(host, document["metadata"]["uid"], words)
-            log = host.node.at(f"/var/log/pods/{namespace}_{document['metadata']['name']}/0.log")
-            process = processes.start(
-                list(entered.words), env=entered.environment, log=log, cwd=entered.folder
+        if host.power is PowerState.ON and host.serving:
+            command = _translate_command(host, document["metadata"]["uid"], argv)
+            log = host.node.local_path(f"/var/log/pods/{namespace}_{document['metadata']['name']}/0.log")
+            process = processes.start_process(
+                list(command.argv), env=command.environment, log=log, cwd=command.cwd
             )
-        limit = spec.get("activeDeadlineSeconds")
+        deadline_seconds = spec.get("activeDeadlineSeconds")
         with self._lock:
-            self._pods[namespace, document["metadata"]["name"]] = Made(document, host, process, limit)
+            self._pods[namespace, document["metadata"]["name"]] = LabDebugPod(
+                document, host, process, deadline_seconds
+            )
 
-    def find(self, namespace: str, name: str) -> Made | None:
+    def find(self, namespace: str, name: str) -> LabDebugPod | None:
         with self._lock:
-            made = self._pods.get((namespace, name))
-        if made is not None:
-            _judge(made)
-        return made
+            pod = self._pods.get((namespace, name))
+        if pod is not None:
+            _fail_if_lost_or_expired(pod)
+        return pod
 
     def remove(self, namespace: str, name: str) -> None:
         """Delete the pod with all its processes."""
         with self._lock:
-            made = self._pods.pop((namespace, name), None)
-        if made is not None:
-            _end(made)
+            pod = self._pods.pop((namespace, name), None)
+        if pod is not None:
+            _kill_pod(pod)
 
-    def listed(self, namespace: str) -> list[Document]:
+    def list_pods(self, namespace: str) -> list[Document]:
         """Return the pods of a namespace in the API's format."""
         with self._lock:
-            found = [made for (where, _), made in self._pods.items() if where == namespace]
-        return [_status_of(made) for made in found]
+            pods = [pod for (pod_namespace, _), pod in self._pods.items() if pod_namespace == namespace]
+        return [_build_pod_document(pod) for pod in pods]
 
 
-def enter(made: Made, words: Sequence[str]) -> tuple[Entered, Callable[[], bool]]:
+def prepare_pod_command(pod: LabDebugPod, argv: Sequence[str]) -> tuple[ContainerCommand, Callable[[], bool]]:
     """Return the local command for ``argv``, and a function that checks that the pod is still running."""
 
-    def there() -> bool:
-        _judge(made)
-        return made.runs and made.host.power is Power.ON
+    def is_running() -> bool:
+        _fail_if_lost_or_expired(pod)
+        return pod.is_running and pod.host.power is PowerState.ON
 
-    return _entered(made.host, made.uid, words), there
+    return _translate_command(pod.host, pod.uid, argv), is_running
 
 
-def _entered(host: Host, uid: str, words: Sequence[str]) -> Entered:
-    node, given = host.node, dict(host.kubelet.environment)
-    place = {f"{_HOST}{folder}": str(node.at(folder)) for folder in _FOLDERS}
-    place["/tmp"] = str(node.at("/tmp"))
-    environment = {**given, POD: uid, "HOME": str(node.at("/root"))}
-    for number, word in enumerate(words):
-        if word == "chroot" and tuple(words[number + 1 : number + 2]) == (_HOST,):
+def _translate_command(host: LabHost, uid: str, argv: Sequence[str]) -> ContainerCommand:
+    node, base_environment = host.node, dict(host.kubelet.environment)
+    mounts = {f"{_HOST_MOUNT}{directory}": str(node.local_path(directory)) for directory in _HOST_DIRECTORIES}
+    mounts["/tmp"] = str(node.local_path("/tmp"))
+    environment = {**base_environment, POD_ENV_VAR: uid, "HOME": str(node.local_path("/root"))}
+    for index, arg in enumerate(argv):
+        if arg == "chroot" and tuple(argv[index + 1 : index + 2]) == (_HOST_MOUNT,):
             # The rest of the command runs as root on the host.
-            place = {folder: str(node.at(folder)) for folder in _FOLDERS}
-            environment |= {"LAB_SUDO": "yes", "PATH": f"{node.at(places.BIN)}:{_system(given['PATH'])}"}
-            words = [*words[:number], *words[number + 2 :]]
+            mounts = {directory: str(node.local_path(directory)) for directory in _HOST_DIRECTORIES}
+            environment |= {
+                "LAB_SUDO": "yes",
+                "PATH": f"{node.local_path(paths.BIN_DIR)}:{_strip_etcd_image(base_environment['PATH'])}",
+            }
+            argv = [*argv[:index], *argv[index + 2 :]]
             break
-    return Entered(tuple(mounted(word, place) for word in words), environment, node.root, place)
+    return ContainerCommand(
+        tuple(translate_mount_paths(arg, mounts) for arg in argv), environment, node.root, mounts
+    )
 
 
-def _system(path: str) -> str:
+def _strip_etcd_image(path: str) -> str:
     """Return PATH without its first entry, which is the etcd image."""
     return path.partition(":")[2]
 
 
-def _judge(made: Made) -> None:
-    if made.host.power is not Power.ON and made.runs:
-        made.failed = "NodeLost"
-        _end(made)
-    elif made.limit is not None and made.runs and time.monotonic() - made.began > made.limit:
-        made.failed = "DeadlineExceeded"
-        _end(made)
+def _fail_if_lost_or_expired(pod: LabDebugPod) -> None:
+    if pod.host.power is not PowerState.ON and pod.is_running:
+        pod.failure_reason = "NodeLost"
+        _kill_pod(pod)
+    elif (
+        pod.active_deadline_seconds is not None
+        and pod.is_running
+        and time.monotonic() - pod.started_at > pod.active_deadline_seconds
+    ):
+        pod.failure_reason = "DeadlineExceeded"
+        _kill_pod(pod)
 
 
-def _end(made: Made) -> None:
-    processes.signal_all(processes.carrying(f"{POD}={made.uid}"), signal.SIGKILL)
-    if made.process is not None:
-        made.process.wait()
+def _kill_pod(pod: LabDebugPod) -> None:
+    processes.signal_all(processes.find_processes_with_variable(f"{POD_ENV_VAR}={pod.uid}"), signal.SIGKILL)
+    if pod.process is not None:
+        pod.process.wait()
 
 
-def _status_of(made: Made) -> Document:
-    _judge(made)
-    if made.process is None:
-        return {**made.document, "status": {"phase": made.phase}}
-    spec, born = made.document["spec"], made.document["metadata"]["creationTimestamp"]
-    ended = {"exitCode": made.process.poll(), "startedAt": born, "finishedAt": now()}
-    state = {"running": {"startedAt": born}} if made.runs else {"terminated": ended}
+def _build_pod_document(pod: LabDebugPod) -> Document:
+    _fail_if_lost_or_expired(pod)
+    if pod.process is None:
+        return {**pod.document, "status": {"phase": pod.phase}}
+    spec, created_at = pod.document["spec"], pod.document["metadata"]["creationTimestamp"]
+    terminated = {"exitCode": pod.process.poll(), "startedAt": created_at, "finishedAt": format_now()}
+    state = {"running": {"startedAt": created_at}} if pod.is_running else {"terminated": terminated}
     container = spec["containers"][0]["name"]
     status: Document = {
-        "phase": made.phase,
-        "hostIP": places.LOOPBACK,
-        "conditions": [condition("Ready", made.runs, "", "", born)],
+        "phase": pod.phase,
+        "hostIP": paths.LOOPBACK,
+        "conditions": [build_condition("Ready", pod.is_running, "", "", created_at)],
         "containerStatuses": [
-            {"name": container, "ready": made.runs, "started": made.runs, "restartCount": 0, "state": state}
+            {
+                "name": container,
+                "ready": pod.is_running,
+                "started": pod.is_running,
+                "restartCount": 0,
+                "state": state,
+            }
         ],
     }
-    return {**made.document, "status": status | ({"reason": made.failed} if made.failed else {})}
+    return {**pod.document, "status": status | ({"reason": pod.failure_reason} if pod.failure_reason else {})}
 
 
-def suffix() -> str:
+def generate_name_suffix() -> str:
     """Return a random suffix for generateName."""
     return secrets.token_hex(3)[:5]

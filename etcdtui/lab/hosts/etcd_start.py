@@ -7,9 +7,9 @@ exits after ten attempts and is restarted.
 
 from __future__ import annotations
 
-FOUND = "Waiting for ports"
+DISCOVERY_DONE_MESSAGE = "Waiting for ports"
 # A template for str.format. The discovery is skipped when a new cluster starts, but not after a restart.
-SCRIPT = """\
+START_SCRIPT_TEMPLATE = """\
 set -eu
 export ETCD_NAME="${{NODE_{shell}_ETCD_NAME}}"
 scaling="check operator logs for possible scaling problems"

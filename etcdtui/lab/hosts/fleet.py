@@ -10,20 +10,20 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 
-from etcdtui.children import processes
-from etcdtui.children.reaper import Reaper
+from etcdtui.child_processes import processes
+from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.lab import tree
+from etcdtui.lab import host_files
 from etcdtui.lab.hosts import sshd
 from etcdtui.lab.hosts.kubelet import Kubelet
-from etcdtui.lab.hosts.powered_off import Hole
-from etcdtui.lab.hosts.slow_process import Slowness
-from etcdtui.lab.members import Monitor
-from etcdtui.lab.metadata import now, written
-from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.hosts.powered_off import PortBlackHole
+from etcdtui.lab.hosts.slow_process import DelayInjector
+from etcdtui.lab.members import LabMemberMonitor
+from etcdtui.lab.metadata import format_now, format_timestamp
+from etcdtui.lab.paths import LabLayout, LabNode
 
 
-class Power(enum.Enum):
+class PowerState(enum.Enum):
     """The state of a host as seen from outside."""
 
     ON = "on"
@@ -32,7 +32,7 @@ class Power(enum.Enum):
 
 
 @dataclass(slots=True)
-class Host:
+class LabHost:
     """A simulated control plane host.
 
     ``registered`` means that its kubelet has a client certificate, and ``serving`` that it has a serving
@@ -40,39 +40,39 @@ class Host:
     its name belongs to a former host.
     """
 
-    node: Node
+    node: LabNode
     kubelet: Kubelet
-    ssh: sshd.SshServer
-    slowness: Slowness
-    power: Power = Power.ON
+    ssh: sshd.LabSshServer
+    delay_injector: DelayInjector
+    power: PowerState = PowerState.ON
     registered: bool = True
     serving: bool = True
-    new_install: bool = False
-    since: str = field(default_factory=now)
-    moment: float = field(default_factory=time.monotonic)
-    hole: Hole | None = None
-    firewall: Hole | None = None  # in front of etcd's HTTP port
+    is_new_install: bool = False
+    changed_at: str = field(default_factory=format_now)
+    changed_at_monotonic: float = field(default_factory=time.monotonic)
+    black_hole: PortBlackHole | None = None
+    firewall: PortBlackHole | None = None  # in front of etcd's HTTP port
 
-    def mark(self) -> None:
+    def record_change(self) -> None:
         """Record that the state of this host has just changed."""
-        self.since, self.moment = now(), time.monotonic()
+        self.changed_at, self.changed_at_monotonic = format_now(), time.monotonic()
 
-    def silent(self, patience: float) -> bool:
+    def is_unreachable_for(self, seconds: float) -> bool:
         """Return whether the kubelet has been unreachable for at least this many seconds."""
-        if self.power is Power.ON and self.registered:
-            stopped = self.kubelet.stopped_at
-            return stopped is not None and time.time() - stopped >= patience
-        return time.monotonic() - self.moment >= patience
+        if self.power is PowerState.ON and self.registered:
+            stopped_at = self.kubelet.stopped_at
+            return stopped_at is not None and time.time() - stopped_at >= seconds
+        return time.monotonic() - self.changed_at_monotonic >= seconds
 
     @property
-    def silent_since(self) -> str:
+    def unreachable_since(self) -> str:
         """When an unreachable kubelet last reported its status."""
-        stopped = self.kubelet.stopped_at if self.power is Power.ON and self.registered else None
-        return self.since if stopped is None else written(stopped)
+        stopped_at = self.kubelet.stopped_at if self.power is PowerState.ON and self.registered else None
+        return self.changed_at if stopped_at is None else format_timestamp(stopped_at)
 
     @property
-    def ready(self) -> bool:
-        return self.power is Power.ON and self.registered and self.serving
+    def is_ready(self) -> bool:
+        return self.power is PowerState.ON and self.registered and self.serving
 
 
 class Fleet:
@@ -82,213 +82,223 @@ class Fleet:
     """
 
     def __init__(
-        self, plan: Plan, path: str, ssh: str, monitor: Monitor, reaper: Reaper, ports_taken: float = 0.0
+        self,
+        layout: LabLayout,
+        system_path: str,
+        ssh: str,
+        monitor: LabMemberMonitor,
+        reaper: Reaper,
+        port_release_seconds: float = 0.0,
     ) -> None:
-        self._plan, self._path, self._monitor, self._reaper = plan, path, monitor, reaper
-        self._ports_taken = ports_taken
-        self._kind, self._may_fall_back = _kind_of_server(ssh)
+        self._layout, self._system_path, self._monitor, self._reaper = layout, system_path, monitor, reaper
+        self._port_release_seconds = port_release_seconds
+        self._ssh_kind, self._may_fall_back = _choose_ssh_server(ssh)
         self._lock = threading.RLock()
-        self._hosts: dict[str, Host] = {}
-        self.changed: Callable[[], None] = lambda: None
-        for node in plan.nodes:
-            tree.write_host(plan, node, path)
-            self._hosts[node.name] = self._host(node)
+        self._hosts: dict[str, LabHost] = {}
+        self.on_change: Callable[[], None] = lambda: None
+        for node in layout.nodes:
+            host_files.write_host_files(layout, node, system_path)
+            self._hosts[node.name] = self._create_host(node)
 
     @property
-    def hosts(self) -> tuple[Host, ...]:
+    def hosts(self) -> tuple[LabHost, ...]:
         return tuple(self._hosts.values())
 
     @property
     def has_ssh(self) -> bool:
-        return self._kind != sshd.NONE
+        return self._ssh_kind != sshd.NO_SSH
 
-    def find(self, name: str) -> Host | None:
+    def find(self, name: str) -> LabHost | None:
         """Return the host with that name, or None if it never existed."""
         return self._hosts.get(name)
 
-    def host(self, name: str) -> Host:
+    def get_host(self, name: str) -> LabHost:
         """Return the host with that name. Raises NotAllowed if there is none."""
-        found = self._hosts.get(name)
-        if found is None:
+        host = self._hosts.get(name)
+        if host is None:
             raise NotAllowed(f"This lab has no node {name!r}.", f"Its nodes are: {', '.join(self._hosts)}.")
-        return found
+        return host
 
-    def running(self, name: str) -> Host:
+    def get_running_host(self, name: str) -> LabHost:
         """Return the host with that name. Raises NotAllowed unless it is powered on."""
-        found = self.host(name)
-        if found.power is not Power.ON:
-            raise NotAllowed(f"{name} is {found.power.value}.", f"First run: {_way_back(found)} {name}")
-        return found
+        host = self.get_host(name)
+        if host.power is not PowerState.ON:
+            raise NotAllowed(
+                f"{name} is {host.power.value}.", f"First run: {_get_recovery_action(host)} {name}"
+            )
+        return host
 
-    def plan(self, names: Iterable[str]) -> Plan:
+    def make_layout(self, names: Iterable[str]) -> LabLayout:
         """Return the layout of the lab with these hosts as its nodes, sorted by name."""
-        wanted = sorted((self._hosts[name].node for name in names if name in self._hosts), key=_by_number)
-        return replace(self._plan, nodes=tuple(wanted))
+        nodes = sorted(
+            (self._hosts[name].node for name in names if name in self._hosts), key=_get_node_sort_key
+        )
+        return replace(self._layout, nodes=tuple(nodes))
 
-    def start_kubelets(self, say: Callable[[Host], None]) -> None:
+    def start_kubelets(self, on_progress: Callable[[LabHost], None]) -> None:
         """Start all kubelets."""
         for host in self.hosts:
-            say(host)
+            on_progress(host)
             host.kubelet.start()
 
-    def start_ssh(self, say: Callable[[str], None]) -> None:
+    def start_ssh(self, on_progress: Callable[[str], None]) -> None:
         """Start all SSH servers. Fall back to the built-in server if this machine's sshd does not work.
 
         Raises ConfigError.
         """
-        each(self._start_ssh, self.hosts)
-        self.changed()
-        if self._may_fall_back and not sshd.lets_in(self._plan, self.hosts[0].node):
-            say("cannot log in through this machine's sshd; using the built-in SSH server")
-            self._kind = "builtin"
-            each(self._fall_back, self.hosts)
-            self.changed()
+        run_on_all_hosts(self._start_ssh, self.hosts)
+        self.on_change()
+        if self._may_fall_back and not sshd.can_log_in(self._layout, self.hosts[0].node):
+            on_progress("cannot log in through this machine's sshd; using the built-in SSH server")
+            self._ssh_kind = "builtin"
+            run_on_all_hosts(self._switch_to_builtin_ssh, self.hosts)
+            self.on_change()
 
     def close(self) -> None:
         """Stop everything."""
         for host in self.hosts:
-            host.slowness.end()
-        each(lambda host: host.ssh.stop(), self.hosts)
-        each(lambda host: host.kubelet.close(), self.hosts)
+            host.delay_injector.stop()
+        run_on_all_hosts(lambda host: host.ssh.stop(), self.hosts)
+        run_on_all_hosts(lambda host: host.kubelet.close(), self.hosts)
         for host in self.hosts:
-            _fill(host)
+            _close_black_hole(host)
 
     def power_off(self, name: str) -> None:
         """Cut a host's power, which kills its processes, so that nothing responds. Raises NotAllowed."""
         with self._lock:
-            self._cut(self.running(name), Power.OFF)
+            self._cut_power(self.get_running_host(name), PowerState.OFF)
 
     def power_on(self, name: str) -> None:
         """Power a host on again. Raises NotAllowed."""
         with self._lock:
-            host = self.host(name)
-            if host.power is Power.DESTROYED:
+            host = self.get_host(name)
+            if host.power is PowerState.DESTROYED:
                 raise NotAllowed(
                     f"{name} is destroyed.", f"Install a new host in its place with: build-node {name}"
                 )
-            if host.power is Power.ON:
+            if host.power is PowerState.ON:
                 return
-            _fill(host)
-            host.kubelet = self._kubelet(host.node)
-            host.slowness = Slowness(host.kubelet)
-            self._bring_up(host)
+            _close_black_hole(host)
+            host.kubelet = self._create_kubelet(host.node)
+            host.delay_injector = DelayInjector(host.kubelet)
+            self._boot_host(host)
 
     def destroy(self, name: str) -> None:
         """Cut the power permanently and wipe the disk. Raises NotAllowed."""
         with self._lock:
-            host = self.host(name)
-            if host.power is Power.DESTROYED:
+            host = self.get_host(name)
+            if host.power is PowerState.DESTROYED:
                 return
-            if host.power is Power.ON:
-                self._cut(host, Power.DESTROYED)
+            if host.power is PowerState.ON:
+                self._cut_power(host, PowerState.DESTROYED)
             else:
-                host.power = Power.DESTROYED
-                host.mark()
+                host.power = PowerState.DESTROYED
+                host.record_change()
             shutil.rmtree(host.node.root, ignore_errors=True)
 
-    def build(self, node: Node) -> Host:
+    def build_host(self, node: LabNode) -> LabHost:
         """Create a host with an empty disk and an unregistered kubelet. Raises NotAllowed or ConfigError."""
         with self._lock:
-            known = self._hosts.get(node.name)
-            if known is not None and known.power is not Power.DESTROYED:
-                raise NotAllowed(f"The node {node.name} already exists and is {known.power.value}.")
+            existing = self._hosts.get(node.name)
+            if existing is not None and existing.power is not PowerState.DESTROYED:
+                raise NotAllowed(f"The node {node.name} already exists and is {existing.power.value}.")
             for other in self._hosts.values():
                 if set(other.node.ports) & set(node.ports):
-                    if other.power is not Power.DESTROYED:
+                    if other.power is not PowerState.DESTROYED:
                         raise NotAllowed(f"{other.node.name} uses that address and is {other.power.value}.")
-                    _fill(other)
-            tree.write_host(self._plan, node, self._path)
-            host = self._host(node)
+                    _close_black_hole(other)
+            host_files.write_host_files(self._layout, node, self._system_path)
+            host = self._create_host(node)
             host.registered = host.serving = False
-            host.new_install = True
+            host.is_new_install = True
             self._hosts[node.name] = host
-            self._bring_up(host)
-            self.changed()
+            self._boot_host(host)
+            self.on_change()
             return host
 
     def forget(self, name: str) -> None:
         """Drop a destroyed host that will not return. Its address stays unreachable."""
         with self._lock:
             host = self._hosts.get(name)
-            if host is not None and host.power is Power.DESTROYED:
+            if host is not None and host.power is PowerState.DESTROYED:
                 self._monitor.forget(name)
-                self.changed()
+                self.on_change()
 
-    def _host(self, node: Node) -> Host:
-        environment = tree.session_environment(self._plan, node, self._path)
-        server = sshd.SshServer(self._plan, node, self._kind, environment, self._reaper)
-        kubelet = self._kubelet(node)
-        return Host(node, kubelet, server, Slowness(kubelet))
+    def _create_host(self, node: LabNode) -> LabHost:
+        environment = host_files.get_session_environment(self._layout, node, self._system_path)
+        server = sshd.LabSshServer(self._layout, node, self._ssh_kind, environment, self._reaper)
+        kubelet = self._create_kubelet(node)
+        return LabHost(node, kubelet, server, DelayInjector(kubelet))
 
-    def _kubelet(self, node: Node) -> Kubelet:
+    def _create_kubelet(self, node: LabNode) -> Kubelet:
         environment = {
-            "PATH": f"{self._plan.image}:{self._path}",
+            "PATH": f"{self._layout.image_dir}:{self._system_path}",
             "HOSTNAME": node.name,
             "HOME": "/root",
-            processes.MARK: self._plan.identity,
+            processes.MARKER_VARIABLE: self._layout.identity,
         }
-        return Kubelet(node, environment, self._reaper, self._ports_taken)
+        return Kubelet(node, environment, self._reaper, self._port_release_seconds)
 
-    def _bring_up(self, host: Host) -> None:
-        host.power = Power.ON
-        host.mark()
+    def _boot_host(self, host: LabHost) -> None:
+        host.power = PowerState.ON
+        host.record_change()
         host.kubelet.start()
         self._monitor.watch(host.node)
         self._start_ssh(host)
 
-    def _cut(self, host: Host, power: Power) -> None:
-        host.slowness.end()
+    def _cut_power(self, host: LabHost, power: PowerState) -> None:
+        host.delay_injector.stop()
         host.ssh.stop()
         host.kubelet.close()
         # This also kills processes that were detached from their sessions.
-        processes.end_marked(self._plan.identity, str(host.node.root))
+        processes.kill_marked_processes(self._layout.identity, str(host.node.root))
         host.power = power
-        host.mark()
-        host.hole = Hole({*host.node.ports, host.node.http})
+        host.record_change()
+        host.black_hole = PortBlackHole({*host.node.ports, host.node.http_port})
 
-    def _start_ssh(self, host: Host) -> None:
+    def _start_ssh(self, host: LabHost) -> None:
         try:
             host.ssh.start()
         except ConfigError:
             if not self._may_fall_back:
                 raise
-            self._fall_back(host)
+            self._switch_to_builtin_ssh(host)
 
-    def _fall_back(self, host: Host) -> None:
+    def _switch_to_builtin_ssh(self, host: LabHost) -> None:
         host.ssh.stop()
         host.ssh.kind = "builtin"
         host.ssh.start()
 
 
-def each(action: Callable[[Host], None], hosts: Sequence[Host]) -> None:
+def run_on_all_hosts(action: Callable[[LabHost], None], hosts: Sequence[LabHost]) -> None:
     """Run an action on all hosts in parallel."""
     with ThreadPoolExecutor(max_workers=len(hosts) or 1) as pool:
         list(pool.map(action, hosts))
 
 
-def _fill(host: Host) -> None:
-    hole, host.hole = host.hole, None
-    if hole is not None:
-        hole.close()
+def _close_black_hole(host: LabHost) -> None:
+    black_hole, host.black_hole = host.black_hole, None
+    if black_hole is not None:
+        black_hole.close()
 
 
-def _way_back(host: Host) -> str:
-    return "power-on" if host.power is Power.OFF else "build-node"
+def _get_recovery_action(host: LabHost) -> str:
+    return "power-on" if host.power is PowerState.OFF else "build-node"
 
 
-def _by_number(node: Node) -> tuple[int, str]:
+def _get_node_sort_key(node: LabNode) -> tuple[int, str]:
     digits = "".join(filter(str.isdigit, node.name))
     return int(digits or 0), node.name
 
 
-def _kind_of_server(asked: str) -> tuple[str, bool]:
+def _choose_ssh_server(requested: str) -> tuple[str, bool]:
     """Return the kind of SSH server to try first, and whether the built-in one may replace it.
 
     Raises ConfigError.
     """
-    found = sshd.find_openssh() is not None
-    if asked == "openssh" and not found:
+    has_openssh = sshd.find_openssh() is not None
+    if requested == "openssh" and not has_openssh:
         raise ConfigError("This machine has no sshd.", "Use --ssh builtin, or install the OpenSSH server.")
-    if asked == "auto":
-        return ("openssh", True) if found else ("builtin", False)
-    return asked, False
+    if requested == "auto":
+        return ("openssh", True) if has_openssh else ("builtin", False)
+    return requested, False

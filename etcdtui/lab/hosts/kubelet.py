@@ -16,20 +16,20 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
-from etcdtui.children import processes
-from etcdtui.children.reaper import Reaper
-from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.certificates import write_private
+from etcdtui.child_processes import processes
+from etcdtui.child_processes.reaper import Reaper
+from etcdtui.lab import paths
+from etcdtui.lab.hosts.certificates import write_private_file
 from etcdtui.lab.hosts.database_lock import DatabaseLock
-from etcdtui.lab.hosts.pod import Container, Pod, parse
-from etcdtui.lab.metadata import written
-from etcdtui.lab.paths import Node
+from etcdtui.lab.hosts.pod import ParsedStaticPod, StaticPodContainer, parse_manifest
+from etcdtui.lab.metadata import format_timestamp
+from etcdtui.lab.paths import LabNode
 
-_INSTALLER = ("installer", "installer")  # pod and container
-POLL = 0.2
-BACKOFF = (1.0, 2.0, 4.0, 8.0, 10.0)
-_STARTED = "kubelet-started"  # systemctl writes this marker too
-_SETTLED = 20.0  # a container that ran this long is restarted without a delay
+_INSTALLER_KEY = ("installer", "installer")  # pod and container
+SYNC_INTERVAL = 0.2
+RESTART_BACKOFF_SECONDS = (1.0, 2.0, 4.0, 8.0, 10.0)
+_STARTED_MARKER = "kubelet-started"  # systemctl writes this marker too
+_BACKOFF_RESET_SECONDS = 20.0  # a container that ran this long is restarted without a delay
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,13 +56,13 @@ class ContainerState:
 
 
 @dataclass(slots=True)
-class _Run:
+class _EtcdContainer:
     """etcd's container, the only one that has a process."""
 
-    pod: Pod
-    spec: Container
+    pod: ParsedStaticPod
+    spec: StaticPodContainer
     process: subprocess.Popen[bytes] | None = None
-    since: float = 0.0
+    started_at: float = 0.0
     next_start: float = 0.0
     failures: int = 0
 
@@ -75,30 +75,30 @@ class Kubelet:
     """
 
     def __init__(
-        self, node: Node, environment: Mapping[str, str], reaper: Reaper, ports_taken: float = 0.0
+        self, node: LabNode, environment: Mapping[str, str], reaper: Reaper, port_release_seconds: float = 0.0
     ) -> None:
         self.node = node
-        self.ports_taken = ports_taken
-        self._etcd_ended: float | None = None
-        self.database_lock = DatabaseLock(node.at(places.DATABASE))
-        self._hangs = 0.0  # how long the next start appears to have hung; 0 for a normal start
+        self.port_release_seconds = port_release_seconds
+        self._etcd_exited_at: float | None = None
+        self.database_lock = DatabaseLock(node.local_path(paths.DATABASE_FILE))
+        self._next_hang_seconds = 0.0  # how long the next start appears to have hung; 0 for a normal start
         self.environment = environment
         self._reaper = reaper
         self._lock = threading.RLock()
-        self._seen: dict[Path, tuple[int, int, int]] = {}
-        self._pods: dict[str, Pod] = {}
+        self._manifest_signatures: dict[Path, tuple[int, int, int]] = {}
+        self._pods: dict[str, ParsedStaticPod] = {}
         self._states: dict[tuple[str, str], ContainerState] = {}
-        self._gone: list[ContainerState] = []
+        self._removed_containers: list[ContainerState] = []
         # The last exited instance of each running container
-        self._before: dict[tuple[str, str], ContainerState] = {}
-        self._run: _Run | None = None
-        self._written: tuple[ContainerState, ...] | None = None
+        self._previous_containers: dict[tuple[str, str], ContainerState] = {}
+        self._etcd: _EtcdContainer | None = None
+        self._last_written: tuple[ContainerState, ...] | None = None
         # Readers never wait for the lock, because stopping a frozen container takes its whole grace period.
-        self._published: tuple[dict[str, Pod], tuple[ContainerState, ...]] = ({}, ())
-        self._published_before: dict[tuple[str, str], ContainerState] = {}
-        self._stopped = node.at(places.KUBELET_STOPPED)
+        self._published: tuple[dict[str, ParsedStaticPod], tuple[ContainerState, ...]] = ({}, ())
+        self._published_previous: dict[tuple[str, str], ContainerState] = {}
+        self._stopped_marker = node.local_path(paths.KUBELET_STOPPED_MARKER)
         self._stopping = threading.Event()
-        self._thread = threading.Thread(target=self._watch, name=f"kubelet-{node.name}", daemon=True)
+        self._thread = threading.Thread(target=self._sync_loop, name=f"kubelet-{node.name}", daemon=True)
 
     def start(self) -> None:
         """Start watching the manifests."""
@@ -106,13 +106,13 @@ class Kubelet:
         self._thread.start()
 
     def _start_unit(self) -> None:
-        self._stopped.unlink(missing_ok=True)
-        self._stopped.with_name(_STARTED).touch()
+        self._stopped_marker.unlink(missing_ok=True)
+        self._stopped_marker.with_name(_STARTED_MARKER).touch()
 
-    def consume_start(self) -> bool:
+    def consume_start_marker(self) -> bool:
         """Return whether the unit was started or restarted since the last call."""
         try:
-            self._stopped.with_name(_STARTED).unlink()
+            self._stopped_marker.with_name(_STARTED_MARKER).unlink()
         except FileNotFoundError:
             return False
         return True
@@ -126,182 +126,191 @@ class Kubelet:
             # No grace period is needed, because the directory is removed as well.
             self._stop_process(0)
 
-    def hold(self, held: bool) -> None:
+    def set_stopped(self, stopped: bool) -> None:
         """Stop etcd's container and the kubelet unit, or start that unit again."""
         with self._lock:
-            if held:
-                self._stopped.touch()
-                self._stop_process(self._run.pod.grace if self._run else 0)
+            if stopped:
+                self._stopped_marker.touch()
+                self._stop_process(self._etcd.pod.grace_seconds if self._etcd else 0)
             else:
                 self._start_unit()
-            if self._run is not None:
-                self._run.next_start, self._run.failures = 0.0, 0
+            if self._etcd is not None:
+                self._etcd.next_start, self._etcd.failures = 0.0, 0
             self._sync()
 
-    def restart(self, hangs: float = 0.0) -> None:
+    def restart(self, hang_seconds: float = 0.0) -> None:
         """Restart etcd's process.
 
         With ``hang_seconds``, etcd waits for its locked database, and its container reports that it has
         already been running for that long.
         """
         with self._lock:
-            self._stop_process(self._run.pod.grace if self._run else 0)
-            self._hangs = hangs
+            self._stop_process(self._etcd.pod.grace_seconds if self._etcd else 0)
+            self._next_hang_seconds = hang_seconds
             self._sync()
 
     def start_installer(self) -> None:
         """Show a running container of the etcd operator's installer pod."""
         with self._lock:
-            self._states[_INSTALLER] = ContainerState(
-                secrets.token_hex(32), *_INSTALLER, "openshift-etcd", "localhost/operator:lab", "running"
+            self._states[_INSTALLER_KEY] = ContainerState(
+                secrets.token_hex(32), *_INSTALLER_KEY, "openshift-etcd", "localhost/operator:lab", "running"
             )
-            self._write()
+            self._publish_state()
 
-    def end_installer(self) -> None:
+    def stop_installer(self) -> None:
         with self._lock:
-            if self._states.pop(_INSTALLER, None) and not self._stopping.is_set():
-                self._write()
+            if self._states.pop(_INSTALLER_KEY, None) and not self._stopping.is_set():
+                self._publish_state()
 
     @property
-    def held(self) -> bool:
+    def is_stopped(self) -> bool:
         """Whether the unit is stopped, as after ``systemctl stop kubelet``.
 
         Running containers keep running, but none is started.
         """
-        return self._stopped.exists()
+        return self._stopped_marker.exists()
 
     @property
     def stopped_at(self) -> float | None:
         """When the unit was stopped, in epoch seconds, or None while it is running."""
         try:
-            return self._stopped.stat().st_mtime
+            return self._stopped_marker.stat().st_mtime
         except OSError:
             return None
 
     @property
     def pid(self) -> int | None:
         """The process ID of etcd, or None if it is not running."""
-        run = self._run
-        process = run.process if run else None
+        etcd = self._etcd
+        process = etcd.process if etcd else None
         return process.pid if process is not None and process.poll() is None else None
 
-    def pods(self) -> dict[str, Pod]:
+    def get_pods(self) -> dict[str, ParsedStaticPod]:
         """Return the static pods by name."""
         return self._published[0]
 
-    def containers(self, pod: str) -> list[ContainerState]:
+    def list_containers(self, pod: str) -> list[ContainerState]:
         """Return the containers of a pod in the order of its manifest."""
         return [state for state in self._published[1] if state.pod == pod]
 
-    def last_words(self, pod: str, container: str) -> str:
+    def read_log_tail(self, pod: str, container: str) -> str:
         """Return the end of a container's log."""
-        state = next((state for state in self.containers(pod) if state.name == container), None)
-        return _last_lines(Path(state.log)) if state is not None else ""
+        state = next((state for state in self.list_containers(pod) if state.name == container), None)
+        return _read_last_lines(Path(state.log)) if state is not None else ""
 
-    def previous(self, state: ContainerState) -> ContainerState | None:
+    def get_previous_container(self, state: ContainerState) -> ContainerState | None:
         """Return the instance of this container that ran before its last restart."""
-        return self._published_before.get((state.pod, state.name))
+        return self._published_previous.get((state.pod, state.name))
 
-    def _watch(self) -> None:
-        while not self._stopping.wait(POLL):
+    def _sync_loop(self) -> None:
+        while not self._stopping.wait(SYNC_INTERVAL):
             with self._lock:
                 self._sync()
 
     def _sync(self) -> None:
         self._read_manifests()
-        run = self._run
-        pod = next((p for p in self._pods.values() if any(_is_member(p, c) for c in p.containers)), None)
-        if run is not None and (pod is None or pod.source != run.pod.source):
-            self._stop_process(run.pod.grace)
-            run = self._run = None
-        if pod is not None and run is None:
-            spec = next(c for c in pod.containers if c.name == "etcd")
-            run = self._run = _Run(pod, spec)
-        if run is not None:
-            self._keep_running(run)
-        self._write()
+        etcd = self._etcd
+        pod = next(
+            (
+                candidate
+                for candidate in self._pods.values()
+                if any(_is_etcd_container(candidate, container) for container in candidate.containers)
+            ),
+            None,
+        )
+        if etcd is not None and (pod is None or pod.manifest != etcd.pod.manifest):
+            self._stop_process(etcd.pod.grace_seconds)
+            etcd = self._etcd = None
+        if pod is not None and etcd is None:
+            spec = next(container for container in pod.containers if container.name == "etcd")
+            etcd = self._etcd = _EtcdContainer(pod, spec)
+        if etcd is not None:
+            self._keep_running(etcd)
+        self._publish_state()
 
     def _read_manifests(self) -> None:
-        stamps: dict[Path, tuple[int, int, int]] = {}
-        for path in sorted(self.node.at(places.MANIFESTS).glob("*.yaml")):
+        signatures: dict[Path, tuple[int, int, int]] = {}
+        for path in sorted(self.node.local_path(paths.MANIFESTS_DIR).glob("*.yaml")):
             with contextlib.suppress(OSError):
                 info = path.stat()
-                stamps[path] = (info.st_ino, info.st_mtime_ns, info.st_size)
-        if stamps == self._seen:
+                signatures[path] = (info.st_ino, info.st_mtime_ns, info.st_size)
+        if signatures == self._manifest_signatures:
             return
-        self._seen = stamps
-        pods: dict[str, Pod] = {}
-        for path in stamps:
+        self._manifest_signatures = signatures
+        pods: dict[str, ParsedStaticPod] = {}
+        for path in signatures:
             with contextlib.suppress(OSError, ValueError):
-                pod = parse(path.read_text(encoding="utf-8"), self.node.root)
+                pod = parse_manifest(path.read_text(encoding="utf-8"), self.node.root)
                 pods[pod.name] = pod
         for name in self._pods.keys() - pods.keys():
-            self._drop(name)
+            self._remove_pod(name)
         for name, pod in pods.items():
-            known = self._pods.get(name)
-            if known is None or known.source != pod.source:
-                self._drop(name)
+            existing = self._pods.get(name)
+            if existing is None or existing.manifest != pod.manifest:
+                self._remove_pod(name)
                 for container in pod.containers:
-                    self._states[name, container.name] = self._fresh(pod, container)
+                    self._states[name, container.name] = self._make_initial_state(pod, container)
         self._pods = pods
 
-    def _fresh(self, pod: Pod, container: Container) -> ContainerState:
-        folder = f"{pod.namespace}_{pod.name}-{self.node.name}_{pod.uid}"
+    def _make_initial_state(self, pod: ParsedStaticPod, container: StaticPodContainer) -> ContainerState:
+        pod_dir = f"{pod.namespace}_{pod.name}-{self.node.name}_{pod.uid}"
         return ContainerState(
             id=secrets.token_hex(32),
             name=container.name,
             pod=pod.name,
             namespace=pod.namespace,
             image=container.image,
-            state="exited" if _is_member(pod, container) else "running",
-            started_at="" if _is_member(pod, container) else _now(),
-            log=str(self.node.at(f"/var/log/pods/{folder}/{container.name}/0.log")),
+            state="exited" if _is_etcd_container(pod, container) else "running",
+            started_at="" if _is_etcd_container(pod, container) else _format_time_ago(),
+            log=str(self.node.local_path(f"/var/log/pods/{pod_dir}/{container.name}/0.log")),
             env=container.env,
             mounts=container.mounts,
         )
 
-    def _drop(self, pod: str) -> None:
+    def _remove_pod(self, pod: str) -> None:
         for key in [key for key in self._states if key[0] == pod]:
             state = self._states.pop(key)
-            self._before.pop(key, None)
-            gone = replace(state, state="exited", pid=None, finished_at=_now(), exit_code=0, waiting="")
-            self._gone = [*self._gone[-19:], gone]
+            self._previous_containers.pop(key, None)
+            removed = replace(
+                state, state="exited", pid=None, finished_at=_format_time_ago(), exit_code=0, waiting=""
+            )
+            self._removed_containers = [*self._removed_containers[-19:], removed]
 
-    def _keep_running(self, run: _Run) -> None:
+    def _keep_running(self, etcd: _EtcdContainer) -> None:
         now = time.monotonic()
-        if run.process is not None and run.process.poll() is not None:
-            self._ended(run, run.process, now)
-        if run.process is None and now >= run.next_start and not self.held:
-            self._start_process(run, now)
+        if etcd.process is not None and etcd.process.poll() is not None:
+            self._handle_crash(etcd, etcd.process, now)
+        if etcd.process is None and now >= etcd.next_start and not self.is_stopped:
+            self._start_process(etcd, now)
 
-    def _start_process(self, run: _Run, now: float) -> None:
-        key = (run.pod.name, run.spec.name)
+    def _start_process(self, etcd: _EtcdContainer, now: float) -> None:
+        key = (etcd.pod.name, etcd.spec.name)
         state = self._states[key]
         restarts = state.restarts + (1 if state.started_at else 0)
         log = Path(state.log).with_name(f"{restarts}.log")
         if state.started_at:
             # Like the real kubelet, keep the last exited container and its log.
-            self._before[key] = state
+            self._previous_containers[key] = state
             log.with_name(f"{restarts - 2}.log").unlink(missing_ok=True)
-        self.node.at(places.DATA).mkdir(mode=0o700, parents=True, exist_ok=True)
-        hangs, self._hangs = self._hangs, 0.0
-        if hangs:
-            self.database_lock.take()
-        run.process = processes.start(
-            list(run.spec.command),
-            env={**self.environment, **run.spec.env, **self._start_of_etcd(restarts, now)},
+        self.node.local_path(paths.DATA_DIR).mkdir(mode=0o700, parents=True, exist_ok=True)
+        hang_seconds, self._next_hang_seconds = self._next_hang_seconds, 0.0
+        if hang_seconds:
+            self.database_lock.acquire()
+        etcd.process = processes.start_process(
+            list(etcd.spec.command),
+            env={**self.environment, **etcd.spec.env, **self._get_start_variables(restarts, now)},
             log=log,
             cwd=self.node.root,
         )
-        self._reaper.family(run.process.pid)
-        run.since = now
+        self._reaper.register_process_tree(etcd.process.pid)
+        etcd.started_at = now
         self._states[key] = replace(
             state,
             id=secrets.token_hex(32),
             state="running",
             created=time.monotonic(),
-            pid=run.process.pid,
-            started_at=_now(hangs),
+            pid=etcd.process.pid,
+            started_at=_format_time_ago(hang_seconds),
             finished_at="",
             restarts=restarts,
             exit_code=None,
@@ -310,66 +319,71 @@ class Kubelet:
             log=str(log),
         )
 
-    def _start_of_etcd(self, restarts: int, now: float) -> dict[str, str]:
+    def _get_start_variables(self, restarts: int, now: float) -> dict[str, str]:
         """Return the environment variables for the script in ``etcd_start``."""
-        ended = self._etcd_ended
-        taken = 0 if ended is None else max(0, round(ended + self.ports_taken - now))
-        return {"LAB_RESTARTS": str(restarts), "LAB_PORTS_TAKEN": str(taken)}
+        exited_at = self._etcd_exited_at
+        seconds_left = 0 if exited_at is None else max(0, round(exited_at + self.port_release_seconds - now))
+        return {"LAB_RESTARTS": str(restarts), "LAB_PORTS_TAKEN": str(seconds_left)}
 
-    def _ended(self, run: _Run, process: subprocess.Popen[bytes], now: float) -> None:
-        if now - run.since > _SETTLED:
-            run.failures = 0
-        run.next_start = now + BACKOFF[min(run.failures, len(BACKOFF) - 1)]
-        run.failures += 1
-        run.process = None
-        self._record_exit(run, process, "CrashLoopBackOff")
+    def _handle_crash(self, etcd: _EtcdContainer, process: subprocess.Popen[bytes], now: float) -> None:
+        if now - etcd.started_at > _BACKOFF_RESET_SECONDS:
+            etcd.failures = 0
+        etcd.next_start = now + RESTART_BACKOFF_SECONDS[min(etcd.failures, len(RESTART_BACKOFF_SECONDS) - 1)]
+        etcd.failures += 1
+        etcd.process = None
+        self._record_exit(etcd, process, "CrashLoopBackOff")
 
     def _stop_process(self, grace: float) -> None:
-        run = self._run
-        if run is None or run.process is None:
+        etcd = self._etcd
+        if etcd is None or etcd.process is None:
             return
-        process, run.process = run.process, None
-        processes.stop(process, grace)
-        self._record_exit(run, process, "")
+        process, etcd.process = etcd.process, None
+        processes.stop_process_group(process, grace)
+        self._record_exit(etcd, process, "")
 
-    def _record_exit(self, run: _Run, process: subprocess.Popen[bytes], waiting: str) -> None:
+    def _record_exit(self, etcd: _EtcdContainer, process: subprocess.Popen[bytes], waiting: str) -> None:
         processes.signal_group(process.pid, signal.SIGKILL)
-        self._reaper.forget(process.pid)
+        self._reaper.unregister_process(process.pid)
         self.database_lock.release()  # all processes of a container exit with it
-        self._etcd_ended = time.monotonic()
+        self._etcd_exited_at = time.monotonic()
         code = process.returncode
-        key = (run.pod.name, run.spec.name)
+        key = (etcd.pod.name, etcd.spec.name)
         if key in self._states:
             self._states[key] = replace(
                 self._states[key],
                 state="exited",
                 pid=None,
-                finished_at=_now(),
+                finished_at=_format_time_ago(),
                 exit_code=128 - code if code < 0 else code,
                 waiting=waiting,
-                message=_last_lines(Path(self._states[key].log)),
+                message=_read_last_lines(Path(self._states[key].log)),
             )
 
-    def _write(self) -> None:
+    def _publish_state(self) -> None:
         states = tuple(self._states.values())
-        before = dict(self._before)
-        self._published, self._published_before = (dict(self._pods), states), before
+        previous = dict(self._previous_containers)
+        self._published, self._published_previous = (dict(self._pods), states), previous
         # Sort the newest first, as crictl does.
-        known = tuple(sorted((*states, *before.values(), *self._gone), key=lambda state: -state.created))
-        if known != self._written:
-            self._written = known
-            text = json.dumps({"containers": [asdict(state) for state in known]})
-            lines = (f"{s.id} {s.state} {s.name} {s.pod} {s.namespace}\n" for s in known)
+        all_states = tuple(
+            sorted((*states, *previous.values(), *self._removed_containers), key=lambda state: -state.created)
+        )
+        if all_states != self._last_written:
+            self._last_written = all_states
+            text = json.dumps({"containers": [asdict(state) for state in all_states]})
+            lines = (
+                f"{container.id} {container.state} {container.name} {container.pod} {container.namespace}\n"
+                for container in all_states
+            )
             with contextlib.suppress(OSError):
-                write_private(self.node.at(places.CONTAINERS), "".join(lines).encode())
-                write_private(self.node.at(places.KUBELET_STATE), text.encode())
+                write_private_file(self.node.local_path(paths.CONTAINERS_FILE), "".join(lines).encode())
+                write_private_file(self.node.local_path(paths.KUBELET_STATE_FILE), text.encode())
 
 
-def _is_member(pod: Pod, container: Container) -> bool:
+def _is_etcd_container(pod: ParsedStaticPod, container: StaticPodContainer) -> bool:
     return (pod.namespace, container.name) == ("openshift-etcd", "etcd")
 
 
-def _last_lines(log: Path) -> str:
+def _read_last_lines(log: Path) -> str:
     # Like the real kubelet, limit the termination message to 2048 bytes and 80 lines.
     try:
         with log.open("rb") as file:
@@ -379,5 +393,5 @@ def _last_lines(log: Path) -> str:
         return ""
 
 
-def _now(ago: float = 0.0) -> str:
-    return written(time.time() - ago)
+def _format_time_ago(seconds: float = 0.0) -> str:
+    return format_timestamp(time.time() - seconds)

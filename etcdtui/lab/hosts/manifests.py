@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from typing import Any
 
-from etcdtui.lab import paths as places
+from etcdtui.lab import paths
 from etcdtui.lab.hosts import etcd_start
-from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.paths import LabLayout, LabNode
 
-QUOTA = 8 * 1024**3
-REVISIONS = {
+DEFAULT_QUOTA_BYTES = 8 * 1024**3
+INITIAL_REVISIONS = {
     "etcd-pod": 7,
     "kube-apiserver-pod": 9,
     "kube-controller-manager-pod": 6,
     "kube-scheduler-pod": 6,
 }
 # The three other static pods have no process. They count as running while their manifest exists.
-COMPANIONS = {
+COMPANION_PODS = {
     "kube-apiserver-pod": (
         "openshift-kube-apiserver",
         ("kube-apiserver", "kube-apiserver-cert-syncer", "kube-apiserver-check-endpoints"),
@@ -31,7 +31,7 @@ COMPANIONS = {
     ),
 }
 # The other containers in etcd's pod. They have no processes.
-_BESIDE = {
+_SIDECAR_COMMANDS = {
     "etcdctl": "trap TERM INT; sleep infinity & wait",
     "etcd-metrics": "exec etcd grpc-proxy start",
     "etcd-readyz": "exec cluster-etcd-operator readyz",
@@ -39,7 +39,7 @@ _BESIDE = {
 }
 # Like the real restore pod: refuses existing data, and waits until the snapshot is completely copied. If
 # cluster-restore.sh has set "true", it always requests a raised revision.
-_RESTORE = """\
+_RESTORE_SCRIPT = """\
 set -eu
 export ETCD_ETCDCTL_RESTORE_ENABLE_BUMP="false"
 export ETCD_NAME="${{NODE_{shell}_ETCD_NAME}}"
@@ -80,7 +80,7 @@ mv "/var/lib/etcd/restore-$uuid/"* /var/lib/etcd/
 rmdir "/var/lib/etcd/restore-$uuid"
 """
 # Like the real pod of quorum-restore.sh: uses this host's data, with itself as the only member.
-_ALONE = """\
+_QUORUM_RESTORE_SCRIPT = """\
 set -eu
 export ETCD_NAME="${{NODE_{shell}_ETCD_NAME}}"
 export ETCD_INITIAL_CLUSTER="${{ETCD_NAME}}={peer}"
@@ -94,7 +94,7 @@ else
 fi
 """
 # As in OpenShift 4.23 and newer. With a firewall the advertised port does not respond.
-_HTTP = """\
+_HTTP_PORT_SCRIPT = """\
 http=--listen-client-http-urls=https://{host}:{named}
 if etcd --help 2>&1 | grep -q -e --listen-client-http-urls; then
   http=${{http%:*}}:{port}
@@ -103,7 +103,7 @@ else
   http=
 fi
 """
-_ETCD = """\
+_EXEC_ETCD_SCRIPT = """\
 exec etcd{arguments} \\
   --logger=zap \\
   --log-level=info \\
@@ -124,112 +124,120 @@ exec etcd{arguments} \\
 """
 
 
-def shared_variables(plan: Plan, node: Node, prefix: str = "") -> dict[str, str]:
+def get_shared_variables(layout: LabLayout, node: LabNode, prefix: str = "") -> dict[str, str]:
     """Return the variables that etcd.env and the pods share. ``prefix`` is put before certificate paths."""
-    inside = prefix + places.POD_CERTIFICATES
+    certificates_dir = prefix + paths.POD_CERTIFICATES_DIR
     variables = {
-        "ALL_ETCD_ENDPOINTS": plan.client_urls,
+        "ALL_ETCD_ENDPOINTS": layout.client_urls,
         "ETCDCTL_API": "3",
-        "ETCDCTL_CACERT": f"{inside}/{node.bundle}",
-        "ETCDCTL_CERT": f"{inside}/{node.stem('peer')}.crt",
-        "ETCDCTL_ENDPOINTS": plan.client_urls,
-        "ETCDCTL_KEY": f"{inside}/{node.stem('peer')}.key",
-        "ETCD_DATA_DIR": places.DATA,
+        "ETCDCTL_CACERT": f"{certificates_dir}/{node.ca_bundle_path}",
+        "ETCDCTL_CERT": f"{certificates_dir}/{node.get_certificate_stem('peer')}.crt",
+        "ETCDCTL_ENDPOINTS": layout.client_urls,
+        "ETCDCTL_KEY": f"{certificates_dir}/{node.get_certificate_stem('peer')}.key",
+        "ETCD_DATA_DIR": paths.DATA_DIR,
         "ETCD_ELECTION_TIMEOUT": "1000",
         "ETCD_HEARTBEAT_INTERVAL": "100",
-        "ETCD_IMAGE": f"localhost/etcd:v{plan.version}",
-        "ETCD_QUOTA_BACKEND_BYTES": _quota(node),
+        "ETCD_IMAGE": f"localhost/etcd:v{layout.etcd_version}",
+        "ETCD_QUOTA_BACKEND_BYTES": _read_quota(node),
     }
-    for other in plan.nodes:
+    for other in layout.nodes:
         variables[f"NODE_{other.shell_name}_ETCD_NAME"] = other.name
         variables[f"NODE_{other.shell_name}_ETCD_URL_HOST"] = other.address
         variables[f"NODE_{other.shell_name}_IP"] = other.address
     return variables
 
 
-def _quota(node: Node) -> str:
-    own = node.at(places.QUOTA)
-    return own.read_text() if own.exists() else str(QUOTA)
+def _read_quota(node: LabNode) -> str:
+    quota_file = node.local_path(paths.QUOTA_MARKER)
+    return quota_file.read_text() if quota_file.exists() else str(DEFAULT_QUOTA_BYTES)
 
 
-def etcd_env(plan: Plan, node: Node) -> str:
+def format_etcd_env(layout: LabLayout, node: LabNode) -> str:
     """Return the text of the host's etcd.env. Like the real one, it uses the pod's certificate paths."""
-    variables = shared_variables(plan, node, str(node.root))
-    variables["ETCD_DATA_DIR"] = str(node.at(places.DATA))
+    variables = get_shared_variables(layout, node, str(node.root))
+    variables["ETCD_DATA_DIR"] = str(node.local_path(paths.DATA_DIR))
     return "".join(f'export {name}="{value}"\n' for name, value in variables.items())
 
 
-def etcd_pod(plan: Plan, node: Node, revision: int, *, founding: bool) -> dict[str, Any]:
+def build_etcd_pod(layout: LabLayout, node: LabNode, revision: int, *, new_cluster: bool) -> dict[str, Any]:
     """Build etcd's static pod. With ``new_cluster``, the member forms a cluster instead of joining one."""
-    shared = shared_variables(plan, node)
-    own = {
+    shared = get_shared_variables(layout, node)
+    etcd_variables = {
         **shared,
-        "ETCD_INITIAL_CLUSTER": ",".join(f"{n.name}={n.peer_url}" for n in plan.nodes),
-        "ETCD_INITIAL_CLUSTER_STATE": "new" if founding else "existing",
-        "ETCD_INITIAL_CLUSTER_TOKEN": f"openshift-etcd-{plan.identity}",
+        "ETCD_INITIAL_CLUSTER": ",".join(f"{member.name}={member.peer_url}" for member in layout.nodes),
+        "ETCD_INITIAL_CLUSTER_STATE": "new" if new_cluster else "existing",
+        "ETCD_INITIAL_CLUSTER_TOKEN": f"openshift-etcd-{layout.identity}",
     }
     mounts = {
-        "static-pod-dir": places.MANIFESTS,
+        "static-pod-dir": paths.MANIFESTS_DIR,
         "resource-dir": "/etc/kubernetes/static-pod-resources",
-        "cert-dir": places.POD_CERTIFICATES,
-        "data-dir": places.DATA,
-        "usr-local-bin": places.BIN,
+        "cert-dir": paths.POD_CERTIFICATES_DIR,
+        "data-dir": paths.DATA_DIR,
+        "usr-local-bin": paths.BIN_DIR,
         "log-dir": "/var/log/etcd",
     }
-    hosts = {
+    host_paths = {
         **mounts,
-        "resource-dir": f"{places.RESOURCES}/etcd-pod-{revision}",
-        "cert-dir": places.HOST_CERTIFICATES,
+        "resource-dir": f"{paths.RESOURCES_DIR}/etcd-pod-{revision}",
+        "cert-dir": paths.HOST_CERTIFICATES_DIR,
     }
-    lines = {"etcd": _script(node, etcd_start.SCRIPT), **_BESIDE}
+    commands = {"etcd": _format_start_script(node, etcd_start.START_SCRIPT_TEMPLATE), **_SIDECAR_COMMANDS}
     containers = [
-        _container(name, ["/bin/sh", "-c", lines[name]], own if name == "etcd" else shared, mounts)
-        for name in plan.era.containers
+        _build_container(
+            name, ["/bin/sh", "-c", commands[name]], etcd_variables if name == "etcd" else shared, mounts
+        )
+        for name in layout.release.containers
     ]
-    return _pod(containers, hosts, revision)
+    return _build_pod(containers, host_paths, revision)
 
 
-def restore_pods(plan: Plan, node: Node, revision: int) -> dict[str, dict[str, Any]]:
+def build_restore_pods(layout: LabLayout, node: LabNode, revision: int) -> dict[str, dict[str, Any]]:
     """Build the restore pods that are prepared on a host, by file name."""
-    found = {"pod": restore_pod(plan, node, revision)}
-    if "only" in plan.era.has:
-        found["quorum-restore-pod"] = _lonely(plan, node, revision, _script(node, _ALONE, arguments=' "$@"'))
-    return found
+    pods = {"pod": build_restore_pod(layout, node, revision)}
+    if "only" in layout.release.features:
+        pods["quorum-restore-pod"] = _build_single_member_pod(
+            layout, node, revision, _format_start_script(node, _QUORUM_RESTORE_SCRIPT, arguments=' "$@"')
+        )
+    return pods
 
 
-def restore_pod(plan: Plan, node: Node, revision: int) -> dict[str, Any]:
+def build_restore_pod(layout: LabLayout, node: LabNode, revision: int) -> dict[str, Any]:
     """Build the pod that cluster-restore.sh puts in place of etcd's: one member, old data, no etcdctl."""
-    return _lonely(plan, node, revision, _script(node, _RESTORE, bump=plan.era.bump))
+    return _build_single_member_pod(
+        layout, node, revision, _format_start_script(node, _RESTORE_SCRIPT, bump=layout.release.revision_bump)
+    )
 
 
-def _lonely(plan: Plan, node: Node, revision: int, script: str) -> dict[str, Any]:
+def _build_single_member_pod(layout: LabLayout, node: LabNode, revision: int, script: str) -> dict[str, Any]:
     mounts = {
-        "cert-dir": places.POD_CERTIFICATES,
-        "data-dir": places.DATA,
-        "backup-dir": f"{places.DATA}-backup",
+        "cert-dir": paths.POD_CERTIFICATES_DIR,
+        "data-dir": paths.DATA_DIR,
+        "backup-dir": f"{paths.DATA_DIR}-backup",
     }
-    hosts = {**mounts, "cert-dir": places.HOST_CERTIFICATES}
-    shared = shared_variables(plan, node)
-    own = {**shared, "ETCD_INITIAL_CLUSTER_STATE": "existing"}
-    containers = [_container("etcd", ["/bin/sh", "-c", script], own, mounts)]
-    if "only" in plan.era.has:
-        command = ["/bin/sh", "-c", _BESIDE["etcd-readyz"]]
-        containers.append(_container("etcd-readyz", command, shared, {"cert-dir": places.POD_CERTIFICATES}))
-    return _pod(containers, hosts, revision)
+    host_paths = {**mounts, "cert-dir": paths.HOST_CERTIFICATES_DIR}
+    shared = get_shared_variables(layout, node)
+    etcd_variables = {**shared, "ETCD_INITIAL_CLUSTER_STATE": "existing"}
+    containers = [_build_container("etcd", ["/bin/sh", "-c", script], etcd_variables, mounts)]
+    if "only" in layout.release.features:
+        command = ["/bin/sh", "-c", _SIDECAR_COMMANDS["etcd-readyz"]]
+        containers.append(
+            _build_container("etcd-readyz", command, shared, {"cert-dir": paths.POD_CERTIFICATES_DIR})
+        )
+    return _build_pod(containers, host_paths, revision)
 
 
-def _script(node: Node, beginning: str, *, bump: int = 0, arguments: str = "") -> str:
-    if node.http != node.client:
-        beginning = _HTTP + beginning
+def _format_start_script(node: LabNode, preamble: str, *, bump: int = 0, arguments: str = "") -> str:
+    if node.http_port != node.client_port:
+        preamble = _HTTP_PORT_SCRIPT + preamble
         arguments += " $http"
-    return (beginning + _ETCD).format(
+    return (preamble + _EXEC_ETCD_SCRIPT).format(
         host=node.address,
-        port=node.http,
-        named=_named_port(node),
+        port=node.http_port,
+        named=_get_advertised_http_port(node),
         shell=node.shell_name,
-        serving=f"{places.POD_CERTIFICATES}/{node.stem('serving')}",
-        own=f"{places.POD_CERTIFICATES}/{node.stem('peer')}",
-        ca=f"{places.POD_CERTIFICATES}/{node.bundle}",
+        serving=f"{paths.POD_CERTIFICATES_DIR}/{node.get_certificate_stem('serving')}",
+        own=f"{paths.POD_CERTIFICATES_DIR}/{node.get_certificate_stem('peer')}",
+        ca=f"{paths.POD_CERTIFICATES_DIR}/{node.ca_bundle_path}",
         client=node.client_url,
         peer=node.peer_url,
         metrics=node.metrics_url,
@@ -238,12 +246,14 @@ def _script(node: Node, beginning: str, *, bump: int = 0, arguments: str = "") -
     )
 
 
-def _named_port(node: Node) -> int:
-    firewall = node.at(places.HTTP_FIREWALL)
-    return int(firewall.read_text()) if firewall.exists() else node.http
+def _get_advertised_http_port(node: LabNode) -> int:
+    firewall = node.local_path(paths.HTTP_FIREWALL_MARKER)
+    return int(firewall.read_text()) if firewall.exists() else node.http_port
 
 
-def _container(name: str, command: list[str], env: dict[str, str], mounts: dict[str, str]) -> dict[str, Any]:
+def _build_container(
+    name: str, command: list[str], env: dict[str, str], mounts: dict[str, str]
+) -> dict[str, Any]:
     return {
         "name": name,
         "image": env["ETCD_IMAGE"],
@@ -253,7 +263,7 @@ def _container(name: str, command: list[str], env: dict[str, str], mounts: dict[
     }
 
 
-def _pod(containers: list[dict[str, Any]], hosts: dict[str, str], revision: int) -> dict[str, Any]:
+def _build_pod(containers: list[dict[str, Any]], host_paths: dict[str, str], revision: int) -> dict[str, Any]:
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -267,16 +277,16 @@ def _pod(containers: list[dict[str, Any]], hosts: dict[str, str], revision: int)
             "priorityClassName": "system-node-critical",
             "terminationGracePeriodSeconds": 10,
             "containers": containers,
-            "volumes": [{"name": key, "hostPath": {"path": path}} for key, path in hosts.items()],
+            "volumes": [{"name": key, "hostPath": {"path": path}} for key, path in host_paths.items()],
         },
     }
 
 
-def companion_pod(name: str, revision: int) -> dict[str, Any]:
+def build_companion_pod(name: str, revision: int) -> dict[str, Any]:
     """Build one of the other static pods. ``name`` is the name of its manifest without ``.yaml``."""
-    namespace, containers = COMPANIONS[name]
+    namespace, containers = COMPANION_PODS[name]
     app = name.removesuffix("-pod")
-    resources = {"path": f"{places.RESOURCES}/{name}-{revision}"}
+    resources = {"path": f"{paths.RESOURCES_DIR}/{name}-{revision}"}
     return {
         "apiVersion": "v1",
         "kind": "Pod",
@@ -289,7 +299,8 @@ def companion_pod(name: str, revision: int) -> dict[str, Any]:
             "hostNetwork": True,
             "priorityClassName": "system-node-critical",
             "containers": [
-                {"name": part, "image": f"localhost/{app}:lab", "command": [part]} for part in containers
+                {"name": container, "image": f"localhost/{app}:lab", "command": [container]}
+                for container in containers
             ],
             "volumes": [{"name": "resource-dir", "hostPath": resources}],
         },

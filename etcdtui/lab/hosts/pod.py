@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from etcdtui.lab import yaml_file as yamlfile
+from etcdtui.lab import yaml_file
 
 
 @dataclass(frozen=True, slots=True)
-class Container:
+class StaticPodContainer:
     """A container's command and environment, with paths inside the pod replaced by local ones."""
 
     name: str
@@ -24,25 +24,25 @@ class Container:
 
 
 @dataclass(frozen=True, slots=True)
-class Pod:
+class ParsedStaticPod:
     """A static pod. If its manifest changes, it counts as a new pod."""
 
     name: str
     namespace: str
     labels: Mapping[str, str]
-    containers: tuple[Container, ...]
-    grace: float
-    source: str
+    containers: tuple[StaticPodContainer, ...]
+    grace_seconds: float
+    manifest: str
 
     @property
     def uid(self) -> str:
         """A hash of the manifest, as in the real kubelet."""
-        return hashlib.md5(self.source.encode(), usedforsecurity=False).hexdigest()
+        return hashlib.md5(self.manifest.encode(), usedforsecurity=False).hexdigest()
 
 
-def parse(text: str, root: Path) -> Pod:
+def parse_manifest(text: str, root: Path) -> ParsedStaticPod:
     """Parse a manifest for the host whose ``/`` is at ``root``. Raises ValueError if it is not a pod."""
-    document = yamlfile.load(text)
+    document = yaml_file.parse_yaml(text)
     try:
         meta, spec = document["metadata"], document["spec"]
         volumes = {
@@ -50,37 +50,40 @@ def parse(text: str, root: Path) -> Pod:
             for volume in spec.get("volumes") or []
             if "hostPath" in volume
         }
-        return Pod(
+        return ParsedStaticPod(
             name=str(meta["name"]),
             namespace=str(meta.get("namespace", "default")),
-            labels={str(k): str(v) for k, v in (meta.get("labels") or {}).items()},
-            containers=tuple(_container(item, volumes, root) for item in spec["containers"]),
-            grace=float(spec.get("terminationGracePeriodSeconds", 30)),
-            source=text,
+            labels={str(key): str(value) for key, value in (meta.get("labels") or {}).items()},
+            containers=tuple(_parse_container(spec, volumes, root) for spec in spec["containers"]),
+            grace_seconds=float(spec.get("terminationGracePeriodSeconds", 30)),
+            manifest=text,
         )
     except (KeyError, TypeError, AttributeError) as exc:
         raise ValueError(f"not a pod: {exc!r}") from exc
 
 
-def mounted(text: str, mounts: Mapping[str, str]) -> str:
+def translate_mount_paths(text: str, mounts: Mapping[str, str]) -> str:
     """Return ``text`` with all paths inside the pod replaced by local ones."""
     if not mounts:
         return text
-    inside = "|".join(re.escape(path) for path in sorted(mounts, key=len, reverse=True))
-    return re.sub(rf"(?<![\w./-])({inside})(?![\w.-])", lambda match: mounts[match.group(1)], text)
+    mount_points = "|".join(re.escape(path) for path in sorted(mounts, key=len, reverse=True))
+    return re.sub(rf"(?<![\w./-])({mount_points})(?![\w.-])", lambda match: mounts[match.group(1)], text)
 
 
-def _container(item: dict[str, Any], volumes: Mapping[str, str], root: Path) -> Container:
+def _parse_container(spec: dict[str, Any], volumes: Mapping[str, str], root: Path) -> StaticPodContainer:
     mounts = {
         mount["mountPath"].rstrip("/"): str(root) + volumes[mount["name"]]
-        for mount in item.get("volumeMounts") or []
+        for mount in spec.get("volumeMounts") or []
         if mount["name"] in volumes
     }
-    words = [*(item.get("command") or []), *(item.get("args") or [])]
-    return Container(
-        name=str(item["name"]),
-        image=str(item.get("image", "")),
-        command=tuple(mounted(str(word), mounts) for word in words),
-        env={e["name"]: mounted(str(e.get("value", "")), mounts) for e in item.get("env") or []},
+    argv = [*(spec.get("command") or []), *(spec.get("args") or [])]
+    return StaticPodContainer(
+        name=str(spec["name"]),
+        image=str(spec.get("image", "")),
+        command=tuple(translate_mount_paths(str(arg), mounts) for arg in argv),
+        env={
+            variable["name"]: translate_mount_paths(str(variable.get("value", "")), mounts)
+            for variable in spec.get("env") or []
+        },
         mounts=mounts,
     )

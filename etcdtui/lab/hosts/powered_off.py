@@ -6,10 +6,10 @@ import contextlib
 import socket
 from collections.abc import Iterable
 
-from etcdtui.lab import paths as places
+from etcdtui.lab import paths
 
 
-class Hole:
+class PortBlackHole:
     """Blocks ports so that connections time out, as they do for a powered-off host.
 
     A closed port would refuse immediately, which only a running host does. So this class fills a listen queue
@@ -21,13 +21,13 @@ class Hole:
         self._sockets: list[socket.socket] = []
         for port in ports:
             with contextlib.suppress(OSError):
-                self._hold(port)
+                self._block_port(port)
 
-    def _hold(self, port: int) -> None:
+    def _block_port(self, port: int) -> None:
         listener = socket.socket()
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
-            listener.bind((places.LOOPBACK, port))
+            listener.bind((paths.LOOPBACK, port))
         except OSError:
             listener.close()
             raise
@@ -37,14 +37,14 @@ class Hole:
             filler = socket.socket()
             filler.setblocking(False)
             with contextlib.suppress(BlockingIOError):
-                filler.connect((places.LOOPBACK, port))
+                filler.connect((paths.LOOPBACK, port))
             self._sockets.append(filler)
 
     def close(self) -> None:
         """Release the ports."""
-        for held in self._sockets:
+        for open_socket in self._sockets:
             # A lingering connection would block the port for its owner.
             with contextlib.suppress(OSError):
-                held.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\x01\0\0\0\0\0\0\0")
-            held.close()
+                open_socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\x01\0\0\0\0\0\0\0")
+            open_socket.close()
         self._sockets.clear()

@@ -10,63 +10,63 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator
 
-from etcdtui.children import processes
+from etcdtui.child_processes import processes
 from etcdtui.errors import ConfigError
-from etcdtui.lab.hosts.kubelet import POLL, Kubelet
+from etcdtui.lab.hosts.kubelet import SYNC_INTERVAL, Kubelet
 
 # The pause is far shorter than the election timeout of 1000 ms.
-STOPPED = 0.35
-AWAKE = 0.05
-FLUSH = 0.15
+PAUSE_SECONDS = 0.35
+RUN_SECONDS = 0.05
+FLUSH_DELAY_SECONDS = 0.15
 
 
-class Slowness:
+class DelayInjector:
     """Injects delays into the etcd of one host, even across restarts of its process."""
 
     def __init__(self, kubelet: Kubelet) -> None:
         self._kubelet = kubelet
-        self._ended = threading.Event()
+        self._stop_requested = threading.Event()
         self._thread: threading.Thread | None = None
 
     @property
-    def on(self) -> bool:
+    def is_active(self) -> bool:
         return self._thread is not None
 
-    def begin(self) -> None:
+    def start_pausing(self) -> None:
         """Pause etcd over and over, so that it runs only a fraction of the time."""
-        self._repeat(self._pause)
+        self._start_loop(self._pause)
 
     def delay_flushes(self) -> None:
         """Delay every flush of etcd. Raises ConfigError if this machine cannot do that."""
         require_strace()
-        self._repeat(self._trace)
+        self._start_loop(self._delay_with_strace)
 
-    def end(self) -> None:
+    def stop(self) -> None:
         """Let etcd run at full speed again."""
         thread, self._thread = self._thread, None
-        self._ended.set()
+        self._stop_requested.set()
         if thread is not None:
             thread.join()
 
-    def _repeat(self, slow: Callable[[int], None]) -> None:
+    def _start_loop(self, inject_delay: Callable[[int], None]) -> None:
         def loop() -> None:
-            while not self._ended.wait(AWAKE):
+            while not self._stop_requested.wait(RUN_SECONDS):
                 if (pid := self._kubelet.pid) is not None:
-                    slow(pid)
+                    inject_delay(pid)
 
-        self.end()
-        self._ended.clear()
+        self.stop()
+        self._stop_requested.clear()
         self._thread = threading.Thread(target=loop, daemon=True)
         self._thread.start()
 
     def _pause(self, pid: int) -> None:
         processes.signal_group(pid, signal.SIGSTOP)
-        self._ended.wait(STOPPED)
+        self._stop_requested.wait(PAUSE_SECONDS)
         processes.signal_group(pid, signal.SIGCONT)
 
-    def _trace(self, pid: int) -> None:
-        with _attach(pid) as tracer:
-            while not self._ended.wait(POLL) and tracer.poll() is None:
+    def _delay_with_strace(self, pid: int) -> None:
+        with _attach_strace(pid) as tracer:
+            while not self._stop_requested.wait(SYNC_INTERVAL) and tracer.poll() is None:
                 pass
 
 
@@ -75,28 +75,28 @@ def require_strace() -> None:
     if shutil.which("strace") is None:
         raise ConfigError("A slow disk needs strace, which is not installed.", "Install it (Linux only).")
     with (
-        subprocess.Popen(["cat"], stdin=subprocess.PIPE) as patient,
-        _attach(patient.pid) as tracer,
+        subprocess.Popen(["cat"], stdin=subprocess.PIPE) as test_process,
+        _attach_strace(test_process.pid) as tracer,
     ):
         assert tracer.stderr is not None
-        said = tracer.stderr.readline().strip()
-    if not said.endswith(" attached"):
+        first_line = tracer.stderr.readline().strip()
+    if not first_line.endswith(" attached"):
         raise ConfigError(
-            f"A slow disk needs strace, which cannot attach to a process here: {said}.",
+            f"A slow disk needs strace, which cannot attach to a process here: {first_line}.",
             "Run the lab as root, or on a machine where kernel.yama.ptrace_scope is 0.",
         )
 
 
 @contextlib.contextmanager
-def _attach(pid: int) -> Iterator[subprocess.Popen[str]]:
+def _attach_strace(pid: int) -> Iterator[subprocess.Popen[str]]:
     """Attach strace to a process to delay its flushes.
 
     strace exits with the process. Until then it reports only the threads that start and exit.
     """
-    delay = f"inject=fdatasync:delay_exit={FLUSH * 1e6:.0f}"
-    words = ["strace", "-f", "-o", os.devnull, "-e", "trace=fdatasync", "-e", delay, "-p", str(pid)]
+    delay = f"inject=fdatasync:delay_exit={FLUSH_DELAY_SECONDS * 1e6:.0f}"
+    argv = ["strace", "-f", "-o", os.devnull, "-e", "trace=fdatasync", "-e", delay, "-p", str(pid)]
     with subprocess.Popen(
-        words, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, start_new_session=True
+        argv, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, start_new_session=True
     ) as tracer:
         try:
             yield tracer

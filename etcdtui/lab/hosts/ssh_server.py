@@ -20,11 +20,11 @@ from typing import Any, ClassVar
 
 import paramiko
 
-_CHUNK = 64 * 1024
+_CHUNK_BYTES = 64 * 1024
 
 
 @dataclass(frozen=True, slots=True)
-class Settings:
+class SshServerSettings:
     """The settings that the lab writes for the server."""
 
     port: int
@@ -35,14 +35,14 @@ class Settings:
     home: str
 
 
-class Session(paramiko.ServerInterface):
+class LabSshSession(paramiko.ServerInterface):
     """Handles the authentication and the requests of one connection."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: SshServerSettings) -> None:
         self._settings = settings
         self._accepted: list[threading.Thread] = []
 
-    def start_accepted(self) -> None:
+    def start_accepted_commands(self) -> None:
         """Start the commands whose requests have been answered."""
         while self._accepted:
             self._accepted.pop().start()
@@ -52,8 +52,8 @@ class Session(paramiko.ServerInterface):
 
     def check_auth_publickey(self, username: str, key: paramiko.PKey) -> int:
         allowed = Path(self._settings.authorized_keys).read_text(encoding="utf-8").splitlines()
-        known = (line.split()[1] for line in allowed if len(line.split()) >= 2)
-        if username == self._settings.user and key.get_base64() in known:
+        authorized_keys = (line.split()[1] for line in allowed if len(line.split()) >= 2)
+        if username == self._settings.user and key.get_base64() in authorized_keys:
             return paramiko.common.AUTH_SUCCESSFUL
         return paramiko.common.AUTH_FAILED
 
@@ -63,28 +63,28 @@ class Session(paramiko.ServerInterface):
         return paramiko.common.OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED
 
     def check_channel_exec_request(self, channel: paramiko.Channel, command: bytes) -> bool:
-        words = (channel, os.fsdecode(command), self._settings)
-        self._accepted.append(threading.Thread(target=run, args=words, daemon=True))
+        thread_args = (channel, os.fsdecode(command), self._settings)
+        self._accepted.append(threading.Thread(target=run_command, args=thread_args, daemon=True))
         return True
 
 
-def _answer_then_start(channel: Any, message: Any) -> None:
+def _reply_then_start_commands(channel: Any, message: Any) -> None:
     # paramiko has no hook that runs after a reply. This call and the table below are the only places where
     # the lab uses its private names.
     paramiko.Channel._handle_request(channel, message)  # type: ignore[attr-defined]
     channel.transport.server_object.start_accepted()
 
 
-class Transport(paramiko.Transport):
+class DeferredStartTransport(paramiko.Transport):
     """Starts a command only after its request has been answered, because a fast command could exit first."""
 
     _channel_handler_table: ClassVar[dict[int, Any]] = {
         **paramiko.Transport._channel_handler_table,  # type: ignore[attr-defined]
-        paramiko.common.MSG_CHANNEL_REQUEST: _answer_then_start,
+        paramiko.common.MSG_CHANNEL_REQUEST: _reply_then_start_commands,
     }
 
 
-def run(channel: paramiko.Channel, command: str, settings: Settings) -> None:
+def run_command(channel: paramiko.Channel, command: str, settings: SshServerSettings) -> None:
     """Run a command with its three streams connected to the channel, and close the channel when it exits."""
     user = {"USER": settings.user, "LOGNAME": settings.user, "SHELL": "/bin/sh"}
     process = subprocess.Popen(
@@ -123,13 +123,13 @@ def run(channel: paramiko.Channel, command: str, settings: Settings) -> None:
 
 def _pump_out(source: int, send: Callable[[bytes], None]) -> None:
     with contextlib.suppress(OSError, EOFError, paramiko.SSHException):
-        while data := os.read(source, _CHUNK):
+        while data := os.read(source, _CHUNK_BYTES):
             send(data)
 
 
 def _pump_in(channel: paramiko.Channel, target: int) -> None:
     with contextlib.suppress(OSError, EOFError):
-        while data := channel.recv(_CHUNK):
+        while data := channel.recv(_CHUNK_BYTES):
             view = memoryview(data)
             while view:
                 view = view[os.write(target, view) :]
@@ -137,32 +137,32 @@ def _pump_in(channel: paramiko.Channel, target: int) -> None:
         os.close(target)
 
 
-def serve(settings: Settings) -> None:
+def serve_forever(settings: SshServerSettings) -> None:
     """Accept connections until killed."""
     key = paramiko.Ed25519Key(filename=settings.host_key)
     with socket.create_server(("127.0.0.1", settings.port), backlog=64) as listener:
         while True:
             connection, _ = listener.accept()
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            threading.Thread(target=_welcome, args=(connection, key, settings), daemon=True).start()
+            threading.Thread(target=_serve_connection, args=(connection, key, settings), daemon=True).start()
 
 
-def _welcome(connection: socket.socket, key: paramiko.PKey, settings: Settings) -> None:
-    transport = Transport(connection)
+def _serve_connection(connection: socket.socket, key: paramiko.PKey, settings: SshServerSettings) -> None:
+    transport = DeferredStartTransport(connection)
     transport.add_server_key(key)
     try:
-        transport.start_server(server=Session(settings))
+        transport.start_server(server=LabSshSession(settings))
     except (paramiko.SSHException, OSError, EOFError):
         transport.close()
         return
-    held: list[paramiko.Channel] = []
+    open_channels: list[paramiko.Channel] = []
     while transport.is_active():
         # The transport keeps only weak references to its channels, so they would close without this list.
         channel = transport.accept(5)
-        held = [known for known in held if not known.closed]
+        open_channels = [existing for existing in open_channels if not existing.closed]
         if channel is not None:
-            held.append(channel)
+            open_channels.append(channel)
 
 
 if __name__ == "__main__":
-    serve(Settings(**json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))))
+    serve_forever(SshServerSettings(**json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))))

@@ -16,75 +16,75 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from etcdtui.children import processes
-from etcdtui.children.reaper import Reaper
+from etcdtui.child_processes import processes
+from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import ConfigError
-from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.certificates import ssh_key, write_private
-from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab import paths
+from etcdtui.lab.hosts.certificates import generate_ssh_key, write_private_file
+from etcdtui.lab.paths import LabLayout, LabNode
 
-KINDS = ("auto", "openssh", "builtin")
-NONE = "none"
+SSH_KINDS = ("auto", "openssh", "builtin")
+NO_SSH = "none"
 """A host without SSH."""
 
 
 def find_openssh() -> str | None:
     """Return the absolute path of sshd, or None. sshd refuses to start from a relative path."""
-    for folder in (None, "/usr/sbin:/usr/local/sbin:/usr/lib/ssh:/opt/homebrew/sbin"):
-        found = shutil.which("sshd", path=folder)
-        if found:
-            return os.path.abspath(found)
+    for search_path in (None, "/usr/sbin:/usr/local/sbin:/usr/lib/ssh:/opt/homebrew/sbin"):
+        sshd_path = shutil.which("sshd", path=search_path)
+        if sshd_path:
+            return os.path.abspath(sshd_path)
     return None
 
 
-class SshServer:
+class LabSshServer:
     """The SSH server of one host. It can be stopped, started, frozen and thawed."""
 
     def __init__(
-        self, plan: Plan, node: Node, kind: str, environment: Mapping[str, str], reaper: Reaper
+        self, layout: LabLayout, node: LabNode, kind: str, environment: Mapping[str, str], reaper: Reaper
     ) -> None:
         self.node = node
         self.kind = kind
-        self._plan = plan
+        self._layout = layout
         self._environment = dict(environment)
         self._reaper = reaper
         self._process: subprocess.Popen[bytes] | None = None
-        self._frozen: list[int] = []
+        self._frozen_pids: list[int] = []
         self._lock = threading.Lock()
-        self._host_key = node.at("/etc/ssh/ssh_host_ed25519_key")
-        self._log = node.at("/var/log/sshd.log")
-        self._prepare()
+        self._host_key = node.local_path("/etc/ssh/ssh_host_ed25519_key")
+        self._log = node.local_path("/var/log/sshd.log")
+        self._write_keys()
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         return self._process is not None and self._process.poll() is None
 
     @property
-    def frozen(self) -> bool:
-        return bool(self._frozen)
+    def is_frozen(self) -> bool:
+        return bool(self._frozen_pids)
 
     def start(self) -> None:
         """Start the server and wait until it is listening. Raises ConfigError."""
         with self._lock:
-            if self.running or self.kind == NONE:
+            if self.is_running or self.kind == NO_SSH:
                 return
             # sshd needs only PATH. It overwrites its environment, so a marker variable would be lost.
-            self._process = processes.start(
-                self._words(), env=processes.python_environment(), log=self._log, cwd=Path("/")
+            self._process = processes.start_process(
+                self._prepare_command(), env=processes.make_python_environment(), log=self._log, cwd=Path("/")
             )
-            self._reaper.family(self._process.pid)
+            self._reaper.register_process_tree(self._process.pid)
             self._wait_for_banner(self._process)
 
     def stop(self) -> None:
         """Stop the server and all its sessions."""
         with self._lock:
-            process, self._process, self._frozen = self._process, None, []
+            process, self._process, self._frozen_pids = self._process, None, []
             if process is None:
                 return
-            everyone = processes.family([process.pid])
-            processes.signal_all(everyone, signal.SIGKILL)
+            pids = processes.list_process_tree([process.pid])
+            processes.signal_all(pids, signal.SIGKILL)
             process.wait()
-            self._reaper.forget(process.pid)
+            self._reaper.unregister_process(process.pid)
 
     def freeze(self) -> None:
         """Freeze the server, its sessions and their processes, as on a hung host."""
@@ -93,57 +93,57 @@ class SshServer:
                 return
             # Twice, because a session may start between the listing and the signal.
             for _ in range(2):
-                everyone = processes.family([self._process.pid])
-                processes.signal_all(everyone, signal.SIGSTOP)
-                self._frozen = everyone
+                pids = processes.list_process_tree([self._process.pid])
+                processes.signal_all(pids, signal.SIGSTOP)
+                self._frozen_pids = pids
 
     def thaw(self) -> None:
         """Resume all frozen processes."""
         with self._lock:
-            processes.signal_all(reversed(self._frozen), signal.SIGCONT)
-            self._frozen = []
+            processes.signal_all(reversed(self._frozen_pids), signal.SIGCONT)
+            self._frozen_pids = []
 
-    def _prepare(self) -> None:
-        private, public = ssh_key(f"root@{self.node.name}")
-        write_private(self._host_key, private)
-        write_private(self._host_key.with_suffix(".pub"), f"{public}\n".encode(), 0o644)
-        self.host_key_line = f"[{places.LOOPBACK}]:{self.node.ssh} {public.rpartition(' ')[0]}"
-        self._authorized = self.node.at(f"{places.HOME}/.ssh/authorized_keys")
-        key = self._plan.operator_key.with_suffix(".pub").read_text(encoding="utf-8")
-        write_private(self._authorized, key.encode())
+    def _write_keys(self) -> None:
+        private, public = generate_ssh_key(f"root@{self.node.name}")
+        write_private_file(self._host_key, private)
+        write_private_file(self._host_key.with_suffix(".pub"), f"{public}\n".encode(), 0o644)
+        self.host_key_line = f"[{paths.LOOPBACK}]:{self.node.ssh_port} {public.rpartition(' ')[0]}"
+        self._authorized_keys_path = self.node.local_path(f"{paths.HOME_DIR}/.ssh/authorized_keys")
+        key = self._layout.operator_key.with_suffix(".pub").read_text(encoding="utf-8")
+        write_private_file(self._authorized_keys_path, key.encode())
 
-    def _words(self) -> list[str]:
+    def _prepare_command(self) -> list[str]:
         if self.kind == "openssh":
-            config = self.node.at("/etc/ssh/sshd_config")
+            config = self.node.local_path("/etc/ssh/sshd_config")
             sshd = find_openssh()
             assert sshd is not None
             # Since 9.8 sshd blocks addresses that disconnect often; here all clients share one.
-            write_private(config, f"{self._sshd_config()}PerSourcePenalties no\n".encode())
-            if "PerSourcePenalties" in _complaints(sshd, config):
-                write_private(config, self._sshd_config().encode())
-            _make_privilege_folder(sshd, config)
+            write_private_file(config, f"{self._format_sshd_config()}PerSourcePenalties no\n".encode())
+            if "PerSourcePenalties" in _get_config_errors(sshd, config):
+                write_private_file(config, self._format_sshd_config().encode())
+            _create_privsep_directory(sshd, config)
             return [sshd, "-D", "-e", "-f", str(config)]
-        config = self.node.at("/etc/ssh/server.json")
+        config = self.node.local_path("/etc/ssh/server.json")
         settings = {
-            "port": self.node.ssh,
-            "user": self._plan.user,
+            "port": self.node.ssh_port,
+            "user": self._layout.user,
             "host_key": str(self._host_key),
-            "authorized_keys": str(self._authorized),
+            "authorized_keys": str(self._authorized_keys_path),
             "environment": self._environment,
-            "home": str(self.node.at(places.HOME)),
+            "home": str(self.node.local_path(paths.HOME_DIR)),
         }
-        write_private(config, json.dumps(settings, indent=2).encode())
-        return processes.module("etcdtui.lab.hosts.ssh_server", str(config))
+        write_private_file(config, json.dumps(settings, indent=2).encode())
+        return processes.make_module_command("etcdtui.lab.hosts.ssh_server", str(config))
 
-    def _sshd_config(self) -> str:
+    def _format_sshd_config(self) -> str:
         variables = " ".join(f'"{name}={value}"' for name, value in self._environment.items())
         return "".join(
             f"{line}\n"
             for line in (
-                f"ListenAddress {places.LOOPBACK}",
-                f"Port {self.node.ssh}",
+                f"ListenAddress {paths.LOOPBACK}",
+                f"Port {self.node.ssh_port}",
                 f"HostKey {self._host_key}",
-                f"AuthorizedKeysFile {self._authorized}",
+                f"AuthorizedKeysFile {self._authorized_keys_path}",
                 "PidFile none",
                 "UsePAM no",
                 "StrictModes no",
@@ -157,7 +157,7 @@ class SshServer:
                 "MaxStartups 100",
                 # As on control plane hosts; creating this key takes the client a tenth of a second.
                 "KexAlgorithms -sntrup*",
-                f"ForceCommand {self.node.at('/usr/libexec/lab-session')}",
+                f"ForceCommand {self.node.local_path('/usr/libexec/lab-session')}",
                 f"SetEnv {variables}",
             )
         )
@@ -167,7 +167,7 @@ class SshServer:
         while time.monotonic() < deadline and process.poll() is None:
             with (
                 contextlib.suppress(OSError),
-                socket.create_connection((places.LOOPBACK, self.node.ssh), 2) as probe,
+                socket.create_connection((paths.LOOPBACK, self.node.ssh_port), 2) as probe,
             ):
                 if probe.recv(4) == b"SSH-":
                     return
@@ -179,15 +179,15 @@ class SshServer:
         )
 
 
-def lets_in(plan: Plan, node: Node) -> bool:
+def can_log_in(layout: LabLayout, node: LabNode) -> bool:
     """Return whether the operator's key can log in. OpenSSH refuses locked accounts."""
     options = ("BatchMode=yes", "IdentitiesOnly=yes", "IdentityAgent=none", "ConnectTimeout=10")
-    words = ["ssh", "-F", "none", "-p", str(node.ssh), "-i", str(plan.operator_key)]
-    for option in (*options, f"UserKnownHostsFile={plan.known_hosts}"):
-        words += ["-o", option]
+    argv = ["ssh", "-F", "none", "-p", str(node.ssh_port), "-i", str(layout.operator_key)]
+    for option in (*options, f"UserKnownHostsFile={layout.known_hosts}"):
+        argv += ["-o", option]
     try:
-        done = subprocess.run(
-            [*words, f"{plan.user}@{places.LOOPBACK}", "hostname"],
+        result = subprocess.run(
+            [*argv, f"{layout.user}@{paths.LOOPBACK}", "hostname"],
             stdin=subprocess.DEVNULL,
             capture_output=True,
             timeout=20,
@@ -195,21 +195,21 @@ def lets_in(plan: Plan, node: Node) -> bool:
         )
     except (OSError, subprocess.TimeoutExpired):
         return False
-    return done.stdout.decode(errors="replace").strip() == node.name
+    return result.stdout.decode(errors="replace").strip() == node.name
 
 
-def current_user() -> str:
+def get_current_user() -> str:
     """Return the name of the current user, who is the only one that the server can log in."""
     return pwd.getpwuid(os.getuid()).pw_name
 
 
-def _complaints(sshd: str, config: Path) -> str:
-    done = subprocess.run([sshd, "-t", "-f", config], capture_output=True, text=True, check=False)
-    return done.stderr
+def _get_config_errors(sshd: str, config: Path) -> str:
+    result = subprocess.run([sshd, "-t", "-f", config], capture_output=True, text=True, check=False)
+    return result.stderr
 
 
-def _make_privilege_folder(sshd: str, config: Path) -> None:
+def _create_privsep_directory(sshd: str, config: Path) -> None:
     # If root starts sshd outside its service, the empty privilege separation directory is missing.
-    missing = re.search(r"Missing privilege separation directory: (\S+)", _complaints(sshd, config))
+    missing = re.search(r"Missing privilege separation directory: (\S+)", _get_config_errors(sshd, config))
     if missing and os.geteuid() == 0:
         Path(missing.group(1)).mkdir(mode=0o755, parents=True, exist_ok=True)

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from etcdtui.lab.members import Member
-from etcdtui.lab.metadata import Document, condition, now
+from etcdtui.lab.members import LabMember
+from etcdtui.lab.metadata import Document, build_condition, format_now
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.rollout import RolloutStatus
 
 
 @dataclass(frozen=True, slots=True)
-class Report:
+class ConditionReport:
     """A condition that has no transition time yet."""
 
     type: str
@@ -21,54 +21,66 @@ class Report:
     message: str
 
 
-def merge_reports(conditions: Sequence[Document], reports: Iterable[Report]) -> list[Document]:
+def merge_reports(conditions: Sequence[Document], reports: Iterable[ConditionReport]) -> list[Document]:
     """Return the conditions updated with these reports, sorted by type.
 
     A condition's transition time changes only when its status does.
     """
     by_type = {existing["type"]: existing for existing in conditions}
     for report in reports:
-        before = by_type.get(report.type)
-        since = before["lastTransitionTime"] if before and before["status"] == str(report.status) else now()
-        by_type[report.type] = condition(report.type, report.status, report.reason, report.message, since)
-    return [by_type[kind] for kind in sorted(by_type)]
+        previous = by_type.get(report.type)
+        since = (
+            previous["lastTransitionTime"]
+            if previous and previous["status"] == str(report.status)
+            else format_now()
+        )
+        by_type[report.type] = build_condition(
+            report.type, report.status, report.reason, report.message, since
+        )
+    return [by_type[condition_type] for condition_type in sorted(by_type)]
 
 
-def report_error(kind: str, message: str) -> Report:
+def report_error(condition_type: str, message: str) -> ConditionReport:
     """Return a Degraded condition, which is true if there is a message."""
-    return Report(kind, bool(message), "Error" if message else "AsExpected", message)
+    return ConditionReport(condition_type, bool(message), "Error" if message else "AsExpected", message)
 
 
-def report_rollout(status: RolloutStatus) -> Iterator[Report]:
-    reason = "AllNodesAtLatestRevision" if status.done else ""
-    yield Report("NodeInstallerProgressing", not status.done, reason, status.message)
+def report_rollout(status: RolloutStatus) -> Iterator[ConditionReport]:
+    reason = "AllNodesAtLatestRevision" if status.is_done else ""
+    yield ConditionReport("NodeInstallerProgressing", not status.is_done, reason, status.message)
     active = sum(1 for revision in status.current.values() if revision)
-    yield Report(
+    yield ConditionReport(
         "StaticPodsAvailable", active > 0, "AsExpected", f"{active} nodes are active; {status.message}"
     )
 
 
-def report_members(members: Sequence[Member], healthy_ids: Collection[str]) -> Iterator[Report]:
-    unhealthy = [m.name for m in members if m.name and not m.learner and m.id not in healthy_ids]
-    unstarted = [f"NAME-PENDING-{read_address(member)}" for member in members if not member.name]
+def report_members(members: Sequence[LabMember], healthy_ids: Collection[str]) -> Iterator[ConditionReport]:
+    unhealthy = [
+        member.name
+        for member in members
+        if member.name and not member.learner and member.id not in healthy_ids
+    ]
+    unstarted = [f"NAME-PENDING-{get_peer_address(member)}" for member in members if not member.name]
     message = f"{len(members)} members are available"
     if unhealthy or unstarted:
         message = f"{len(members) - len(unhealthy) - len(unstarted)} of {len(members)} members are available"
         message += "".join(f", {name} is unhealthy" for name in unhealthy)
         message += "".join(f", {name} has not started" for name in unstarted)
-    yield Report("EtcdMembersAvailable", True, "EtcdQuorate", message)
+    yield ConditionReport("EtcdMembersAvailable", True, "EtcdQuorate", message)
     if unhealthy:
-        yield Report("EtcdMembersDegraded", True, "UnhealthyMembers", message)
+        yield ConditionReport("EtcdMembersDegraded", True, "UnhealthyMembers", message)
     else:
-        yield Report("EtcdMembersDegraded", False, "AsExpected", "No unhealthy members found")
+        yield ConditionReport("EtcdMembersDegraded", False, "AsExpected", "No unhealthy members found")
     if unstarted:
-        yield Report("EtcdMembersProgressing", True, "MembersNotStarted", message)
+        yield ConditionReport("EtcdMembersProgressing", True, "MembersNotStarted", message)
     else:
-        yield Report("EtcdMembersProgressing", False, "AsExpected", "No unstarted etcd members found")
+        yield ConditionReport(
+            "EtcdMembersProgressing", False, "AsExpected", "No unstarted etcd members found"
+        )
     yield report_error("EtcdMembersControllerDegraded", "")
 
 
-def report_nodes(nodes: Sequence[NodeState], status: RolloutStatus) -> Iterator[Report]:
+def report_nodes(nodes: Sequence[NodeState], status: RolloutStatus) -> Iterator[ConditionReport]:
     crashes = [
         f'pod/etcd-{state.name} container "{container}" is waiting: {reason}: back-off restarting failed '
         f"container={container} pod=etcd-{state.name}_openshift-etcd"
@@ -85,7 +97,8 @@ def report_nodes(nodes: Sequence[NodeState], status: RolloutStatus) -> Iterator[
     ]
     yield report_error("MissingStaticPodControllerDegraded", "\n".join(missing))
     yield report_error(
-        "GuardControllerDegraded", ", ".join(f"Missing operand on node {n}" for n in without_pod)
+        "GuardControllerDegraded",
+        ", ".join(f"Missing operand on node {node_name}" for node_name in without_pod),
     )
     not_ready = [
         f'node "{state.name}" not ready since {state.not_ready_since} because NodeStatusUnknown '
@@ -95,27 +108,33 @@ def report_nodes(nodes: Sequence[NodeState], status: RolloutStatus) -> Iterator[
     ]
     if not_ready:
         message = f"The master nodes not ready: {', '.join(not_ready)}"
-        yield Report("NodeControllerDegraded", True, "MasterNodesReady", message)
+        yield ConditionReport("NodeControllerDegraded", True, "MasterNodesReady", message)
     else:
-        yield Report("NodeControllerDegraded", False, "AsExpected", "All master nodes are ready")
+        yield ConditionReport("NodeControllerDegraded", False, "AsExpected", "All master nodes are ready")
 
 
-def summarize(conditions: Sequence[Document]) -> Iterator[Report]:
+def summarize_conditions(conditions: Sequence[Document]) -> Iterator[ConditionReport]:
     """Derive the three conditions of the etcd ClusterOperator from those of the operator's own resource."""
     by_type = {existing["type"]: existing for existing in conditions}
 
-    def quote(kind: str) -> str:
-        return f"{kind}: {by_type[kind]['message']}" if kind in by_type else "All is well"
+    def quote(condition_type: str) -> str:
+        return (
+            f"{condition_type}: {by_type[condition_type]['message']}"
+            if condition_type in by_type
+            else "All is well"
+        )
 
-    true_types = [kind for kind, existing in by_type.items() if existing["status"] == "True"]
-    degraded = [kind for kind in true_types if kind.endswith("Degraded")]
+    true_types = [
+        condition_type for condition_type, existing in by_type.items() if existing["status"] == "True"
+    ]
+    degraded = [condition_type for condition_type in true_types if condition_type.endswith("Degraded")]
     progressing = "NodeInstallerProgressing"
-    yield Report("Available", True, "AsExpected", quote("EtcdMembersAvailable"))
-    yield Report("Progressing", progressing in true_types, "AsExpected", quote(progressing))
-    yield Report(
+    yield ConditionReport("Available", True, "AsExpected", quote("EtcdMembersAvailable"))
+    yield ConditionReport("Progressing", progressing in true_types, "AsExpected", quote(progressing))
+    yield ConditionReport(
         "Degraded", bool(degraded), "AsExpected", "\n".join(map(quote, degraded or ["EtcdMembersDegraded"]))
     )
 
 
-def read_address(member: Member) -> str:
+def get_peer_address(member: LabMember) -> str:
     return member.peer_url.partition("//")[2].rpartition(":")[0]

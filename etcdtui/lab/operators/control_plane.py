@@ -7,36 +7,36 @@ import threading
 import time
 from collections.abc import Callable
 
-from etcdtui.lab import tree
+from etcdtui.lab import host_files
 from etcdtui.lab.hosts import manifests
 from etcdtui.lab.hosts.fleet import Fleet
-from etcdtui.lab.members import Monitor, Readiness
+from etcdtui.lab.members import LabMemberMonitor, ReadinessProbe
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_store import (
     CONFIG_MAPS,
     ETCDS,
     NODES,
     SECRETS,
-    ApiRefusal,
     Checkpoint,
-    Store,
-    not_found,
-    operator_resource,
+    LabApiError,
+    LabObjectStore,
+    make_not_found_error,
+    qualify_operator_resource,
 )
-from etcdtui.lab.operators.etcd import EtcdOperator, describe_status, pretend_rollout
+from etcdtui.lab.operators.etcd import EtcdOperator, build_operator_status, pretend_rollout
 from etcdtui.lab.operators.lab_pods import CompanionPods, EtcdPods
-from etcdtui.lab.operators.rollout import Rollout, RolloutStatus, read_status
-from etcdtui.lab.operators.secrets import Keyring
-from etcdtui.lab.paths import Plan
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.operators.rollout import RolloutStatus, SimulatedRollout, parse_rollout_status
+from etcdtui.lab.operators.secrets import CertificateSecrets
+from etcdtui.lab.paths import LabLayout
+from etcdtui.lab.timing import LabDelays
 
 STEP_INTERVAL_SECONDS = 0.25
-OTHERS = {
+OTHER_OPERATOR_PODS = {
     "kubeapiservers": "kube-apiserver-pod",
     "kubecontrollermanagers": "kube-controller-manager-pod",
     "kubeschedulers": "kube-scheduler-pod",
 }
-_KEPT_IN_ETCD = (ETCDS, CONFIG_MAPS, SECRETS, *map(operator_resource, OTHERS))
+_CHECKPOINTED_RESOURCES = (ETCDS, CONFIG_MAPS, SECRETS, *map(qualify_operator_resource, OTHER_OPERATOR_PODS))
 
 
 class ControlPlaneOperators:
@@ -48,61 +48,70 @@ class ControlPlaneOperators:
     def __init__(
         self,
         fleet: Fleet,
-        store: Store,
-        keyring: Keyring,
-        monitor: Monitor,
-        access: tree.ApiAccess,
-        pace: Pace,
+        store: LabObjectStore,
+        certificate_secrets: CertificateSecrets,
+        monitor: LabMemberMonitor,
+        access: host_files.LabApiCredentials,
+        pace: LabDelays,
         is_api_up: Callable[[], bool],
     ) -> None:
         self._fleet, self._store, self._monitor, self._is_api_up = fleet, store, monitor, is_api_up
-        self._etcd_pods = EtcdPods(fleet, self.plan, keyring, Readiness(monitor), pace.notice)
-        self._etcd = EtcdOperator(store, monitor, self._etcd_pods, keyring, self.plan().era, pace)
-        self._pods = {plural: CompanionPods(fleet, self.plan, access, pod) for plural, pod in OTHERS.items()}
-        self._rollouts = {plural: Rollout(pods, pace, time.monotonic) for plural, pods in self._pods.items()}
+        self._etcd_pods = EtcdPods(
+            fleet, self.get_layout, certificate_secrets, ReadinessProbe(monitor), pace.notice
+        )
+        self._etcd = EtcdOperator(
+            store, monitor, self._etcd_pods, certificate_secrets, self.get_layout().release, pace
+        )
+        self._pods = {
+            plural: CompanionPods(fleet, self.get_layout, access, pod)
+            for plural, pod in OTHER_OPERATOR_PODS.items()
+        }
+        self._rollouts = {
+            plural: SimulatedRollout(pods, pace, time.monotonic) for plural, pods in self._pods.items()
+        }
         self._checkpoints: dict[frozenset[str], Checkpoint] = {}
         self._member_ids: frozenset[str] = frozenset()
         self._had_outage = False
         self.progressing = False
 
-    def plan(self) -> Plan:
+    def get_layout(self) -> LabLayout:
         """Return the layout of the lab, limited to the nodes that the API knows."""
-        return self._fleet.plan(self._store.names(NODES))
+        return self._fleet.make_layout(self._store.list_names(NODES))
 
-    def adopt(self) -> None:
+    def write_initial_status(self) -> None:
         """Write the status of a new installation."""
-        self._etcd.adopt(manifests.REVISIONS["etcd-pod"])
-        for plural, pod in OTHERS.items():
-            revision = manifests.REVISIONS[pod]
-            current = {node.name: revision for node in self.plan().nodes}
+        self._etcd.write_initial_status(manifests.INITIAL_REVISIONS["etcd-pod"])
+        for plural, pod in OTHER_OPERATOR_PODS.items():
+            revision = manifests.INITIAL_REVISIONS[pod]
+            current = {node.name: revision for node in self.get_layout().nodes}
             self._write_status(plural, RolloutStatus(revision, current, None, {"reason": ""}))
 
     def read_resource(self, plural: str) -> Document:
         """Return an operator's resource as the API shows it. Raises ApiRefusal."""
-        resource = self._store.find(operator_resource(plural), "cluster")
+        resource = self._store.find(qualify_operator_resource(plural), "cluster")
         if resource is None:
-            raise not_found(operator_resource(plural), "cluster")
+            raise make_not_found_error(qualify_operator_resource(plural), "cluster")
         return pretend_rollout(resource) if self.progressing and plural == "etcds" else resource
 
     def read_rollout(self, plural: str) -> RolloutStatus:
-        return read_status(self.read_resource(plural))
+        return parse_rollout_status(self.read_resource(plural))
 
-    def work(self, stopping: threading.Event) -> None:
+    def run(self, stopping: threading.Event) -> None:
         while not stopping.wait(STEP_INTERVAL_SECONDS):
-            member_ids = frozenset(member.id for member in self._monitor.members())
-            self._follow_undo(member_ids)
-            self._etcd_pods.probe()
+            member_ids = frozenset(member.id for member in self._monitor.list_members())
+            self._rewind_if_members_returned(member_ids)
+            self._etcd_pods.probe_containers()
             self._etcd.step(api_is_up=self._is_api_up())
-            for plural in OTHERS:
+            for plural in OTHER_OPERATOR_PODS:
                 # If an object or host disappears meanwhile, the next step handles it.
-                with contextlib.suppress(ApiRefusal, OSError):
+                with contextlib.suppress(LabApiError, OSError):
                     self._rollouts[plural].finish_installer()
                     if member_ids and self._is_api_up():
-                        self._step_other(plural)
+                        self._step_companion_operator(plural)
 
-    def _step_other(self, plural: str) -> None:
+    def _step_companion_operator(self, plural: str) -> None:
         resource = self.read_resource(plural)
-        before = read_status(resource)
+        before = parse_rollout_status(resource)
         inputs = {"reason": resource["spec"].get("forceRedeploymentReason", "")}
         after = self._rollouts[plural].step(before, self._pods[plural].read_nodes(), inputs)
         if after != before:
@@ -111,11 +120,11 @@ class ControlPlaneOperators:
     def _write_status(self, plural: str, status: RolloutStatus) -> None:
         def update(resource: Document) -> Document:
             existing = resource.get("status", {}).get("conditions", [])
-            return {**resource, "status": describe_status(status, existing)}
+            return {**resource, "status": build_operator_status(status, existing)}
 
-        self._store.change(operator_resource(plural), "cluster", update)
+        self._store.update(qualify_operator_resource(plural), "cluster", update)
 
-    def _follow_undo(self, member_ids: frozenset[str]) -> None:
+    def _rewind_if_members_returned(self, member_ids: frozenset[str]) -> None:
         """Bring back the old objects if an earlier set of members returns after an outage.
 
         On a real cluster that happens by itself, but the lab's objects are not stored in etcd.
@@ -126,4 +135,4 @@ class ControlPlaneOperators:
         if self._had_outage and member_ids != self._member_ids and member_ids in self._checkpoints:
             self._store.rewind(self._checkpoints[member_ids])
         self._member_ids, self._had_outage = member_ids, False
-        self._checkpoints[member_ids] = self._store.make_checkpoint(_KEPT_IN_ETCD)
+        self._checkpoints[member_ids] = self._store.make_checkpoint(_CHECKPOINTED_RESOURCES)

@@ -11,27 +11,27 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from etcdtui.lab import paths as places
+from etcdtui.lab import paths
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import CSRS, Store
+from etcdtui.lab.object_store import CSRS, LabObjectStore
 
-CLIENT = "kubernetes.io/kube-apiserver-client-kubelet"
-SERVING = "kubernetes.io/kubelet-serving"
-_BOOTSTRAPPER = "system:serviceaccount:openshift-machine-config-operator:node-bootstrapper"
+CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client-kubelet"
+SERVING_SIGNER = "kubernetes.io/kubelet-serving"
+_BOOTSTRAP_USER = "system:serviceaccount:openshift-machine-config-operator:node-bootstrapper"
 
 
-def ask(store: Store, node: str, signer: str) -> str:
+def create_csr(store: LabObjectStore, node: str, signer: str) -> str:
     """Create a kubelet's request for a client or serving certificate, and return the request's name."""
-    serving = signer == SERVING
+    serving = signer == SERVING_SIGNER
     name = "csr-" + "".join(secrets.choice("bcdfghjklmnpqrstvwxz2456789") for _ in range(5))
     group = "system:nodes" if serving else "system:serviceaccounts"
     document: Document = {
         "metadata": {"name": name},
         "spec": {
-            "request": base64.b64encode(_request(node, serving)).decode(),
+            "request": base64.b64encode(_build_request_pem(node, serving)).decode(),
             "signerName": signer,
             "usages": ["digital signature", "server auth" if serving else "client auth"],
-            "username": f"system:node:{node}" if serving else _BOOTSTRAPPER,
+            "username": f"system:node:{node}" if serving else _BOOTSTRAP_USER,
             "groups": [group, "system:authenticated"],
         },
         "status": {},
@@ -42,35 +42,35 @@ def ask(store: Store, node: str, signer: str) -> str:
     return name
 
 
-def verdict(store: Store, name: str) -> str:
+def get_csr_state(store: LabObjectStore, name: str) -> str:
     """Return the state of a request: Approved, Denied, Pending or Gone."""
-    found = store.find(CSRS, name)
-    if found is None:
+    csr = store.find(CSRS, name)
+    if csr is None:
         return "Gone"
-    said = {item["type"] for item in found.get("status", {}).get("conditions", [])}
-    if "Denied" in said:
+    condition_types = {item["type"] for item in csr.get("status", {}).get("conditions", [])}
+    if "Denied" in condition_types:
         return "Denied"
-    return "Approved" if "Approved" in said else "Pending"
+    return "Approved" if "Approved" in condition_types else "Pending"
 
 
-def issue(store: Store, name: str, certificate: bytes) -> None:
+def attach_certificate(store: LabObjectStore, name: str, certificate: bytes) -> None:
     """Add the certificate to an approved request."""
 
-    def signed(document: Document) -> Document:
+    def add_certificate(document: Document) -> Document:
         status = {**document.get("status", {}), "certificate": base64.b64encode(certificate).decode()}
         return {**document, "status": status}
 
-    store.change(CSRS, name, signed)
+    store.update(CSRS, name, add_certificate)
 
 
-def _request(node: str, serving: bool) -> bytes:
+def _build_request_pem(node: str, serving: bool) -> bytes:
     subject = [
         x509.NameAttribute(NameOID.ORGANIZATION_NAME, "system:nodes"),
         x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}"),
     ]
     request = x509.CertificateSigningRequestBuilder().subject_name(x509.Name(subject))
     if serving:
-        address = x509.IPAddress(ipaddress.ip_address(places.LOOPBACK))
+        address = x509.IPAddress(ipaddress.ip_address(paths.LOOPBACK))
         names = x509.SubjectAlternativeName([x509.DNSName(node), address])
         request = request.add_extension(names, critical=False)
     key = ec.generate_private_key(ec.SECP256R1())

@@ -9,9 +9,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from etcdtui.lab.members import Member
+from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.paths import Node
+from etcdtui.lab.paths import LabNode
 
 Clock = Callable[[], float]  # monotonic seconds
 
@@ -23,16 +23,16 @@ class ObjectStore(Protocol):
     """
 
     def find(self, resource: str, name: str) -> Document | None: ...
-    def names(self, resource: str) -> tuple[str, ...]: ...
+    def list_names(self, resource: str) -> tuple[str, ...]: ...
     def create(self, resource: str, document: Document) -> Document: ...
-    def change(self, resource: str, name: str, how: Callable[[Document], Document]) -> Document: ...
+    def update(self, resource: str, name: str, transform: Callable[[Document], Document]) -> Document: ...
 
 
 class EtcdClient(Protocol):
     """Access to the etcd members, as ``lab.members.LabMemberMonitor`` provides it."""
 
-    def members(self) -> tuple[Member, ...]: ...
-    def well(self, member: Member) -> bool: ...
+    def list_members(self) -> tuple[LabMember, ...]: ...
+    def is_member_healthy(self, member: LabMember) -> bool: ...
     def post(self, name: str, path: str, body: dict[str, Any]) -> dict[str, Any]: ...
 
 
@@ -40,7 +40,7 @@ class EtcdClient(Protocol):
 class NodeState:
     """A control plane Node with the operator's static pod on it."""
 
-    node: Node
+    node: LabNode
     pod_revision: int | None  # None without a pod, 0 for a restore pod
     pod_ready: bool
     awaits_member: bool = False  # etcd's container is waiting to appear in the member list
@@ -58,10 +58,10 @@ class StaticPods(Protocol):
     def read_nodes(self) -> tuple[NodeState, ...]:
         """Return the state of each Node object, always in the same order."""
 
-    def start_installer(self, node: Node) -> bool:
+    def start_installer(self, node: LabNode) -> bool:
         """Start the installer's container. Return False if that host cannot start pods right now."""
 
-    def finish_installer(self, node: Node, revision: int, all_nodes: Sequence[Node]) -> None:
+    def finish_installer(self, node: LabNode, revision: int, all_nodes: Sequence[LabNode]) -> None:
         """Write the revision's files and manifest over whatever is there, and stop the installer."""
 
 
@@ -70,4 +70,4 @@ def apply_fields(objects: ObjectStore, resource: str, name: str, namespace: str,
     if objects.find(resource, name) is None:
         objects.create(resource, {"metadata": {"name": name, "namespace": namespace}, **fields})
     else:
-        objects.change(resource, name, lambda document: {**document, **fields})
+        objects.update(resource, name, lambda document: {**document, **fields})

@@ -19,11 +19,11 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdtui.lab.members import Member
+from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, ApiRefusal, not_found
+from etcdtui.lab.object_store import CONFIG_MAPS, ETCDS, LabApiError, make_not_found_error
 from etcdtui.lab.operators import conditions, quorum_guard
-from etcdtui.lab.operators.conditions import Report
+from etcdtui.lab.operators.conditions import ConditionReport
 from etcdtui.lab.operators.environment import (
     Clock,
     EtcdClient,
@@ -33,11 +33,11 @@ from etcdtui.lab.operators.environment import (
     apply_fields,
 )
 from etcdtui.lab.operators.leader_election import LeaderElection
-from etcdtui.lab.operators.rollout import Rollout, RolloutStatus, read_status
-from etcdtui.lab.operators.scaling import Scaling
-from etcdtui.lab.operators.secrets import NAMESPACE, CertificateSigner, Keyring
+from etcdtui.lab.operators.rollout import RolloutStatus, SimulatedRollout, parse_rollout_status
+from etcdtui.lab.operators.scaling import MemberScaler
+from etcdtui.lab.operators.secrets import NAMESPACE, CertificateSecrets, CertificateSigner
 from etcdtui.lab.releases import LabRelease
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.timing import LabDelays
 
 
 class EtcdOperator:
@@ -48,66 +48,81 @@ class EtcdOperator:
         objects: ObjectStore,
         etcd: EtcdClient,
         pods: StaticPods,
-        keyring: Keyring,
+        certificate_secrets: CertificateSecrets,
         release: LabRelease,
-        pace: Pace,
+        pace: LabDelays,
         clock: Clock = time.monotonic,
     ) -> None:
-        self._objects, self._etcd, self._pods, self._keyring = objects, etcd, pods, keyring
+        self._objects, self._etcd, self._pods, self._certificate_secrets = (
+            objects,
+            etcd,
+            pods,
+            certificate_secrets,
+        )
         self._release, self._pace, self._clock = release, pace, clock
-        self._election = LeaderElection(objects, pace, clock, published="lease" in release.has)
-        self._rollout = Rollout(pods, pace, clock)
-        self._signer = CertificateSigner(keyring, pace, clock)
-        self._scaling = Scaling(etcd, clock)
-        self._sample: dict[str, Report] = {}
-        self._next_sample = 0.0
+        self._election = LeaderElection(objects, pace, clock, uses_lease="lease" in release.features)
+        self._rollout = SimulatedRollout(pods, pace, clock)
+        self._signer = CertificateSigner(certificate_secrets, pace, clock)
+        self._scaling = MemberScaler(etcd, clock)
+        self._last_sample: dict[str, ConditionReport] = {}
+        self._next_sample_at = 0.0
 
-    def adopt(self, revision: int) -> None:
+    def write_initial_status(self, revision: int) -> None:
         """Write the status of a new installation, whose nodes all run ``revision``."""
-        members, nodes = self._etcd.members(), self._pods.read_nodes()
+        members, nodes = self._etcd.list_members(), self._pods.read_nodes()
         inputs = self._collect_inputs(self._read_resource()["spec"], members, nodes)
         status = RolloutStatus(revision, {state.name: revision for state in nodes}, None, inputs)
         self._publish_revision(status)
-        self._write_status(status, self._observe(members, nodes, status))
+        self._write_status(status, self._build_reports(members, nodes, status))
 
     def step(self, *, api_is_up: bool = True) -> None:
         """Do whatever can be done right now."""
         try:
             self._rollout.finish_installer()
-            members = self._etcd.members()
+            members = self._etcd.list_members()
             if not api_is_up or not members:
                 self._election.note_outage()
             elif self._election.renew():
                 self._reconcile(members)
-        except (ApiRefusal, OSError):  # also if an object or host has just disappeared
+        except (LabApiError, OSError):  # also if an object or host has just disappeared
             self._election.note_outage()
 
-    def _reconcile(self, members: Sequence[Member]) -> None:
+    def _reconcile(self, members: Sequence[LabMember]) -> None:
         resource, nodes = self._read_resource(), self._pods.read_nodes()
-        before = read_status(resource)
-        refusal = quorum_guard.explain_refusal(self._release, resource["spec"], members, self._etcd.well)
+        before = parse_rollout_status(resource)
+        refusal = quorum_guard.explain_refusal(
+            self._release, resource["spec"], members, self._etcd.is_member_healthy
+        )
         inputs = self._collect_inputs(resource["spec"], members, nodes)
-        status = self._rollout.step(before, nodes, inputs, lambda status: status.done and bool(refusal))
+        status = self._rollout.step(before, nodes, inputs, lambda status: status.is_done and bool(refusal))
         if status.latest != before.latest:
             self._publish_revision(status)
-        guard = conditions.report_error("RevisionControllerDegraded", refusal if status.done else "")
-        self._write_status(status, self._delay([guard, *self._observe(members, nodes, status)]), resource)
-        self._signer.step([state.node for state in nodes], rollout_done=status.done)
+        guard_report = conditions.report_error(
+            "RevisionControllerDegraded", refusal if status.is_done else ""
+        )
+        self._write_status(
+            status,
+            self._delay_reports([guard_report, *self._build_reports(members, nodes, status)]),
+            resource,
+        )
+        self._signer.step([state.node for state in nodes], rollout_done=status.is_done)
         self._scaling.step(members, nodes)
 
     def _read_resource(self) -> Document:
         resource = self._objects.find(ETCDS, "cluster")
         if resource is None:
-            raise not_found(ETCDS, "cluster")
+            raise make_not_found_error(ETCDS, "cluster")
         return resource
 
     def _collect_inputs(
-        self, spec: Document, members: Sequence[Member], nodes: Sequence[NodeState]
+        self, spec: Document, members: Sequence[LabMember], nodes: Sequence[NodeState]
     ) -> Document:
-        certified_nodes, certificates = self._keyring.describe_collected()
+        certified_nodes, certificates = self._certificate_secrets.summarize_all_certs()
         return {
             "reason": spec.get("forceRedeploymentReason", ""),
-            "voters": {m.id: conditions.read_address(m) for m in members if not m.learner},
+            "voters": {
+                member.id: conditions.get_peer_address(member) for member in members if not member.learner
+            },
             "addresses": [state.node.peer_url for state in nodes],
             "nodes": certified_nodes,
             "certificates": certificates,
@@ -120,48 +135,48 @@ class EtcdOperator:
         ):
             apply_fields(self._objects, CONFIG_MAPS, f"{name}-{status.latest}", NAMESPACE, data=data)
 
-    def _observe(
-        self, members: Sequence[Member], nodes: Sequence[NodeState], status: RolloutStatus
-    ) -> list[Report]:
-        healthy_ids = {member.id for member in members if self._etcd.well(member)}
+    def _build_reports(
+        self, members: Sequence[LabMember], nodes: Sequence[NodeState], status: RolloutStatus
+    ) -> list[ConditionReport]:
+        healthy_ids = {member.id for member in members if self._etcd.is_member_healthy(member)}
         return [
             *conditions.report_members(members, healthy_ids),
             *conditions.report_nodes(nodes, status),
             conditions.report_error("ClusterMemberControllerDegraded", self._scaling.error),
         ]
 
-    def _delay(self, reports: Sequence[Report]) -> list[Report]:
+    def _delay_reports(self, reports: Sequence[ConditionReport]) -> list[ConditionReport]:
         """Return only the reports that two samples in a row agree on.
 
         As a result, each report lags by one to two intervals.
         """
-        if self._clock() < self._next_sample:
+        if self._clock() < self._next_sample_at:
             return []
-        self._next_sample = self._clock() + self._pace.report
-        previous, self._sample = self._sample, {report.type: report for report in reports}
+        self._next_sample_at = self._clock() + self._pace.report
+        previous, self._last_sample = self._last_sample, {report.type: report for report in reports}
         return [report for report in reports if previous.get(report.type) == report]
 
     def _write_status(
-        self, status: RolloutStatus, reports: Sequence[Report], resource: Document | None = None
+        self, status: RolloutStatus, reports: Sequence[ConditionReport], resource: Document | None = None
     ) -> None:
         before = resource["status"] if resource else {}
-        after = describe_status(status, before.get("conditions", []), reports)
+        after = build_operator_status(status, before.get("conditions", []), reports)
         if after != before:
-            self._objects.change(ETCDS, "cluster", lambda document: {**document, "status": after})
+            self._objects.update(ETCDS, "cluster", lambda document: {**document, "status": after})
 
 
-def describe_status(
-    status: RolloutStatus, existing: Sequence[Document], reports: Sequence[Report] = ()
+def build_operator_status(
+    status: RolloutStatus, existing_conditions: Sequence[Document], reports: Sequence[ConditionReport] = ()
 ) -> Document:
     """Build the whole status of an operator's resource."""
-    merged = conditions.merge_reports(existing, [*reports, *conditions.report_rollout(status)])
+    merged = conditions.merge_reports(existing_conditions, [*reports, *conditions.report_rollout(status)])
     return {**status.to_fields(), "conditions": merged}
 
 
 def pretend_rollout(resource: Document) -> Document:
     """Return the resource as it would look while the last node is being updated."""
-    status = read_status(resource)
-    last, revision = list(status.current)[-1], status.latest + 1
-    current = {**dict.fromkeys(status.current, revision), last: status.latest}
-    rolling = replace(status, latest=revision, current=current, target=(last, revision))
-    return {**resource, "status": describe_status(rolling, resource["status"]["conditions"])}
+    status = parse_rollout_status(resource)
+    last_node, revision = list(status.current)[-1], status.latest + 1
+    current = {**dict.fromkeys(status.current, revision), last_node: status.latest}
+    rolling = replace(status, latest=revision, current=current, target=(last_node, revision))
+    return {**resource, "status": build_operator_status(rolling, resource["status"]["conditions"])}

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from etcdtui.lab import tree
+from etcdtui.lab import host_files
 from etcdtui.lab.hosts import etcd_start
-from etcdtui.lab.hosts.fleet import Fleet, Host, Power
+from etcdtui.lab.hosts.fleet import Fleet, LabHost, PowerState
 from etcdtui.lab.hosts.kubelet import ContainerState
-from etcdtui.lab.members import Readiness
+from etcdtui.lab.members import ReadinessProbe
 from etcdtui.lab.operators.environment import NodeState
-from etcdtui.lab.operators.secrets import Keyring
-from etcdtui.lab.paths import Node, Plan
+from etcdtui.lab.operators.secrets import CertificateSecrets
+from etcdtui.lab.paths import LabLayout, LabNode
 
 
 class CompanionPods:
@@ -21,96 +21,121 @@ class CompanionPods:
     ``pod`` is the name of its manifest without ``.yaml``.
     """
 
-    def __init__(self, fleet: Fleet, plan: Callable[[], Plan], access: tree.ApiAccess, pod: str) -> None:
-        self._fleet, self._plan, self._access, self._pod = fleet, plan, access, pod
+    def __init__(
+        self,
+        fleet: Fleet,
+        get_layout: Callable[[], LabLayout],
+        access: host_files.LabApiCredentials,
+        pod: str,
+    ) -> None:
+        self._fleet, self._get_layout, self._access, self._pod = fleet, get_layout, access, pod
 
     def read_nodes(self) -> tuple[NodeState, ...]:
-        hosts = (self._fleet.host(node.name) for node in self._plan().nodes)
+        hosts = (self._fleet.get_host(node.name) for node in self._get_layout().nodes)
         app = self._pod.removesuffix("-pod")
-        return tuple(NodeState(host.node, _read_revision(host, app), _starts_pods(host)) for host in hosts)
+        return tuple(NodeState(host.node, _read_revision(host, app), _can_start_pods(host)) for host in hosts)
 
-    def start_installer(self, node: Node) -> bool:
-        return _starts_pods(self._fleet.host(node.name))
+    def start_installer(self, node: LabNode) -> bool:
+        return _can_start_pods(self._fleet.get_host(node.name))
 
-    def finish_installer(self, node: Node, revision: int, all_nodes: Sequence[Node]) -> None:
-        _require_power(self._fleet.host(node.name))
-        tree.write_companion(self._plan(), node, self._access, self._pod, revision)
+    def finish_installer(self, node: LabNode, revision: int, all_nodes: Sequence[LabNode]) -> None:
+        _require_power(self._fleet.get_host(node.name))
+        host_files.install_companion_pod(self._get_layout(), node, self._access, self._pod, revision)
 
 
 class EtcdPods:
     """etcd's pods. ``not_ready_seconds`` is how long a node can be unreachable before it is not Ready."""
 
     def __init__(
-        self, fleet: Fleet, plan: Callable[[], Plan], keyring: Keyring, readiness: Readiness, notice: float
+        self,
+        fleet: Fleet,
+        get_layout: Callable[[], LabLayout],
+        certificate_secrets: CertificateSecrets,
+        readiness: ReadinessProbe,
+        not_ready_seconds: float,
     ) -> None:
-        self._fleet, self._plan, self._keyring = fleet, plan, keyring
-        self._readiness, self._notice = readiness, notice
+        self._fleet, self._get_layout, self._certificate_secrets = fleet, get_layout, certificate_secrets
+        self._readiness, self._not_ready_seconds = readiness, not_ready_seconds
 
     def read_nodes(self) -> tuple[NodeState, ...]:
-        return tuple(self._read_node(self._fleet.host(node.name)) for node in self._plan().nodes)
+        return tuple(self._read_node(self._fleet.get_host(node.name)) for node in self._get_layout().nodes)
 
-    def probe(self) -> None:
+    def probe_containers(self) -> None:
         """Probe the containers as their kubelets do, even while no operator is checking them."""
         for host in self._fleet.hosts:
             self._is_ready(host)
 
-    def _is_ready(self, host: Host) -> bool:
+    def _is_ready(self, host: LabHost) -> bool:
         etcd = _find_running_etcd(host)
         return etcd is not None and self._readiness.is_ready(host.node.name, etcd.id)
 
-    def start_installer(self, node: Node) -> bool:
-        host = self._fleet.host(node.name)
-        if not _starts_pods(host):
+    def start_installer(self, node: LabNode) -> bool:
+        host = self._fleet.get_host(node.name)
+        if not _can_start_pods(host):
             return False
         host.kubelet.start_installer()
         return True
 
-    def finish_installer(self, node: Node, revision: int, all_nodes: Sequence[Node]) -> None:
-        host = self._fleet.host(node.name)
+    def finish_installer(self, node: LabNode, revision: int, all_nodes: Sequence[LabNode]) -> None:
+        host = self._fleet.get_host(node.name)
         try:
             _require_power(host)
-            plan, pairs = replace(self._plan(), nodes=tuple(all_nodes)), self._keyring.pairs(node)
-            tree.write_etcd(plan, node, self._keyring.bundle, pairs, revision, founding=False)
+            layout, pairs = (
+                replace(self._get_layout(), nodes=tuple(all_nodes)),
+                self._certificate_secrets.get_certificates(node),
+            )
+            host_files.install_etcd(
+                layout, node, self._certificate_secrets.ca_bundle, pairs, revision, new_cluster=False
+            )
         finally:
-            host.kubelet.end_installer()
+            host.kubelet.stop_installer()
 
-    def _read_node(self, host: Host) -> NodeState:
-        containers = host.kubelet.containers("etcd") if host.ready else []
+    def _read_node(self, host: LabHost) -> NodeState:
+        containers = host.kubelet.list_containers("etcd") if host.is_ready else []
         revision = _read_revision(host, "etcd")
         is_restore_pod = bool(containers) and all(container.name != "etcdctl" for container in containers)
         return NodeState(
             host.node,
             pod_revision=0 if is_restore_pod else revision,
             pod_ready=self._is_ready(host),
-            awaits_member=_find_running_etcd(host) is not None and _awaits_member(host),
-            not_ready_since=host.silent_since if host.silent(self._notice) else "",
-            waiting_containers=tuple((c.name, c.waiting) for c in containers if c.waiting),
+            awaits_member=_find_running_etcd(host) is not None and _is_waiting_for_membership(host),
+            not_ready_since=host.unreachable_since
+            if host.is_unreachable_for(self._not_ready_seconds)
+            else "",
+            waiting_containers=tuple(
+                (container.name, container.waiting) for container in containers if container.waiting
+            ),
         )
 
 
-def _find_running_etcd(host: Host) -> ContainerState | None:
-    containers = host.kubelet.containers("etcd") if host.ready else []
-    return next((c for c in containers if c.name == "etcd" and c.state == "running"), None)
+def _find_running_etcd(host: LabHost) -> ContainerState | None:
+    containers = host.kubelet.list_containers("etcd") if host.is_ready else []
+    return next(
+        (container for container in containers if container.name == "etcd" and container.state == "running"),
+        None,
+    )
 
 
-def _starts_pods(host: Host) -> bool:
-    return host.ready and not host.kubelet.held
+def _can_start_pods(host: LabHost) -> bool:
+    return host.is_ready and not host.kubelet.is_stopped
 
 
-def _require_power(host: Host) -> None:
-    if host.power is not Power.ON:
+def _require_power(host: LabHost) -> None:
+    if host.power is not PowerState.ON:
         raise OSError(f"{host.node.name} lost power during the installation")
 
 
-def _read_revision(host: Host, app: str) -> int | None:
+def _read_revision(host: LabHost, app: str) -> int | None:
     """Return the pod's revision, even if the host is down.
 
     The API keeps the pod until the Node is deleted.
     """
-    pod = host.kubelet.pods().get(app)
+    pod = host.kubelet.get_pods().get(app)
     return None if pod is None else int(pod.labels.get("revision", 0))
 
 
-def _awaits_member(host: Host) -> bool:
-    _, asked, since = host.kubelet.last_words("etcd", "etcd").rpartition("not found in member list")
-    return bool(asked) and etcd_start.FOUND not in since
+def _is_waiting_for_membership(host: LabHost) -> bool:
+    _, not_found_message, later_output = host.kubelet.read_log_tail("etcd", "etcd").rpartition(
+        "not found in member list"
+    )
+    return bool(not_found_message) and etcd_start.DISCOVERY_DONE_MESSAGE not in later_output

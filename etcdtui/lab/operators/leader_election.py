@@ -6,9 +6,9 @@ import datetime
 
 from etcdtui.lab.object_store import LEASES
 from etcdtui.lab.operators.environment import Clock, ObjectStore, apply_fields
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.timing import LabDelays
 
-NAMESPACE, NAME = "openshift-etcd-operator", "openshift-cluster-etcd-operator-lock"
+NAMESPACE, LEASE_NAME = "openshift-etcd-operator", "openshift-cluster-etcd-operator-lock"
 # This is not scaled like the other delays. It must outlast an election in real etcd, as the real 107 s do.
 RENEW_DEADLINE_SECONDS = 3.0
 
@@ -16,11 +16,13 @@ RENEW_DEADLINE_SECONDS = 3.0
 class LeaderElection:
     """Decides whether the operator is active. Before 4.10 its lock was not a Lease (``uses_lease`` False)."""
 
-    def __init__(self, objects: ObjectStore, pace: Pace, clock: Clock, *, published: bool = True) -> None:
-        self._objects, self._pace, self._clock, self._published = objects, pace, clock, published
+    def __init__(
+        self, objects: ObjectStore, pace: LabDelays, clock: Clock, *, uses_lease: bool = True
+    ) -> None:
+        self._objects, self._pace, self._clock, self._uses_lease = objects, pace, clock, uses_lease
         self._outage_started: float | None = None
-        self._lost = False
-        self._silent_until = 0.0
+        self._lease_lost = False
+        self._idle_until = 0.0
         self._next_renewal = 0.0
         self._transitions = 0
 
@@ -30,7 +32,7 @@ class LeaderElection:
         if self._outage_started is None:
             self._outage_started = now
         elif now - self._outage_started >= RENEW_DEADLINE_SECONDS:
-            self._lost = True
+            self._lease_lost = True
 
     def renew(self) -> bool:
         """Renew the Lease if it is due, and return whether the operator is the leader.
@@ -38,20 +40,20 @@ class LeaderElection:
         Call this while the API is responding. Raises ApiRefusal and OSError.
         """
         now = self._clock()
-        if self._lost:
-            self._lost, self._outage_started = False, None
-            self._silent_until = now + self._pace.takeover
+        if self._lease_lost:
+            self._lease_lost, self._outage_started = False, None
+            self._idle_until = now + self._pace.takeover
             self._transitions += 1
-        if now < self._silent_until:
+        if now < self._idle_until:
             return False
         if now >= self._next_renewal:
-            if self._published:
-                apply_fields(self._objects, LEASES, NAME, NAMESPACE, spec=self._describe_lease())
+            if self._uses_lease:
+                apply_fields(self._objects, LEASES, LEASE_NAME, NAMESPACE, spec=self._build_lease_spec())
             self._next_renewal = now + self._pace.renew
         self._outage_started = None
         return True
 
-    def _describe_lease(self) -> dict[str, object]:
+    def _build_lease_spec(self) -> dict[str, object]:
         return {
             "holderIdentity": f"etcd-operator-{self._transitions}",
             "leaseDurationSeconds": 137,

@@ -4,38 +4,47 @@ from __future__ import annotations
 
 import uuid
 
-from etcdtui.lab.metadata import NAMESPACE
-from etcdtui.lab.object_store import POOLS, Store
+from etcdtui.lab.metadata import UUID_NAMESPACE
+from etcdtui.lab.object_store import POOLS, LabObjectStore
 
 _PREFIX = "machineconfiguration.openshift.io"
-CURRENT, DESIRED, STATE = f"{_PREFIX}/currentConfig", f"{_PREFIX}/desiredConfig", f"{_PREFIX}/state"
-WANTED_DRAIN, LAST_DRAIN = f"{_PREFIX}/desiredDrain", f"{_PREFIX}/lastAppliedDrain"
-_ROLE = "node-role.kubernetes.io"
+CURRENT_CONFIG_ANNOTATION, DESIRED_CONFIG_ANNOTATION, STATE_ANNOTATION = (
+    f"{_PREFIX}/currentConfig",
+    f"{_PREFIX}/desiredConfig",
+    f"{_PREFIX}/state",
+)
+DESIRED_DRAIN_ANNOTATION, LAST_DRAIN_ANNOTATION = f"{_PREFIX}/desiredDrain", f"{_PREFIX}/lastAppliedDrain"
+_ROLE_LABEL_PREFIX = "node-role.kubernetes.io"
 
 
-def found(store: Store, *names: str) -> None:
+def create_pools(store: LabObjectStore, *names: str) -> None:
     """Create pools with their first configuration."""
     for name in names:
-        selector = {"matchLabels": {f"{_ROLE}/{name}": ""}}
+        selector = {"matchLabels": {f"{_ROLE_LABEL_PREFIX}/{name}": ""}}
         spec = {
-            "configuration": {"name": name_configuration(name, "1")},
+            "configuration": {"name": make_config_name(name, "1")},
             "nodeSelector": selector,
             "paused": False,
         }
         store.create(POOLS, {"metadata": {"name": name}, "spec": spec})
 
 
-def configured(store: Store, pool: str) -> dict[str, str]:
+def get_up_to_date_annotations(store: LabObjectStore, pool: str) -> dict[str, str]:
     """Return the annotations of a node that has its pool's current configuration."""
-    kept = store.find(POOLS, pool)
-    return _done(kept["spec"]["configuration"]["name"]) if kept else {}
+    stored = store.find(POOLS, pool)
+    return _build_done_annotations(stored["spec"]["configuration"]["name"]) if stored else {}
 
 
-def name_configuration(pool: str, what: str) -> str:
-    return f"rendered-{pool}-{uuid.uuid5(NAMESPACE, f'{pool}/{what}').hex}"
+def make_config_name(pool: str, seed: str) -> str:
+    return f"rendered-{pool}-{uuid.uuid5(UUID_NAMESPACE, f'{pool}/{seed}').hex}"
 
 
-def _done(configuration: str) -> dict[str, str]:
+def _build_done_annotations(configuration: str) -> dict[str, str]:
     drain = f"uncordon-{configuration}"
-    both = {CURRENT: configuration, DESIRED: configuration}
-    return {**both, STATE: "Done", WANTED_DRAIN: drain, LAST_DRAIN: drain}
+    config_annotations = {CURRENT_CONFIG_ANNOTATION: configuration, DESIRED_CONFIG_ANNOTATION: configuration}
+    return {
+        **config_annotations,
+        STATE_ANNOTATION: "Done",
+        DESIRED_DRAIN_ANNOTATION: drain,
+        LAST_DRAIN_ANNOTATION: drain,
+    }

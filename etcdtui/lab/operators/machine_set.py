@@ -6,32 +6,40 @@ import re
 import secrets
 
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, Store
+from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, LabObjectStore
 
-NAME = "cluster"
+MACHINE_SET_NAME = "cluster"
 
 
-def make(store: Store, namespace: str, replicas: int) -> None:
+def create_machine_set(store: LabObjectStore, namespace: str, replicas: int) -> None:
     """Create an active machine set. Raises ApiRefusal if there already is one."""
     store.create(
         MACHINE_SETS,
         {
-            "metadata": {"name": NAME, "namespace": namespace},
+            "metadata": {"name": MACHINE_SET_NAME, "namespace": namespace},
             "spec": {"state": "Active", "replicas": replicas, "strategy": {"type": "RollingUpdate"}},
         },
     )
 
 
-def replacement(store: Store) -> tuple[str, Document] | None:
+def plan_replacement_machine(store: LabObjectStore) -> tuple[str, Document] | None:
     """Return the name and spec of the machine that should replace a deleted one, or None if none is due."""
-    found = store.find(MACHINE_SETS, NAME)
+    machine_set = store.find(MACHINE_SETS, MACHINE_SET_NAME)
     machines = store.list(MACHINES)
-    leaving = [m for m in machines if "deletionTimestamp" in m["metadata"]]
-    if found is None or not leaving or len(machines) - len(leaving) >= found["spec"]["replicas"]:
+    deleting = [machine for machine in machines if "deletionTimestamp" in machine["metadata"]]
+    if (
+        machine_set is None
+        or not deleting
+        or len(machines) - len(deleting) >= machine_set["spec"]["replicas"]
+    ):
         return None
-    old = leaving[0]
-    index = re.search(r"(\d+)$", old["metadata"]["name"])
-    prefix = old["metadata"]["labels"]["machine.openshift.io/cluster-api-cluster"]
+    old_machine = deleting[0]
+    index = re.search(r"(\d+)$", old_machine["metadata"]["name"])
+    prefix = old_machine["metadata"]["labels"]["machine.openshift.io/cluster-api-cluster"]
     name = f"{prefix}-master-{secrets.token_hex(3)[:5]}-{index[1] if index else 0}"
-    spec = {key: value for key, value in old["spec"].items() if key not in ("providerID", "lifecycleHooks")}
+    spec = {
+        key: value
+        for key, value in old_machine["spec"].items()
+        if key not in ("providerID", "lifecycleHooks")
+    }
     return name, spec

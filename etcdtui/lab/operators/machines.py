@@ -12,100 +12,115 @@ from functools import partial
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.fleet import Fleet, Host, Power
-from etcdtui.lab.metadata import Document, now
-from etcdtui.lab.object_store import MACHINES, NODES, ApiRefusal, Store
-from etcdtui.lab.operators import machine_set as machineset
-from etcdtui.lab.operators.node_joining import Joining
-from etcdtui.lab.paths import Plan
-from etcdtui.lab.timing import Pace
+from etcdtui.lab import paths
+from etcdtui.lab.hosts.fleet import Fleet, LabHost, PowerState
+from etcdtui.lab.metadata import Document, format_now
+from etcdtui.lab.object_store import MACHINES, NODES, LabApiError, LabObjectStore
+from etcdtui.lab.operators import machine_set
+from etcdtui.lab.operators.node_joining import NodeJoiner
+from etcdtui.lab.paths import LabLayout
+from etcdtui.lab.timing import LabDelays
 
 NAMESPACE = "openshift-machine-api"
-NO_HOST = "No available BareMetalHost found"
+NO_HOST_MESSAGE = "No available BareMetalHost found"
 FINALIZER = "machine.machine.openshift.io"
-_INTERVAL = 0.2
-_INSTANCE = {Power.ON: "running", Power.OFF: "stopped", Power.DESTROYED: "terminated"}
+_RECONCILE_INTERVAL = 0.2
+_INSTANCE_STATE_BY_POWER = {
+    PowerState.ON: "running",
+    PowerState.OFF: "stopped",
+    PowerState.DESTROYED: "terminated",
+}
 
 
 @dataclass(slots=True)
-class _Machine:
+class _MachineState:
     """What the lab tracks about a Machine besides its API object."""
 
-    since: float
+    created_at: float
     node: str = ""
-    trouble: str = ""
-    deleted: float | None = None
+    error: str = ""
+    deleted_at: float | None = None
 
 
-class Machines:
+class SimulatedMachineApi:
     """Creates a host for each Machine and destroys it with the Machine. It also lets new kubelets join."""
 
-    def __init__(self, fleet: Fleet, store: Store, joining: Joining, plan: Plan, pace: Pace) -> None:
-        self._fleet, self._store, self._joining, self._plan, self._pace = fleet, store, joining, plan, pace
-        self.infrastructure = f"lab-{plan.identity[:5]}"
+    def __init__(
+        self, fleet: Fleet, store: LabObjectStore, node_joiner: NodeJoiner, layout: LabLayout, pace: LabDelays
+    ) -> None:
+        self._fleet, self._store, self._node_joiner, self._layout, self._pace = (
+            fleet,
+            store,
+            node_joiner,
+            layout,
+            pace,
+        )
+        self.infrastructure_name = f"lab-{layout.identity[:5]}"
         self.platform, self.topology = "AWS", "HighlyAvailable"
-        self._machines: dict[str, _Machine] = {}
-        self._addresses = {node.name: node for node in plan.nodes}
-        self._address_of: str | None = None
+        self._states: dict[str, _MachineState] = {}
+        self._nodes_by_name = {node.name: node for node in layout.nodes}
+        self._next_address_source: str | None = None
 
-    def begin(self) -> None:
+    def create_initial_machines(self) -> None:
         """Create the machines of the initial hosts."""
-        for number, node in enumerate(self._plan.nodes):
-            name = f"{self.infrastructure}-master-{number}"
-            spec = {**self._spec(number), "providerID": _provider_id(node.name)}
-            self._store.create(MACHINES, self.document(name, spec))
-            self._machines[name] = _Machine(0.0, node.name)
+        for number, node in enumerate(self._layout.nodes):
+            name = f"{self.infrastructure_name}-master-{number}"
+            spec = {**self._build_spec(number), "providerID": _make_provider_id(node.name)}
+            self._store.create(MACHINES, self.build_machine(name, spec))
+            self._states[name] = _MachineState(0.0, node.name)
 
-    def abolish(self) -> None:
+    def delete_all_machines(self) -> None:
         """Delete all machines, as if the cluster had been installed on hosts that were created by hand."""
-        for name in self._store.names(MACHINES):
+        for name in self._store.list_names(MACHINES):
             self._store.delete(MACHINES, name)
-        self._machines.clear()
+        self._states.clear()
 
-    def become_bare_metal(self) -> None:
+    def convert_to_bare_metal(self) -> None:
         """Back every machine with a BareMetalHost from the installation. No spare host is registered."""
         self.platform = "BareMetal"
-        for name, machine in self._machines.items():
-            self._store.change(MACHINES, name, partial(_on_metal, node=machine.node))
+        for name, machine in self._states.items():
+            self._store.update(MACHINES, name, partial(_convert_to_bare_metal, node=machine.node))
 
-    def build(self, name: str) -> Host:
+    def build_host(self, name: str) -> LabHost:
         """Create a host as a technician would. Raises NotAllowed, for example for an invalid name."""
         number = re.fullmatch(r"masternode([1-9][0-9]?)", name)
         if number is None:
             raise NotAllowed(f"{name!r} is not a valid name for a lab node.", "For example: masternode4")
-        asked, self._address_of = self._address_of, None
-        old = self._addresses.get(asked if asked is not None else name)
-        built = places.numbered(
-            self._plan.directory, int(number[1]), old.ports if old else None, self._plan.era
+        address_source, self._next_address_source = self._next_address_source, None
+        former_node = self._nodes_by_name.get(address_source if address_source is not None else name)
+        node = paths.make_numbered_node(
+            self._layout.directory,
+            int(number[1]),
+            former_node.ports if former_node else None,
+            self._layout.release,
         )
-        host = self._fleet.build(built)
-        self._addresses[name] = built
+        host = self._fleet.build_host(node)
+        self._nodes_by_name[name] = node
         return host
 
-    def address_of(self, name: str) -> None:
+    def set_next_address(self, name: str) -> None:
         """Give the next new host the address of ``name``, or a new address if no host has that name."""
-        self._address_of = name
+        self._next_address_source = name
 
-    def status(self, machine: Document) -> Document:
+    def compute_status(self, machine: Document) -> Document:
         """Return the current status of a Machine."""
-        known = self._machines.get(machine["metadata"]["name"])
-        host = self._fleet.find(known.node) if known and known.node else None
-        if host is None and _is_metal(machine):
-            return {"phase": "Provisioning", "errorMessage": NO_HOST}
-        if known is None or host is None:
-            if known and known.trouble:
-                return {"phase": "Failed", "errorMessage": known.trouble}
+        state = self._states.get(machine["metadata"]["name"])
+        host = self._fleet.find(state.node) if state and state.node else None
+        if host is None and _is_bare_metal(machine):
+            return {"phase": "Provisioning", "errorMessage": NO_HOST_MESSAGE}
+        if state is None or host is None:
+            if state and state.error:
+                return {"phase": "Failed", "errorMessage": state.error}
             return {"phase": "Provisioning"}
         status: Document = {
-            "lastUpdated": now(),
-            "phase": self._phase(machine, host),
+            "lastUpdated": format_now(),
+            "phase": self._compute_phase(machine, host),
             "providerStatus": {
-                "instanceId": _instance(host.node.name),
-                "instanceState": _INSTANCE[host.power],
+                "instanceId": _make_instance_id(host.node.name),
+                "instanceState": _INSTANCE_STATE_BY_POWER[host.power],
             },
             "addresses": [
-                {"type": "InternalIP", "address": places.LOOPBACK},
+                {"type": "InternalIP", "address": paths.LOOPBACK},
                 {"type": "Hostname", "address": host.node.name},
             ],
         }
@@ -113,13 +128,13 @@ class Machines:
         if node is not None:
             uid = node["metadata"]["uid"]
             status["nodeRef"] = {"kind": "Node", "name": host.node.name, "uid": uid}
-        if _is_metal(machine):
+        if _is_bare_metal(machine):
             del status["providerStatus"]  # the state of the hardware is unknown
-        elif host.power is Power.DESTROYED:
+        elif host.power is PowerState.DESTROYED:
             status["errorMessage"] = "Can't find created instance."
         return status
 
-    def document(self, name: str, spec: Document) -> Document:
+    def build_machine(self, name: str, spec: Document) -> Document:
         """Build a control plane Machine."""
         prefix = "machine.openshift.io/cluster-api"
         return {
@@ -127,7 +142,7 @@ class Machines:
                 "name": name,
                 "namespace": NAMESPACE,
                 "labels": {
-                    f"{prefix}-cluster": self.infrastructure,
+                    f"{prefix}-cluster": self.infrastructure_name,
                     f"{prefix}-machine-role": "master",
                     f"{prefix}-machine-type": "master",
                 },
@@ -136,16 +151,16 @@ class Machines:
             "spec": spec,
         }
 
-    def _phase(self, machine: Document, host: Host) -> str:
+    def _compute_phase(self, machine: Document, host: LabHost) -> str:
         if "deletionTimestamp" in machine["metadata"]:
             return "Deleting"
-        if host.power is Power.DESTROYED and not _is_metal(machine):
+        if host.power is PowerState.DESTROYED and not _is_bare_metal(machine):
             return "Failed"
         return "Running" if host.registered else "Provisioned"
 
-    def _spec(self, number: int) -> Document:
+    def _build_spec(self, number: int) -> Document:
         zone = "abc"[number % 3]
-        value: dict[str, Any] = {
+        provider_spec: dict[str, Any] = {
             "apiVersion": "machine.openshift.io/v1beta1",
             "kind": "AWSMachineProviderConfig",
             "ami": {"id": "ami-0lab"},
@@ -154,81 +169,83 @@ class Machines:
             "credentialsSecret": {"name": "aws-cloud-credentials"},
             "userDataSecret": {"name": "master-user-data"},
         }
-        return {"lifecycleHooks": {}, "metadata": {}, "providerSpec": {"value": value}}
+        return {"lifecycleHooks": {}, "metadata": {}, "providerSpec": {"value": provider_spec}}
 
-    def work(self, stopping: threading.Event) -> None:
-        while not stopping.wait(_INTERVAL):
+    def run(self, stopping: threading.Event) -> None:
+        while not stopping.wait(_RECONCILE_INTERVAL):
             # If an object or host disappears meanwhile, the next round handles it.
-            for step in (self._step_all, self._joining.step):
-                with contextlib.suppress(ApiRefusal, OSError):
+            for step in (self._reconcile_all, self._node_joiner.step):
+                with contextlib.suppress(LabApiError, OSError):
                     step()
 
-    def _step_all(self) -> None:
+    def _reconcile_all(self) -> None:
         for machine in self._store.list(MACHINES):
-            self._step(machine)
-        wanted = machineset.replacement(self._store)
-        if wanted is not None:
-            self._store.create(MACHINES, self.document(*wanted))
+            self._reconcile_machine(machine)
+        replacement = machine_set.plan_replacement_machine(self._store)
+        if replacement is not None:
+            self._store.create(MACHINES, self.build_machine(*replacement))
 
-    def _step(self, machine: Document) -> None:
+    def _reconcile_machine(self, machine: Document) -> None:
         name = machine["metadata"]["name"]
-        known = self._machines.get(name)
-        if known is None:
-            known = self._machines[name] = _Machine(time.monotonic())
+        state = self._states.get(name)
+        if state is None:
+            state = self._states[name] = _MachineState(time.monotonic())
         if "deletionTimestamp" in machine["metadata"]:
-            self._delete(machine, known)
-        elif not known.node and _is_metal(machine):
+            self._reconcile_deletion(machine, state)
+        elif not state.node and _is_bare_metal(machine):
             return  # it waits for an available BareMetalHost
-        elif not known.node and not known.trouble:
-            if time.monotonic() - known.since >= self._pace.build:
-                self._make(name, known)
-        elif known.node and not machine["spec"].get("providerID"):
-            self._store.change(MACHINES, name, lambda m: _provided(m, known.node))
+        elif not state.node and not state.error:
+            if time.monotonic() - state.created_at >= self._pace.build:
+                self._provision_host(name, state)
+        elif state.node and not machine["spec"].get("providerID"):
+            self._store.update(MACHINES, name, lambda document: _add_provider_id(document, state.node))
 
-    def _make(self, name: str, known: _Machine) -> None:
+    def _provision_host(self, name: str, state: _MachineState) -> None:
         try:
-            known.node = self.build(self._name_for(name)).node.name
+            state.node = self.build_host(self._choose_node_name(name)).node.name
         except (EtcdTuiError, OSError) as exc:
-            known.trouble = str(exc)
+            state.error = str(exc)
 
-    def _name_for(self, machine: str) -> str:
+    def _choose_node_name(self, machine_name: str) -> str:
         """Return the node name that matches the machine's number, or the next free one if that is taken."""
-        number = re.search(r"(\d+)$", machine)
+        number = re.search(r"(\d+)$", machine_name)
         name = f"masternode{int(number[1]) + 1}" if number else ""
         host = self._fleet.find(name)
-        taken = name in self._store.names(NODES) or (host is not None and host.power is not Power.DESTROYED)
+        taken = name in self._store.list_names(NODES) or (
+            host is not None and host.power is not PowerState.DESTROYED
+        )
         # An old Machine may still hold the name. Deleting it would also remove the host and Node of that
         # name.
-        claimed = any(known.node == name for known in self._machines.values())
+        claimed = any(other.node == name for other in self._states.values())
         if name and not taken and not claimed:
             return name
-        numbers = [int(re.sub(r"\D", "", known)) for known in self._addresses]
+        numbers = [int(re.sub(r"\D", "", other)) for other in self._nodes_by_name]
         return f"masternode{max(numbers) + 1}"
 
-    def _delete(self, machine: Document, known: _Machine) -> None:
+    def _reconcile_deletion(self, machine: Document, state: _MachineState) -> None:
         name = machine["metadata"]["name"]
         if machine["spec"].get("lifecycleHooks", {}).get("preDrain"):
             return
-        if known.deleted is None:
-            known.deleted = time.monotonic()
-        if time.monotonic() - known.deleted < self._pace.remove:
+        if state.deleted_at is None:
+            state.deleted_at = time.monotonic()
+        if time.monotonic() - state.deleted_at < self._pace.remove:
             return
-        if known.node:
-            self._fleet.destroy(known.node)
-            with contextlib.suppress(ApiRefusal):
-                self._store.delete(NODES, known.node)
-            self._fleet.forget(known.node)
-        with contextlib.suppress(ApiRefusal):
+        if state.node:
+            self._fleet.destroy(state.node)
+            with contextlib.suppress(LabApiError):
+                self._store.delete(NODES, state.node)
+            self._fleet.forget(state.node)
+        with contextlib.suppress(LabApiError):
             self._store.delete(MACHINES, name)
-        del self._machines[name]
+        del self._states[name]
 
 
-def _is_metal(machine: Document) -> bool:
+def _is_bare_metal(machine: Document) -> bool:
     return bool(machine["spec"]["providerSpec"]["value"].get("kind") == "BareMetalMachineProviderSpec")
 
 
-def _on_metal(machine: Document, node: str) -> Document:
-    value = {
+def _convert_to_bare_metal(machine: Document, node: str) -> Document:
+    provider_spec = {
         "apiVersion": "baremetal.cluster.k8s.io/v1alpha1",
         "kind": "BareMetalMachineProviderSpec",
         "image": {"url": "", "checksum": ""},
@@ -238,18 +255,18 @@ def _on_metal(machine: Document, node: str) -> Document:
     spec = {
         **machine["spec"],
         "providerID": f"baremetalhost:///{NAMESPACE}/{node}/{uuid.uuid5(uuid.NAMESPACE_DNS, node)}",
-        "providerSpec": {"value": value},
+        "providerSpec": {"value": provider_spec},
     }
     return {**machine, "metadata": meta, "spec": spec}
 
 
-def _provided(machine: Document, node: str) -> Document:
-    return {**machine, "spec": {**machine["spec"], "providerID": _provider_id(node)}}
+def _add_provider_id(machine: Document, node: str) -> Document:
+    return {**machine, "spec": {**machine["spec"], "providerID": _make_provider_id(node)}}
 
 
-def _instance(node: str) -> str:
+def _make_instance_id(node: str) -> str:
     return f"i-0{sum(node.encode()) * 2654435761 % 2**32:08x}"
 
 
-def _provider_id(node: str) -> str:
-    return f"aws:///lab-1/{_instance(node)}"
+def _make_provider_id(node: str) -> str:
+    return f"aws:///lab-1/{_make_instance_id(node)}"

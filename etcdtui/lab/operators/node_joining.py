@@ -10,86 +10,91 @@ import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from etcdtui.lab.hosts.certificates import Authority
-from etcdtui.lab.hosts.fleet import Fleet, Host, Power
+from etcdtui.lab.hosts.certificates import CertificateAuthority
+from etcdtui.lab.hosts.fleet import Fleet, LabHost, PowerState
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import NODES, Store
-from etcdtui.lab.operators import csrs
-from etcdtui.lab.operators import machine_config_pools as pools
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.object_store import NODES, LabObjectStore
+from etcdtui.lab.operators import csrs, machine_config_pools
+from etcdtui.lab.timing import LabDelays
 
 
 @dataclass(slots=True)
-class _Asked:
-    host: Host
+class _PendingCsr:
+    host: LabHost
     csr: str
-    approved: float | None = None
+    approved_at: float | None = None
 
 
-class Joining:
+class NodeJoiner:
     """Lets new hosts join. Its owner calls ``step`` repeatedly, and no call blocks."""
 
-    def __init__(self, fleet: Fleet, store: Store, authority: Authority, pace: Pace) -> None:
+    def __init__(
+        self, fleet: Fleet, store: LabObjectStore, authority: CertificateAuthority, pace: LabDelays
+    ) -> None:
         self._fleet, self._store, self._authority, self._pace = fleet, store, authority, pace
-        self._asked: dict[str, _Asked] = {}
+        self._pending: dict[str, _PendingCsr] = {}
 
     def step(self) -> None:
         """Advance every kubelet that lacks a certificate by one step."""
         for host in self._fleet.hosts:
-            if host.power is not Power.ON:
+            if host.power is not PowerState.ON:
                 continue
-            if host.kubelet.consume_start() and host.registered:
-                self._register(host)
-            if not host.ready:
-                self._step(host)
+            if host.kubelet.consume_start_marker() and host.registered:
+                self._register_host(host)
+            if not host.is_ready:
+                self._advance_host(host)
 
-    def _register(self, host: Host) -> None:
+    def _register_host(self, host: LabHost) -> None:
         if self._store.find(NODES, host.node.name) is None:
-            register(self._store, host.node.name)
-            host.new_install = False
+            register_node(self._store, host.node.name)
+            host.is_new_install = False
 
-    def _step(self, host: Host) -> None:
+    def _advance_host(self, host: LabHost) -> None:
         name = host.node.name
-        asked = self._asked.get(name)
-        if asked is None or asked.host is not host:
-            if time.monotonic() - host.moment >= self._pace.boot:
-                self._ask(host)
+        pending = self._pending.get(name)
+        if pending is None or pending.host is not host:
+            if time.monotonic() - host.changed_at_monotonic >= self._pace.boot:
+                self._request_certificate(host)
             return
-        verdict = csrs.verdict(self._store, asked.csr)
-        if verdict in ("Gone", "Denied") and asked.approved is None:
-            del self._asked[name]
-            host.mark()  # it sends a new request after another boot delay
-        elif verdict == "Approved" and asked.approved is None:
-            asked.approved = time.monotonic()
+        csr_state = csrs.get_csr_state(self._store, pending.csr)
+        if csr_state in ("Gone", "Denied") and pending.approved_at is None:
+            del self._pending[name]
+            host.record_change()  # it sends a new request after another boot delay
+        elif csr_state == "Approved" and pending.approved_at is None:
+            pending.approved_at = time.monotonic()
             pair = self._authority.issue(f"system:node:{name}", (name,), organization="system:nodes")
-            csrs.issue(self._store, asked.csr, pair.certificate)
-        elif asked.approved is not None and time.monotonic() - asked.approved >= self._pace.join:
-            self._joined(host)
+            csrs.attach_certificate(self._store, pending.csr, pair.certificate)
+        elif pending.approved_at is not None and time.monotonic() - pending.approved_at >= self._pace.join:
+            self._accept_certificate(host)
 
-    def _ask(self, host: Host) -> None:
-        signer = csrs.SERVING if host.registered else csrs.CLIENT
-        self._asked[host.node.name] = _Asked(host, csrs.ask(self._store, host.node.name, signer))
+    def _request_certificate(self, host: LabHost) -> None:
+        signer = csrs.SERVING_SIGNER if host.registered else csrs.CLIENT_SIGNER
+        self._pending[host.node.name] = _PendingCsr(
+            host, csrs.create_csr(self._store, host.node.name, signer)
+        )
 
-    def _joined(self, host: Host) -> None:
+    def _accept_certificate(self, host: LabHost) -> None:
         if host.registered:
-            if host.new_install:
+            if host.is_new_install:
                 return
             host.serving = True
-            del self._asked[host.node.name]
+            del self._pending[host.node.name]
         else:
-            self._register(host)
+            self._register_host(host)
             host.registered = True
-            self._ask(host)
-        host.mark()
+            self._request_certificate(host)
+        host.record_change()
 
 
-def register(store: Store, name: str) -> None:
+def register_node(store: LabObjectStore, name: str) -> None:
     """Create the Node object of a kubelet, if it is missing."""
     if store.find(NODES, name) is None:
-        store.create(NODES, node_object(name, pools.configured(store, "master")))
+        store.create(
+            NODES, build_node_object(name, machine_config_pools.get_up_to_date_annotations(store, "master"))
+        )
 
 
-def node_object(name: str, annotations: Mapping[str, str]) -> Document:
+def build_node_object(name: str, annotations: Mapping[str, str]) -> Document:
     """Build the stored part of a Node. Its status is computed on request."""
     labels = {
         "kubernetes.io/hostname": name,

@@ -4,30 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from etcdtui.lab.members import Member
+from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.releases import LabRelease
 
-OVERRIDE = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
+OVERRIDE_KEY = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
 MIN_HEALTHY_MEMBERS = 3
 
 
-def overridden(spec: Document) -> bool:
+def is_overridden(spec: Document) -> bool:
     """Return whether an override in the etcd resource disables the quorum guard."""
     overrides = spec.get("unsupportedConfigOverrides")
-    value = overrides.get(OVERRIDE) if isinstance(overrides, dict) else None
+    value = overrides.get(OVERRIDE_KEY) if isinstance(overrides, dict) else None
     return value is True or value == "true"
 
 
 def explain_refusal(
-    release: LabRelease, spec: Document, members: Sequence[Member], is_healthy: Callable[[Member], bool]
+    release: LabRelease, spec: Document, members: Sequence[LabMember], is_healthy: Callable[[LabMember], bool]
 ) -> str:
     """Return the operator's message if the quorum guard would refuse a revision, or an empty string."""
     replicas = spec["observedConfig"]["controlPlane"]["replicas"]
-    if "guard" not in release.has or overridden(spec) or replicas < MIN_HEALTHY_MEMBERS:
+    if "guard" not in release.features or is_overridden(spec) or replicas < MIN_HEALTHY_MEMBERS:
         return ""
     healthy = sum(map(is_healthy, members))
-    if "guard-minimum" in release.has and healthy < MIN_HEALTHY_MEMBERS:
+    if "guard-minimum" in release.features and healthy < MIN_HEALTHY_MEMBERS:
         return (
             f"CheckSafeToScaleCluster found {healthy} healthy member(s) out of the {MIN_HEALTHY_MEMBERS} "
             "required by the HAScalingStrategy"
@@ -43,7 +43,7 @@ def explain_refusal(
     return f"{state} which is not fault tolerant: [{details}]"
 
 
-def _describe_health(member: Member, healthy: bool) -> str:
+def _describe_health(member: LabMember, healthy: bool) -> str:
     error = "<nil>" if healthy else "health check failed: context deadline exceeded"
     return (
         f'{{Member:ID:{int(member.id, 16)} name:"{member.name}" peer_urls:"{member.peer_url}" '

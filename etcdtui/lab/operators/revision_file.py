@@ -6,40 +6,44 @@ import contextlib
 import json
 import threading
 
-from etcdtui.lab import paths as places
-from etcdtui.lab.hosts.certificates import write_private
-from etcdtui.lab.hosts.fleet import Fleet, Host
-from etcdtui.lab.members import Monitor
-from etcdtui.lab.metadata import now
+from etcdtui.lab import paths
+from etcdtui.lab.hosts.certificates import write_private_file
+from etcdtui.lab.hosts.fleet import Fleet, LabHost
+from etcdtui.lab.members import LabMemberMonitor
+from etcdtui.lab.metadata import format_now
 
-FILE = f"{places.DATA}/revision.json"
-INTERVAL = 5.0  # seconds; the real container uses a minute
+REVISION_FILE = f"{paths.DATA_DIR}/revision.json"
+UPDATE_INTERVAL = 5.0  # seconds; the real container uses a minute
 
 
-def record_revisions(fleet: Fleet, monitor: Monitor, stopping: threading.Event) -> None:
+def record_revisions(fleet: Fleet, monitor: LabMemberMonitor, stopping: threading.Event) -> None:
     """Keep ``revision.json`` up to date on every host with that container, while any member responds."""
-    while not stopping.wait(INTERVAL):
+    while not stopping.wait(UPDATE_INTERVAL):
         with contextlib.suppress(OSError):
-            _write(fleet, monitor)
+            _write_revision_files(fleet, monitor)
 
 
-def _write(fleet: Fleet, monitor: Monitor) -> None:
-    found, cluster = {}, ""
+def _write_revision_files(fleet: Fleet, monitor: LabMemberMonitor) -> None:
+    raft_indexes, cluster_id = {}, ""
     for host in fleet.hosts:
-        if monitor.healthy(host.node.name):
+        if monitor.is_healthy(host.node.name):
             status = monitor.post(host.node.name, "/v3/maintenance/status", {})
-            found[host.node.client_url] = int(status.get("raftIndex", 0))
-            cluster = status.get("header", {}).get("cluster_id", "")
-    if not found:
+            raft_indexes[host.node.client_url] = int(status.get("raftIndex", 0))
+            cluster_id = status.get("header", {}).get("cluster_id", "")
+    if not raft_indexes:
         return
-    told = {"clusterId": cluster, "raftIndex": found, "maxRaftIndex": max(found.values())}
-    text = json.dumps({**told, "created": now()})
+    record = {"clusterId": cluster_id, "raftIndex": raft_indexes, "maxRaftIndex": max(raft_indexes.values())}
+    text = json.dumps({**record, "created": format_now()})
     for host in fleet.hosts:
-        if _runs(host):
-            write_private(host.node.at(FILE), text.encode())
+        if _is_recorder_running(host):
+            write_private_file(host.node.local_path(REVISION_FILE), text.encode())
 
 
-def _runs(host: Host) -> bool:
-    if not host.ready or host.kubelet.pid is None or not host.node.at(f"{places.DATA}/member/wal").exists():
+def _is_recorder_running(host: LabHost) -> bool:
+    if (
+        not host.is_ready
+        or host.kubelet.pid is None
+        or not host.node.local_path(f"{paths.DATA_DIR}/member/wal").exists()
+    ):
         return False
-    return any(c.name == "etcd-rev" for c in host.kubelet.containers("etcd"))
+    return any(container.name == "etcd-rev" for container in host.kubelet.list_containers("etcd"))

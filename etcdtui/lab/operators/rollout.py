@@ -9,8 +9,8 @@ from dataclasses import dataclass, replace
 
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.operators.environment import Clock, NodeState, StaticPods
-from etcdtui.lab.paths import Node
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.paths import LabNode
+from etcdtui.lab.timing import LabDelays
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +25,7 @@ class RolloutStatus:
     uid: str = ""  # identifies the latest revision, whose number is reused after a restore
 
     @property
-    def done(self) -> bool:
+    def is_done(self) -> bool:
         return all(revision == self.latest for revision in self.current.values())
 
     @property
@@ -53,7 +53,7 @@ class RolloutStatus:
         }
 
 
-def read_status(resource: Document) -> RolloutStatus:
+def parse_rollout_status(resource: Document) -> RolloutStatus:
     status = resource["status"]
     nodes = status["nodeStatuses"]
     targets = [(node["nodeName"], node["targetRevision"]) for node in nodes if node["targetRevision"]]
@@ -73,30 +73,30 @@ def choose_next_node(status: RolloutStatus, nodes: Sequence[NodeState]) -> NodeS
         current = status.current[state.name]
         return state.pod_revision is not None, state.pod_ready, state.pod_revision == current, current
 
-    behind = [state for state in nodes if status.current[state.name] != status.latest]
-    return min(behind, key=rank, default=None)
+    outdated = [state for state in nodes if status.current[state.name] != status.latest]
+    return min(outdated, key=rank, default=None)
 
 
 @dataclass(frozen=True, slots=True)
 class _Installer:
-    node: Node
+    node: LabNode
     revision: int
     revision_uid: str
-    all_nodes: tuple[Node, ...]
+    all_nodes: tuple[LabNode, ...]
     started: float
 
 
-class Rollout:
+class SimulatedRollout:
     """The revision controller and the installer controller.
 
     The owner calls ``step`` repeatedly, and no call blocks.
     """
 
-    def __init__(self, pods: StaticPods, pace: Pace, clock: Clock) -> None:
+    def __init__(self, pods: StaticPods, pace: LabDelays, clock: Clock) -> None:
         self._pods, self._pace, self._clock = pods, pace, clock
         self._changed_at: float | None = None
         self._installer: _Installer | None = None
-        self._installed: set[tuple[Node, str]] = set()
+        self._installed: set[tuple[LabNode, str]] = set()
 
     def step(
         self,
@@ -106,9 +106,9 @@ class Rollout:
         is_blocked: Callable[[RolloutStatus], bool] = lambda status: False,
     ) -> RolloutStatus:
         """Return the next status. ``inputs`` is what a revision would be built from right now."""
-        status = self._follow_nodes(status, nodes)
+        status = self._sync_node_list(status, nodes)
         status = self._make_revision(status, inputs, is_blocked(status))
-        return self._install(status, nodes)
+        return self._advance_installation(status, nodes)
 
     def finish_installer(self) -> None:
         """Let a running installer write its manifest once it is due. It needs neither the operator nor the
@@ -121,7 +121,7 @@ class Rollout:
         self._pods.finish_installer(installer.node, installer.revision, installer.all_nodes)
         self._installed.add((installer.node, installer.revision_uid))
 
-    def _follow_nodes(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
+    def _sync_node_list(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
         current = {state.name: status.current.get(state.name, 0) for state in nodes}
         self._installed = {(node, uid) for node, uid in self._installed if node.name in current}
         target = status.target if status.target and status.target[0] in current else None
@@ -138,12 +138,12 @@ class Rollout:
         self._changed_at = None
         return replace(status, latest=status.latest + 1, inputs=inputs, uid=str(uuid.uuid4()))
 
-    def _install(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
+    def _advance_installation(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
         if self._installer is not None:
             return status
         if status.target is None:
-            chosen = choose_next_node(status, nodes)
-            return replace(status, target=(chosen.name, status.latest)) if chosen else status
+            next_node = choose_next_node(status, nodes)
+            return replace(status, target=(next_node.name, status.latest)) if next_node else status
         name, revision = status.target
         if revision != status.latest:
             return replace(status, target=(name, status.latest))

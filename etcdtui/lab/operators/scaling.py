@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdtui.lab.members import Member
+from etcdtui.lab.members import LabMember
 from etcdtui.lab.operators.environment import Clock, EtcdClient, NodeState
 
 RETRY_SECONDS = 1.0
 
 
-class Scaling:
+class MemberScaler:
     """Adds and promotes members whenever its owner calls ``step``.
 
     ``error`` holds the operator's message while scaling is blocked, and is empty otherwise.
@@ -24,7 +24,7 @@ class Scaling:
         self._next_attempt = 0.0
         self.error = ""
 
-    def step(self, members: Sequence[Member], nodes: Sequence[NodeState]) -> None:
+    def step(self, members: Sequence[LabMember], nodes: Sequence[NodeState]) -> None:
         """Add or promote at most one member. None is added before the installer has started its pod."""
         if self._clock() < self._next_attempt:
             return
@@ -36,20 +36,20 @@ class Scaling:
             self.error = self._promote(members, learner) if learner.name else ""
         elif not waiting:
             self.error = ""
-        elif not all(map(self._etcd.well, members)):
+        elif not all(map(self._etcd.is_member_healthy, members)):
             self.error = "unhealthy members found during reconcile"
         else:
-            self.error = self._request(
+            self.error = self._send_member_request(
                 members, "add", {"peerURLs": [waiting[0].node.peer_url], "isLearner": True}
             )
 
-    def _promote(self, members: Sequence[Member], learner: Member) -> str:
-        error = self._request(members, "promote", {"ID": str(int(learner.id, 16))})
+    def _promote(self, members: Sequence[LabMember], learner: LabMember) -> str:
+        error = self._send_member_request(members, "promote", {"ID": str(int(learner.id, 16))})
         # A learner that is still catching up is not an error.
         return "" if "in sync with leader" in error else error
 
-    def _request(self, members: Sequence[Member], verb: str, body: dict[str, object]) -> str:
-        healthy = next(filter(self._etcd.well, members), None)
+    def _send_member_request(self, members: Sequence[LabMember], verb: str, body: dict[str, object]) -> str:
+        healthy = next(filter(self._etcd.is_member_healthy, members), None)
         try:
             if healthy is None:
                 raise OSError("no member is healthy")

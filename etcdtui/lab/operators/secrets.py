@@ -7,104 +7,114 @@ import hashlib
 import json
 from collections.abc import Sequence
 
-from etcdtui.lab import tree
-from etcdtui.lab.hosts.certificates import Authority, Pair
+from etcdtui.lab import host_files
+from etcdtui.lab.hosts.certificates import CertificateAuthority, CertificatePair
 from etcdtui.lab.object_store import SECRETS
 from etcdtui.lab.operators.environment import Clock, ObjectStore, apply_fields
-from etcdtui.lab.paths import KINDS, Node
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.paths import CERTIFICATE_KINDS, LabNode
+from etcdtui.lab.timing import LabDelays
 
 NAMESPACE = "openshift-etcd"
-ALL_CERTIFICATES = "etcd-all-certs"
+ALL_CERTS_SECRET = "etcd-all-certs"
 
 
-class Keyring:
+class CertificateSecrets:
     """The ``etcd-KIND-NODE`` Secrets and their copies in ``etcd-all-certs``, which is what hosts receive."""
 
-    def __init__(self, objects: ObjectStore, authority: Authority) -> None:
+    def __init__(self, objects: ObjectStore, authority: CertificateAuthority) -> None:
         self._objects, self._authority = objects, authority
 
     @property
-    def bundle(self) -> bytes:
+    def ca_bundle(self) -> bytes:
         """The CA certificates that etcd trusts, as PEM."""
         return self._authority.pem
 
-    def list_missing(self, nodes: Sequence[Node]) -> list[tuple[Node, str]]:
+    def list_missing(self, nodes: Sequence[LabNode]) -> list[tuple[LabNode, str]]:
         """Return each node and certificate kind that has no Secret."""
-        known = set(self._objects.names(SECRETS))
-        return [(node, kind) for node in nodes for kind in KINDS if _name(kind, node) not in known]
+        existing = set(self._objects.list_names(SECRETS))
+        return [
+            (node, kind)
+            for node in nodes
+            for kind in CERTIFICATE_KINDS
+            if _make_secret_name(kind, node) not in existing
+        ]
 
-    def issue(self, node: Node, kind: str) -> None:
-        pair = tree.issue(node, self._authority, kind)
+    def issue_secret(self, node: LabNode, kind: str) -> None:
+        pair = host_files.issue_etcd_certificate(node, self._authority, kind)
         data = {"tls.crt": pair.certificate, "tls.key": pair.key}
         self._objects.create(
             SECRETS,
             {
-                "metadata": {"name": _name(kind, node), "namespace": NAMESPACE},
+                "metadata": {"name": _make_secret_name(kind, node), "namespace": NAMESPACE},
                 "type": "kubernetes.io/tls",
                 "data": {key: base64.b64encode(value).decode() for key, value in data.items()},
             },
         )
 
-    def collect(self, nodes: Sequence[Node]) -> None:
+    def update_all_certs(self, nodes: Sequence[LabNode]) -> None:
         """Copy the secrets of these nodes into ``etcd-all-certs``, unless one is missing."""
         data: dict[str, str] = {}
-        for name in (_name(kind, node) for node in nodes for kind in KINDS):
+        for name in (_make_secret_name(kind, node) for node in nodes for kind in CERTIFICATE_KINDS):
             secret = self._objects.find(SECRETS, name)
             if secret is None:
                 return
             data |= {f"{name}.crt": secret["data"]["tls.crt"], f"{name}.key": secret["data"]["tls.key"]}
-        apply_fields(self._objects, SECRETS, ALL_CERTIFICATES, NAMESPACE, data=data)
+        apply_fields(self._objects, SECRETS, ALL_CERTS_SECRET, NAMESPACE, data=data)
 
-    def pairs(self, node: Node) -> dict[str, Pair]:
+    def get_certificates(self, node: LabNode) -> dict[str, CertificatePair]:
         """Return the certificates that an installer writes on the node, by kind."""
-        data = self._read_collected()
+        data = self._read_all_certs()
         return {
-            kind: Pair(*(base64.b64decode(data[f"{_name(kind, node)}.{part}"]) for part in ("crt", "key")))
-            for kind in KINDS
-            if f"{_name(kind, node)}.crt" in data
+            kind: CertificatePair(
+                *(
+                    base64.b64decode(data[f"{_make_secret_name(kind, node)}.{suffix}"])
+                    for suffix in ("crt", "key")
+                )
+            )
+            for kind in CERTIFICATE_KINDS
+            if f"{_make_secret_name(kind, node)}.crt" in data
         }
 
-    def describe_collected(self) -> tuple[list[str], str]:
+    def summarize_all_certs(self) -> tuple[list[str], str]:
         """Return the names of the nodes in ``etcd-all-certs``, and a digest of its content."""
-        data = self._read_collected()
+        data = self._read_all_certs()
         peers = (key for key in data if key.startswith("etcd-peer-") and key.endswith(".crt"))
         names = sorted(key.removeprefix("etcd-peer-").removesuffix(".crt") for key in peers)
         return names, hashlib.sha256(json.dumps(data, sort_keys=True).encode()).hexdigest()
 
-    def _read_collected(self) -> dict[str, str]:
-        secret = self._objects.find(SECRETS, ALL_CERTIFICATES)
+    def _read_all_certs(self) -> dict[str, str]:
+        secret = self._objects.find(SECRETS, ALL_CERTS_SECRET)
         return dict(secret.get("data") or {}) if secret else {}
 
 
 class CertificateSigner:
     """Issues missing certificates. During a rollout it does so only if a node was added or removed."""
 
-    def __init__(self, keyring: Keyring, pace: Pace, clock: Clock) -> None:
-        self._keyring, self._pace, self._clock = keyring, pace, clock
-        self._due: float | None = None
+    def __init__(self, certificate_secrets: CertificateSecrets, pace: LabDelays, clock: Clock) -> None:
+        self._certificate_secrets, self._pace, self._clock = certificate_secrets, pace, clock
+        self._due_at: float | None = None
 
-    def step(self, nodes: Sequence[Node], *, rollout_done: bool) -> None:
+    def step(self, nodes: Sequence[LabNode], *, rollout_done: bool) -> None:
         """Issue one Secret at a time.
 
         After the last one, update ``etcd-all-certs``, which causes a new revision.
         """
-        collected_nodes, _ = self._keyring.describe_collected()
+        collected_nodes, _ = self._certificate_secrets.summarize_all_certs()
         nodes_changed = collected_nodes != sorted(node.name for node in nodes)
         if not nodes_changed and not rollout_done:
             return
-        missing = self._keyring.list_missing(nodes)
-        if self._due is None:
+        missing = self._certificate_secrets.list_missing(nodes)
+        if self._due_at is None:
             if missing or nodes_changed:
-                self._due = self._clock() + self._pace.sign
-        elif self._clock() >= self._due:
+                self._due_at = self._clock() + self._pace.sign
+        elif self._clock() >= self._due_at:
             if missing:
-                self._keyring.issue(*missing[0])
-                self._due = self._clock() + self._pace.sign
+                self._certificate_secrets.issue_secret(*missing[0])
+                self._due_at = self._clock() + self._pace.sign
             else:
-                self._keyring.collect(nodes)
-                self._due = None
+                self._certificate_secrets.update_all_certs(nodes)
+                self._due_at = None
 
 
-def _name(kind: str, node: Node) -> str:
+def _make_secret_name(kind: str, node: LabNode) -> str:
     return f"etcd-{kind}-{node.name}"

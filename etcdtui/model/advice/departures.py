@@ -9,30 +9,44 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from etcdtui.model.advice.reasons import Reason, no, ok, warn
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.reasons import WeightedReason, make_blocker, make_ok_reason, make_warning
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, PoolFacts
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, counted
+from etcdtui.text import format_count, sanitize
 
 
-def departures(facts: ApiFacts, name: str) -> Iterator[Reason]:
+def check_departing_nodes(facts: ApiFacts, name: str) -> Iterator[WeightedReason]:
     """Yield the reasons for and against taking the node ``name`` down, given the other nodes' state."""
-    own = next((node for node in facts.nodes if node.name == name), None)
-    others = [f"{one.reason} {one.step}" for one in leaving(facts) if one.node != name]
+    target_node = next((node for node in facts.nodes if node.name == name), None)
+    other_departures = [
+        f"{departure.reason} {departure.next_step}"
+        for departure in find_departures(facts)
+        if departure.node != name
+    ]
     # A departing node already explains why its pool is updating.
-    rolling = [] if others else [why for pool in facts.pools or () if (why := _rollout(pool, facts, own))]
-    yield from (no(sentence, Refusal.UPDATE_RUNNING) for sentence in others or rolling)
-    if own is not None:
-        yield from _itself(own)
+    rollouts = (
+        []
+        if other_departures
+        else [
+            description
+            for pool in facts.pools or ()
+            if (description := _describe_pool_rollout(pool, facts, target_node))
+        ]
+    )
+    yield from (make_blocker(message, Refusal.UPDATE_RUNNING) for message in other_departures or rollouts)
+    if target_node is not None:
+        yield from _check_target_node(target_node)
     for pool in facts.pools or ():
         if pool.paused and pool.updated != pool.nodes:
-            yield warn(f"An update is pending in the paused {pool.name} machine config pool. Keep it paused.")
+            yield make_warning(
+                f"An update is pending in the paused {pool.name} machine config pool. Keep it paused."
+            )
         elif pool.degraded:
-            yield warn(f"The {pool.name} machine config pool is degraded.")
+            yield make_warning(f"The {pool.name} machine config pool is degraded.")
     if facts.pools is None:
-        yield warn("It is unknown whether the machine-config operator is about to update nodes.")
-    elif not others and not rolling:
-        yield ok("No other control plane node is cordoned, being updated or deleted.")
+        yield make_warning("It is unknown whether the machine-config operator is about to update nodes.")
+    elif not other_departures and not rollouts:
+        yield make_ok_reason("No other control plane node is cordoned, being updated or deleted.")
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,17 +55,21 @@ class Departure:
 
     node: str
     reason: str
-    step: str
+    next_step: str
 
 
-def leaving(facts: ApiFacts) -> tuple[Departure, ...]:
+def find_departures(facts: ApiFacts) -> tuple[Departure, ...]:
     """Return the nodes that are going down."""
-    return tuple(Departure(node.name, *why) for node in facts.nodes if (why := _why(node)))
+    return tuple(
+        Departure(node.name, *description)
+        for node in facts.nodes
+        if (description := _describe_departure(node))
+    )
 
 
-def _why(node: NodeFacts) -> tuple[str, str] | None:
+def _describe_departure(node: NodeFacts) -> tuple[str, str] | None:
     """Return why the node is going down and what to do about it, or None if it is not going down."""
-    name = clean(node.name, 100)
+    name = sanitize(node.name, 100)
     if node.deleting:
         return f"{name} is being deleted.", "Wait until another node has taken its place."
     if node.update is NodeUpdate.FAILED:
@@ -63,31 +81,37 @@ def _why(node: NodeFacts) -> tuple[str, str] | None:
     return None
 
 
-def _itself(own: NodeFacts) -> Iterator[Reason]:
-    name = clean(own.name, 100)
-    if own.deleting:
-        yield warn(f"{name} is being deleted.")
-    if own.update is NodeUpdate.RUNNING:
-        yield warn(f"The machine-config operator is updating {name} and will reboot it.")
-    elif own.update is NodeUpdate.FAILED:
-        yield warn(f"The machine-config operator could not update {name} and will try again.")
-    elif own.cordoned:
-        yield ok(f"{name} is cordoned.")
+def _check_target_node(target_node: NodeFacts) -> Iterator[WeightedReason]:
+    name = sanitize(target_node.name, 100)
+    if target_node.deleting:
+        yield make_warning(f"{name} is being deleted.")
+    if target_node.update is NodeUpdate.RUNNING:
+        yield make_warning(f"The machine-config operator is updating {name} and will reboot it.")
+    elif target_node.update is NodeUpdate.FAILED:
+        yield make_warning(f"The machine-config operator could not update {name} and will try again.")
+    elif target_node.cordoned:
+        yield make_ok_reason(f"{name} is cordoned.")
 
 
-def _rollout(pool: PoolFacts, facts: ApiFacts, own: NodeFacts | None) -> str:
+def _describe_pool_rollout(pool: PoolFacts, facts: ApiFacts, target_node: NodeFacts | None) -> str:
     """Return why the machine-config operator may soon take down another node of the pool, or "" if it will
     not.
 
     It updates one node at a time, so no other node is next while it updates the target node. A pool also
     reports "updating" for a node that is merely cordoned or not Ready.
     """
-    if pool.paused or (own is not None and own.update is not NodeUpdate.NONE):
+    if pool.paused or (target_node is not None and target_node.update is not NodeUpdate.NONE):
         return ""
     if pool.updated != pool.nodes:
-        done = f"{pool.updated} of {counted(pool.nodes, 'node')} done"
-        wait = f"Uncordon {clean(own.name, 100)}, then wait" if own is not None and own.cordoned else "Wait"
-        return f"The {pool.name} machine config pool is updating ({done}). {wait} until it has finished."
+        progress = f"{pool.updated} of {format_count(pool.nodes, 'node')} done"
+        action = (
+            f"Uncordon {sanitize(target_node.name, 100)}, then wait"
+            if target_node is not None and target_node.cordoned
+            else "Wait"
+        )
+        return (
+            f"The {pool.name} machine config pool is updating ({progress}). {action} until it has finished."
+        )
     if pool.updating and all(node.ready and not node.cordoned for node in facts.nodes):
         return f"The {pool.name} machine config pool is about to update its nodes. Wait until it is done."
     return ""

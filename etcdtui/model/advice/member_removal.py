@@ -10,227 +10,294 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.etcd_versions import parse
-from etcdtui.model.cluster.health import Level, MemberHealth, MemberState, in_words, judge
-from etcdtui.model.cluster.quorum import CheckResult, may_remove, quorum_of, without
-from etcdtui.model.cluster.surplus_member import surplus
-from etcdtui.model.cluster.view import ClusterView, Transport
-from etcdtui.model.hints import name_diagnosis, pick
-from etcdtui.model.members import Member
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.refusals import Refusal
-from etcdtui.text import age, listed
+from etcdtui.guidance.hints import choose_wording, format_diagnosis_hint
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.etcd_versions import parse_version
+from etcdtui.model.cluster.health import (
+    HealthLevel,
+    MemberHealth,
+    MemberState,
+    assess_cluster_health,
+    describe_member_state,
+)
+from etcdtui.model.cluster.quorum import (
+    CheckResult,
+    check_member_removal,
+    compute_quorum,
+    describe_quorum_after_removal,
+)
+from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.cluster.view import ClusterView, EndpointTransport
+from etcdtui.model.membership.members import Member
+from etcdtui.text import format_duration, join_with_and
 
-NO_QUORUM = "the cluster has no quorum"
-STALE = 5.0  # an older view is too stale for this decision
+NO_QUORUM_REASON = "the cluster has no quorum"
+MAX_VIEW_AGE_SECONDS = 5.0  # an older view is too stale for this decision
 # etcd does not count a reconnected member for this long (HealthInterval). There is one sample per second.
-SETTLING = 5
+RECONNECT_SETTLE_SECONDS = 5
 # Older versions of etcd refuse to add a member while any peer is disconnected.
-MAJORITY_SUFFICES = ((3, 5, 30), (3, 6, 11))
+MIN_VERSIONS_FOR_DEGRADED_ADD = ((3, 5, 30), (3, 6, 11))
 
 
 @dataclass(frozen=True, slots=True)
-class Removal(CheckResult):
+class RemovalVerdict(CheckResult):
     """Whether a member can be removed.
 
     ``summary`` is the decision and its cause, ``member_counts`` is the quorum arithmetic, and ``reason`` has
     both. ``must_wait`` means that the removal is only refused until another marked member is replaced.
     """
 
-    short: str = ""
-    sums: str = ""
-    waits: bool = False
+    summary: str = ""
+    member_counts: str = ""
+    must_wait: bool = False
     hint: str = ""
 
 
-def mark_verdict(
+def assess_member_removal(
     view: ClusterView, target: int, marked: Collection[int] = (), *, now: float | None = None
-) -> Removal:
+) -> RemovalVerdict:
     """Check whether ``target`` can be removed. ``marked`` lists all marked members in order.
 
     Pass ``now`` in epoch seconds if the view may be outdated.
     """
-    rows = judge(view).members
-    row = next((r for r in rows if r.member.id == target), None)
-    members = [r.member for r in rows]
-    voting = [r.member.id for r in rows if r.votes]
+    rows = assess_cluster_health(view).members
+    row = next((other for other in rows if other.member.id == target), None)
+    members = [other.member for other in rows]
+    voting_ids = [other.member.id for other in rows if other.is_voting]
     if row is None:
-        verdict = may_remove(members, voting, target)
-        return Removal(verdict.allowed, verdict.reason, code=verdict.code, short=verdict.reason)
+        verdict = check_member_removal(members, voting_ids, target)
+        return RemovalVerdict(verdict.allowed, verdict.reason, code=verdict.code, summary=verdict.reason)
     name = row.member.label
-    sums = without(members, voting, target)
-    told = f"Members: {sums}."
+    counts = describe_quorum_after_removal(members, voting_ids, target)
+    counts_text = f"Members: {counts}."
 
-    def refused(why: str, hint: str = "", code: Refusal = Refusal.QUORUM_AT_RISK) -> Removal:
-        short = f"Cannot remove {name}: {why}."
-        return Removal(False, f"{short} {told}", code=code, short=short, sums=told, hint=hint)
+    def refuse(cause: str, hint: str = "", code: Refusal = Refusal.QUORUM_AT_RISK) -> RemovalVerdict:
+        summary = f"Cannot remove {name}: {cause}."
+        return RemovalVerdict(
+            False,
+            f"{summary} {counts_text}",
+            code=code,
+            summary=summary,
+            member_counts=counts_text,
+            hint=hint,
+        )
 
-    hindrance = _hindrance(view, rows, now)
-    if hindrance:
-        restore = WriteKey.RESTORE.shown(view.read_only)
-        back_first = (
-            f"Regain quorum first. Diagnose a failed member ({name_diagnosis('its row')}), "
+    obstacle = _find_general_obstacle(view, rows, now)
+    if obstacle:
+        restore = WriteKey.RESTORE.format_hint(view.read_only)
+        quorum_hint = (
+            f"Regain quorum first. Diagnose a failed member ({format_diagnosis_hint('its row')}), "
             f"or restore ({restore})."
         )
-        if hindrance == NO_QUORUM:
-            return refused(hindrance, back_first, Refusal.NO_QUORUM)
-        return refused(hindrance, code=Refusal.READ_ONLY if view.read_only else Refusal.STALE_DATA)
-    unneeded = surplus(view, row.member)
-    first = next((r for r in rows if r is not row and _failed(r) and surplus(view, r.member)), None)
-    if first is not None and not unneeded and quorum_of(members, voting).present:
-        return refused(f"remove the surplus member {first.member.label} first")
-    earlier = _earlier(rows, target, marked)
+        if obstacle == NO_QUORUM_REASON:
+            return refuse(obstacle, quorum_hint, Refusal.NO_QUORUM)
+        return refuse(obstacle, code=Refusal.READ_ONLY if view.read_only else Refusal.STALE_DATA)
+    is_surplus = is_surplus_member(view, row.member)
+    surplus_row = next(
+        (
+            other
+            for other in rows
+            if other is not row and _is_failed_voter(other) and is_surplus_member(view, other.member)
+        ),
+        None,
+    )
+    if surplus_row is not None and not is_surplus and compute_quorum(members, voting_ids).has_majority:
+        return refuse(f"remove the surplus member {surplus_row.member.label} first")
+    earlier = _list_marked_before(rows, target, marked)
     if earlier:
-        turn = _turn(view, row, earlier)
-        short = f"Waiting: {turn}."
-        return Removal(False, f"{short} {told}", code=Refusal.BUSY, short=short, sums=told, waits=True)
+        order = _describe_removal_order(view, row, earlier)
+        summary = f"Waiting: {order}."
+        return RemovalVerdict(
+            False,
+            f"{summary} {counts_text}",
+            code=Refusal.BUSY,
+            summary=summary,
+            member_counts=counts_text,
+            must_wait=True,
+        )
     if row.state is MemberState.UNKNOWN:
-        return refused("its state is unknown", code=Refusal.STALE_DATA)
-    verdict = may_remove(members, voting, target)
+        return refuse("its state is unknown", code=Refusal.STALE_DATA)
+    verdict = check_member_removal(members, voting_ids, target)
     if not verdict.allowed:
-        others = [r for r in rows if r.member.id != target and not r.member.learner and not r.votes]
-        failed = listed([f"{r.member.label} {in_words(r.state)}" for r in others])
-        beside = f" Also failed: {failed}." if failed else ""
-        why = _lost(members, voting, target) + (f" ({failed})" if failed else "")
-        short = f"Cannot remove {name}: {why}."
+        others = [
+            other
+            for other in rows
+            if other.member.id != target and not other.member.learner and not other.is_voting
+        ]
+        failed = join_with_and(
+            [f"{other.member.label} {describe_member_state(other.state)}" for other in others]
+        )
+        also_failed = f" Also failed: {failed}." if failed else ""
+        cause = _describe_quorum_obstacle(members, voting_ids, target) + (f" ({failed})" if failed else "")
+        summary = f"Cannot remove {name}: {cause}."
         hint = ""
         if others:
-            hint = f"Repair {listed([r.member.label for r in others])} first ({name_diagnosis('its row')})."
-        return Removal(
-            False, f"{verdict.reason}{beside}", code=verdict.code, short=short, sums=told, hint=hint
+            hint = (
+                f"Repair {join_with_and([other.member.label for other in others])} first "
+                f"({format_diagnosis_hint('its row')})."
+            )
+        return RemovalVerdict(
+            False,
+            f"{verdict.reason}{also_failed}",
+            code=verdict.code,
+            summary=summary,
+            member_counts=counts_text,
+            hint=hint,
         )
-    coming = [r.member.label for r in rows if r.member.learner and not row.member.learner]
-    if coming:
-        return refused(f"wait until the learner {listed(coming)} is promoted")
-    returned = _returned(rows)
-    settled = len(voting) - len(returned)
+    learners = [other.member.label for other in rows if other.member.learner and not row.member.learner]
+    if learners:
+        return refuse(f"wait until the learner {join_with_and(learners)} is promoted")
+    reconnected = _list_recently_reconnected(rows)
+    settled_count = len(voting_ids) - len(reconnected)
     # etcd always allows removing a disconnected member. Otherwise it only counts the members that have been
     # connected for 5 s.
-    if row.votes and settled - 1 < quorum_of(members, voting).after_removal:
-        came = f"{listed(returned)} came back less than {SETTLING} s ago"
-        return refused(f"{came}, so etcd would refuse")
-    if unneeded:
-        short = f"No control plane node needs {name}, so just remove it. Quorum holds."
-        return Removal(True, verdict.reason, short=short, sums=told)
-    notes = _notes(view, row, rows, marked)
-    short = f"Safe to remove {name}: quorum holds.{notes}"
-    return Removal(True, verdict.reason + notes, short=short, sums=told)
+    if row.is_voting and settled_count - 1 < compute_quorum(members, voting_ids).needed_after_removal:
+        reconnect_note = f"{join_with_and(reconnected)} came back less than {RECONNECT_SETTLE_SECONDS} s ago"
+        return refuse(f"{reconnect_note}, so etcd would refuse")
+    if is_surplus:
+        summary = f"No control plane node needs {name}, so just remove it. Quorum holds."
+        return RemovalVerdict(True, verdict.reason, summary=summary, member_counts=counts_text)
+    notes = _describe_removal_notes(view, row, rows, marked)
+    summary = f"Safe to remove {name}: quorum holds.{notes}"
+    return RemovalVerdict(True, verdict.reason + notes, summary=summary, member_counts=counts_text)
 
 
-def _lost(members: Collection[Member], voting: Collection[int], target: int) -> str:
+def _describe_quorum_obstacle(members: Collection[Member], voting_ids: Collection[int], target: int) -> str:
     """Return why the number of voters does not allow the removal."""
-    after = quorum_of([m for m in members if m.id != target], voting)
+    after = compute_quorum([member for member in members if member.id != target], voting_ids)
     if not after.voters:
         return "it is the last voting member"
-    if not quorum_of(members, voting).present:
+    if not compute_quorum(members, voting_ids).has_majority:
         return "too few members are responding for a quorum"
-    return "another member has failed; replace that one" if after.present else "quorum would be lost"
+    return "another member has failed; replace that one" if after.has_majority else "quorum would be lost"
 
 
-def may_add(
+def check_member_addition(
     view: ClusterView, *, learner: bool = True, version: str = "", now: float | None = None
 ) -> CheckResult:
     """Check whether another member can be added now.
 
     ``version`` is the oldest etcd version in the cluster, by default the oldest that a member reports.
     """
-    rows = judge(view).members
-    members = [r.member for r in rows]
-    voting = [r.member.id for r in rows if r.votes]
-    quorum = quorum_of(members, voting)
-    more = quorum.voters + (0 if learner else 1)
-    needed = more // 2 + 1
+    rows = assess_cluster_health(view).members
+    members = [other.member for other in rows]
+    voting_ids = [other.member.id for other in rows if other.is_voting]
+    quorum = compute_quorum(members, voting_ids)
+    voter_count = quorum.voters + (0 if learner else 1)
+    needed = voter_count // 2 + 1
     kind = "learner" if learner else "voting member"
-    sums = f"with one more {kind}, {quorum.healthy} of {more} members are healthy, {needed} needed"
+    counts = f"with one more {kind}, {quorum.healthy} of {voter_count} members are healthy, {needed} needed"
 
-    def refused(why: str) -> CheckResult:
-        return CheckResult(False, f"Cannot add a member: {why}; {sums}.")
+    def refuse(reason: str) -> CheckResult:
+        return CheckResult(False, f"Cannot add a member: {reason}; {counts}.")
 
-    hindrance = _hindrance(view, rows, now)
-    if hindrance:
-        return refused(hindrance)
-    if not quorum.present:
-        return refused(f"the cluster has no quorum, which needs {quorum.needed} members")
+    obstacle = _find_general_obstacle(view, rows, now)
+    if obstacle:
+        return refuse(obstacle)
+    if not quorum.has_majority:
+        return refuse(f"the cluster has no quorum, which needs {quorum.needed} members")
     if quorum.healthy < needed:
-        return refused("the cluster would stop until the new member votes")
-    if learner and any(r.member.learner for r in rows):
-        names = listed([r.member.label for r in rows if r.member.learner])
-        return refused(f"{names} is already a learner, and etcd allows only one at a time")
-    if not learner and any(not r.votes for r in rows if not r.member.learner):
-        names = listed([r.member.label for r in rows if not r.votes and not r.member.learner])
-        return refused(f"{names} has failed and must be removed first")
-    away = [r.member.label for r in rows if not r.votes and r.state is not MemberState.LEARNER]
-    away += _returned(rows)
-    oldest = _oldest(rows, version)
-    if away and not _majority_suffices(oldest):
-        said = f"{_old(oldest)} adds no member until {listed(away)} has been connected for {SETTLING} s"
-        return refused(said)
-    connected, asked = quorum.healthy - len(_returned(rows)), (quorum.voters + 1) // 2 + 1
-    if connected < asked:
-        counts = f"{connected} members have been connected for {SETTLING} s, {asked} needed"
-        return refused(f"etcd counts the new member as down ({counts})")
-    return CheckResult(True, f"A member can be added: {sums}.")
+        return refuse("the cluster would stop until the new member votes")
+    if learner and any(other.member.learner for other in rows):
+        names = join_with_and([other.member.label for other in rows if other.member.learner])
+        return refuse(f"{names} is already a learner, and etcd allows only one at a time")
+    if not learner and any(not other.is_voting for other in rows if not other.member.learner):
+        names = join_with_and(
+            [other.member.label for other in rows if not other.is_voting and not other.member.learner]
+        )
+        return refuse(f"{names} has failed and must be removed first")
+    disconnected = [
+        other.member.label for other in rows if not other.is_voting and other.state is not MemberState.LEARNER
+    ]
+    disconnected += _list_recently_reconnected(rows)
+    oldest = _find_oldest_version(rows, version)
+    if disconnected and not _can_add_while_degraded(oldest):
+        message = (
+            f"{_describe_old_etcd(oldest)} adds no member until {join_with_and(disconnected)} has "
+            f"been connected for {RECONNECT_SETTLE_SECONDS} s"
+        )
+        return refuse(message)
+    connected, required = quorum.healthy - len(_list_recently_reconnected(rows)), (quorum.voters + 1) // 2 + 1
+    if connected < required:
+        connection_counts = (
+            f"{connected} members have been connected for {RECONNECT_SETTLE_SECONDS} s, {required} needed"
+        )
+        return refuse(f"etcd counts the new member as down ({connection_counts})")
+    return CheckResult(True, f"A member can be added: {counts}.")
 
 
-def refuses_additions(view: ClusterView, *, operator: bool | None = None) -> str:
+def find_addition_blocker(view: ClusterView, *, operator: bool | None = None) -> str:
     """Return what refuses to add members while a failed one is listed: the etcd operator, an old etcd, or "".
 
     ``operator`` says whether the cluster has an etcd operator. By default this is taken from the view.
     """
     facts = view.api.value
     if operator is None:
-        operator = facts is not None and facts.etcd_operator
+        operator = facts is not None and facts.has_etcd_operator
     if operator:
         return "the etcd operator"
-    oldest = _oldest(judge(view).members, "")
-    return "" if _majority_suffices(oldest) else _old(oldest)
+    oldest = _find_oldest_version(assess_cluster_health(view).members, "")
+    return "" if _can_add_while_degraded(oldest) else _describe_old_etcd(oldest)
 
 
-def _hindrance(view: ClusterView, rows: tuple[MemberHealth, ...], now: float | None) -> str:
+def _find_general_obstacle(view: ClusterView, rows: tuple[MemberHealth, ...], now: float | None) -> str:
     """Return why the member list cannot be changed at all, or "" if it can."""
     if view.read_only:
         return f"{view.name} is open in read-only mode"
     # Without quorum all data is stale, and a refresh would not help.
-    if judge(view).level is Level.NO_QUORUM:
-        return NO_QUORUM
-    at = view.now if now is None else max(now, view.now)
-    listed_age = view.members.age(at)
-    if listed_age is None or any(not row.member.listed for row in rows):
+    if assess_cluster_health(view).level is HealthLevel.NO_QUORUM:
+        return NO_QUORUM_REASON
+    reference_time = view.now if now is None else max(now, view.now)
+    member_list_age = view.members.age(reference_time)
+    if member_list_age is None or any(not row.member.listed for row in rows):
         return "the member list is not known yet"
-    ages = [listed_age]
-    ages += [seen for r in rows if r.votes and r.endpoint and (seen := r.endpoint.reads.age(at)) is not None]
-    if max(ages) > STALE:
-        return f"the data shown is {age(max(ages))} old; {pick('press r to refresh', 'refresh')} first"
+    ages = [member_list_age]
+    ages += [
+        read_age
+        for other in rows
+        if other.is_voting
+        and other.endpoint
+        and (read_age := other.endpoint.reads.age(reference_time)) is not None
+    ]
+    if max(ages) > MAX_VIEW_AGE_SECONDS:
+        return (
+            f"the data shown is {format_duration(max(ages))} old; "
+            f"{choose_wording('press r to refresh', 'refresh')} first"
+        )
     return ""
 
 
-def _earlier(
+def _list_marked_before(
     rows: tuple[MemberHealth, ...], target: int, marked: Collection[int]
 ) -> tuple[MemberHealth, ...]:
     """Return the members that were marked before ``target``, in order."""
-    found = []
-    for one in marked:
-        if one == target:
+    earlier_rows = []
+    for marked_id in marked:
+        if marked_id == target:
             break
-        found += [row for row in rows if row.member.id == one]
-    return tuple(found)
+        earlier_rows += [row for row in rows if row.member.id == marked_id]
+    return tuple(earlier_rows)
 
 
-def _failed(row: MemberHealth) -> bool:
-    return not row.votes and not row.member.learner
+def _is_failed_voter(row: MemberHealth) -> bool:
+    return not row.is_voting and not row.member.learner
 
 
-def _turn(view: ClusterView, row: MemberHealth, earlier: tuple[MemberHealth, ...]) -> str:
+def _describe_removal_order(view: ClusterView, row: MemberHealth, earlier: tuple[MemberHealth, ...]) -> str:
     """Describe when a marked member will be removed, relative to the ``earlier`` ones."""
     name, first = row.member.label, earlier[0].member.label
-    if surplus(view, earlier[0].member):
+    if is_surplus_member(view, earlier[0].member):
         return f"one at a time. {name} follows once {first} is removed"
-    if _failed(row) and _failed(earlier[0]):
-        who = refuses_additions(view)
-        if who:
-            before = listed([one.member.label for one in earlier if _failed(one)])
+    if _is_failed_voter(row) and _is_failed_voter(earlier[0]):
+        blocker = find_addition_blocker(view)
+        if blocker:
+            failed_names = join_with_and(
+                [earlier_row.member.label for earlier_row in earlier if _is_failed_voter(earlier_row)]
+            )
             return (
-                f"{name} is removed right after {before} in the same procedure, because {who} adds no member "
+                f"{name} is removed right after {failed_names} in the same procedure, "
+                f"because {blocker} adds no member "
                 "while a failed one is listed"
             )
         if view.api_configured and view.api.value is None:
@@ -241,59 +308,67 @@ def _turn(view: ClusterView, row: MemberHealth, earlier: tuple[MemberHealth, ...
     return f"one at a time. {name} follows once {first} is replaced"
 
 
-def _returned(rows: tuple[MemberHealth, ...]) -> list[str]:
+def _list_recently_reconnected(rows: tuple[MemberHealth, ...]) -> list[str]:
     """Return the members that are responding again after failing a few seconds ago."""
     return [
-        r.member.label
-        for r in rows
-        if r.votes
-        and r.endpoint is not None
-        and r.endpoint.way is not Transport.ETCDCTL
-        and None in r.endpoint.linearizable.samples[-SETTLING:]
+        other.member.label
+        for other in rows
+        if other.is_voting
+        and other.endpoint is not None
+        and other.endpoint.transport is not EndpointTransport.ETCDCTL
+        and None in other.endpoint.linearizable.samples[-RECONNECT_SETTLE_SECONDS:]
     ]
 
 
-def _notes(
+def _describe_removal_notes(
     view: ClusterView, row: MemberHealth, rows: tuple[MemberHealth, ...], marked: Collection[int]
 ) -> str:
     """Return the advice that is shown with a permitted removal."""
     notes = []
-    if row.votes:
+    if row.is_voting:
         notes.append("It is healthy and needs no replacement.")
     if row.role == "leader":
-        key = WriteKey.LEADERSHIP.shown(view.read_only)
+        key = WriteKey.LEADERSHIP.format_hint(view.read_only)
         notes.append(f"It is the leader, so move leadership first ({key}).")
-    others = [r for r in rows if r is not row and _failed(r)]
-    who = refuses_additions(view) if others and _failed(row) else ""
-    if who:
-        because = f"{who} adds no member while a failed one is listed"
-        next_ones = [r.member.label for r in others if r.member.id in marked]
-        missing = [r.member.label for r in others if r.member.id not in marked]
-        if next_ones:
-            verb = "is" if len(next_ones) == 1 else "are"
-            notes.append(f"{listed(next_ones)} {verb} removed right after it, because {because}.")
-        if missing:
-            notes.append(f"Also mark {listed(missing)}, because {because}.")
+    others = [other for other in rows if other is not row and _is_failed_voter(other)]
+    blocker = find_addition_blocker(view) if others and _is_failed_voter(row) else ""
+    if blocker:
+        explanation = f"{blocker} adds no member while a failed one is listed"
+        marked_names = [other.member.label for other in others if other.member.id in marked]
+        unmarked_names = [other.member.label for other in others if other.member.id not in marked]
+        if marked_names:
+            verb = "is" if len(marked_names) == 1 else "are"
+            notes.append(
+                f"{join_with_and(marked_names)} {verb} removed right after it, because {explanation}."
+            )
+        if unmarked_names:
+            notes.append(f"Also mark {join_with_and(unmarked_names)}, because {explanation}.")
     elif others:
-        notes.append(f"Then replace {listed([r.member.label for r in others])}.")
+        notes.append(f"Then replace {join_with_and([other.member.label for other in others])}.")
     return "".join(f" {note}" for note in notes)
 
 
-def _oldest(rows: tuple[MemberHealth, ...], version: str) -> str:
+def _find_oldest_version(rows: tuple[MemberHealth, ...], version: str) -> str:
     if version:
         return version
-    told = [(number, r.status.version) for r in rows if r.status and (number := parse(r.status.version))]
-    return min(told)[1] if told else ""
+    versions = [
+        (number, other.status.version)
+        for other in rows
+        if other.status and (number := parse_version(other.status.version))
+    ]
+    return min(versions)[1] if versions else ""
 
 
-def _old(version: str) -> str:
+def _describe_old_etcd(version: str) -> str:
     """Return "etcd" with its version, or with the affected versions if that is unknown."""
     return f"etcd {version}" if version else "etcd before 3.5.30 and 3.6.11"
 
 
-def _majority_suffices(version: str) -> bool:
+def _can_add_while_degraded(version: str) -> bool:
     """Return whether this etcd version adds a member while a minority of its peers is disconnected."""
-    number = parse(version)
+    number = parse_version(version)
     if number is None:
         return False
-    return number >= MAJORITY_SUFFICES[1] or (number[:2] == (3, 5) and number >= MAJORITY_SUFFICES[0])
+    return number >= MIN_VERSIONS_FOR_DEGRADED_ADD[1] or (
+        number[:2] == (3, 5) and number >= MIN_VERSIONS_FOR_DEGRADED_ADD[0]
+    )

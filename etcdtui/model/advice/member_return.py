@@ -2,80 +2,95 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.health import MemberHealth, MemberState, in_words, judge
-from etcdtui.model.cluster.member_state import LAGGING
+from etcdtui.model.cluster.health import (
+    MemberHealth,
+    MemberState,
+    assess_cluster_health,
+    describe_member_state,
+)
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.cluster.quorum import CheckResult, Quorum, quorum_of
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.text import counted, listed
+from etcdtui.model.cluster.quorum import CheckResult, Quorum, compute_quorum
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.text import format_count, join_with_and
 
-AWAY = frozenset({MemberState.DOWN, MemberState.SILENT})
+DOWN_STATES = frozenset({MemberState.DOWN, MemberState.UNRESPONSIVE})
 # A member counts as down after this long without a response. A single response may just be late.
-LATE = 10.0
+DOWN_AFTER_SECONDS = 10.0
 
 
-def away(view: ClusterView, member_id: int) -> MemberHealth | None:
+def find_down_member(view: ClusterView, member_id: int) -> MemberHealth | None:
     """Return the member's row if its etcd is known to be down.
 
     Return None if it responds, could not be checked, or has only been silent for a moment.
     """
-    row = judge(view).member(member_id)
-    if row is None or row.state not in AWAY:
+    row = assess_cluster_health(view).find_member(member_id)
+    if row is None or row.state not in DOWN_STATES:
         return None
-    late = row.state is MemberState.SILENT and row.since is not None and view.now - row.since < LATE
-    return None if late else row
+    may_be_late = (
+        row.state is MemberState.UNRESPONSIVE
+        and row.since is not None
+        and view.now - row.since < DOWN_AFTER_SECONDS
+    )
+    return None if may_be_late else row
 
 
-def back(view: ClusterView, member_id: int) -> CheckResult:
+def check_member_recovered(view: ClusterView, member_id: int) -> CheckResult:
     """Check whether a member is healthy again, including its raft lag, its pod and its node."""
-    row = judge(view).member(member_id)
+    row = assess_cluster_health(view).find_member(member_id)
     if row is None:
         return CheckResult(False, f"{member_id:x} is no longer in the member list.")
     name = row.member.label
-    if not row.current or not (row.well or row.state is MemberState.LEARNER):
-        return CheckResult(False, f"{name} {in_words(row.state)}.")
+    if not row.is_current or not (row.is_healthy or row.state is MemberState.LEARNER):
+        return CheckResult(False, f"{name} {describe_member_state(row.state)}.")
     if row.lag is None:
         return CheckResult(False, f"{name} is responding, but its lag is not known yet.")
-    if row.lag > LAGGING:
+    if row.lag > MAX_LAG_ENTRIES:
         return CheckResult(False, f"{name} is catching up with the leader.")
-    word = "healthy, but slow" if row.state is MemberState.SLOW else row.state.value
-    signs = [f"{word}, {counted(row.lag, 'entry', 'entries')} behind the leader"]
-    facts = view.api.current(view.now, FRESH_API)
+    state = "healthy, but slow" if row.state is MemberState.SLOW else row.state.value
+    evidence = [f"{state}, {format_count(row.lag, 'entry', 'entries')} behind the leader"]
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
-        unseen = (
+        unchecked_note = (
             " Its node and pod could not be checked: the API is not responding."
             if view.api_configured
             else ""
         )
-        return CheckResult(True, f"{name} is {signs[0]}.{unseen}")
-    pod = facts.pod_on(row.member.name)
+        return CheckResult(True, f"{name} is {evidence[0]}.{unchecked_note}")
+    pod = facts.find_pod_on_node(row.member.name)
     if pod is not None:
-        if not pod_ready(facts, row.member.name):
+        if not is_pod_ready(facts, row.member.name):
             containers = f"{pod.ready}/{pod.containers} ready"
             return CheckResult(False, f"etcd on {name} is healthy, but its pod is not ready ({containers}).")
-        signs.append(f"pod {pod.ready}/{pod.containers}")
-    node = next((n for n in facts.nodes if n.name == row.member.name), None)
+        evidence.append(f"pod {pod.ready}/{pod.containers}")
+    node = next((candidate for candidate in facts.nodes if candidate.name == row.member.name), None)
     if node is not None:
         if not node.ready:
             return CheckResult(False, f"etcd on {name} is healthy, but its node is not Ready yet.")
-        signs.append("node Ready")
-    return CheckResult(True, f"{name} is {listed(signs)}.")
+        evidence.append("node Ready")
+    return CheckResult(True, f"{name} is {join_with_and(evidence)}.")
 
 
-def unhealthy_others(view: ClusterView, member_id: int) -> str:
+def describe_other_unhealthy_members(view: ClusterView, member_id: int) -> str:
     """Return a warning about other voters that are unhealthy while this member is down, or "" if there are
     none.
     """
-    health = judge(view)
-    rest = [row for row in health.members if row.member.id != member_id and not row.member.learner]
-    unwell = [row for row in rest if not row.well]
-    if not unwell:
+    health = assess_cluster_health(view)
+    other_voters = [row for row in health.members if row.member.id != member_id and not row.member.learner]
+    unhealthy = [row for row in other_voters if not row.is_healthy]
+    if not unhealthy:
         return ""
-    states = listed([f"{row.member.label} {in_words(row.state)}" for row in unwell])
-    quorum = quorum_of([r.member for r in health.members], [r.member.id for r in rest if r.votes])
-    if quorum.present:
-        return f"WARNING: {states}. Quorum holds; {spare(quorum)}. Do not touch any other member."
-    row = health.member(member_id)
+    states = join_with_and([f"{row.member.label} {describe_member_state(row.state)}" for row in unhealthy])
+    quorum = compute_quorum(
+        [other.member for other in health.members],
+        [other.member.id for other in other_voters if other.is_voting],
+    )
+    if quorum.has_majority:
+        return (
+            f"WARNING: {states}. Quorum holds; {describe_failure_tolerance(quorum)}. "
+            "Do not touch any other member."
+        )
+    row = health.find_member(member_id)
     name = row.member.label if row else f"{member_id:x}"
     return (
         f"WARNING: {states}. Other healthy members: {quorum.healthy} ({quorum.needed} needed). "
@@ -83,14 +98,14 @@ def unhealthy_others(view: ClusterView, member_id: int) -> str:
     )
 
 
-def spare(quorum: Quorum) -> str:
+def describe_failure_tolerance(quorum: Quorum) -> str:
     """Describe how many more failures the cluster can tolerate."""
-    if not quorum.tolerance:
+    if not quorum.fault_tolerance:
         return "no further failure is tolerated"
-    return f"{counted(quorum.tolerance, 'further failure')} tolerated"
+    return f"{format_count(quorum.fault_tolerance, 'further failure')} tolerated"
 
 
-def pod_ready(facts: ApiFacts, node: str) -> bool:
+def is_pod_ready(facts: ApiFacts, node: str) -> bool:
     """Return whether all containers of the etcd pod on this node are ready."""
-    pod = facts.pod_on(node)
+    pod = facts.find_pod_on_node(node)
     return pod is not None and pod.containers > 0 and pod.ready >= pod.containers

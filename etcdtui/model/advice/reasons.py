@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.refusals import Refusal
-from etcdtui.way_on import WayOn
+from etcdtui.guidance.next_step import NextStep
+from etcdtui.guidance.refusals import Refusal
 
 
 class Weight(StrEnum):
@@ -14,24 +14,24 @@ class Weight(StrEnum):
 
     OK = "ok"
     WARNING = "warning"
-    NO = "no"
+    BLOCKER = "no"
 
 
 @dataclass(frozen=True, slots=True)
-class Reason:
+class WeightedReason:
     weight: Weight
-    sentence: str
+    message: str
     code: Refusal | None = None  # only set for a blocker
-    way: WayOn | None = None
+    next_step: NextStep | None = None
 
 
-def ok(sentence: str) -> Reason:
-    return Reason(Weight.OK, sentence)
+def make_ok_reason(message: str) -> WeightedReason:
+    return WeightedReason(Weight.OK, message)
 
 
-def warn(sentence: str) -> Reason:
-    return Reason(Weight.WARNING, sentence)
+def make_warning(message: str) -> WeightedReason:
+    return WeightedReason(Weight.WARNING, message)
 
 
-def no(sentence: str, code: Refusal) -> Reason:
-    return Reason(Weight.NO, sentence, code)
+def make_blocker(message: str, code: Refusal) -> WeightedReason:
+    return WeightedReason(Weight.BLOCKER, message, code)

@@ -14,12 +14,12 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.revision_bump import in_revisions, skipped
-from etcdtui.text import age, grouped
+from etcdtui.model.backups.revision_bump import format_revision_count, includes_revision_bump
+from etcdtui.text import format_duration, format_number
 
 
 @dataclass(frozen=True, slots=True)
-class Position:
+class DataPosition:
     """How far a member's data has advanced.
 
     ``index`` and ``term`` belong to the last applied raft entry (the consistent index). The term is None
@@ -44,18 +44,18 @@ class Survivor:
     name: str
     host: str
     running: bool = False
-    position: Position | None = None
-    written: float | None = None
+    position: DataPosition | None = None
+    last_write_time: float | None = None
     size: int = 0  # database size in bytes
-    counting: int | None = None  # raft term of a running member
+    current_term: int | None = None  # raft term of a running member
     foreign: bool = False  # data of another cluster
-    trouble: str = ""  # why the data is unknown
-    absent: bool = False
-    unread: bool = False  # it may have intact data, which could not be read
+    error: str = ""  # why the data is unknown
+    has_no_data: bool = False
+    unreadable: bool = False  # it may have intact data, which could not be read
     cannot_start: bool = False  # the diagnosis shows that etcd crashes on this data
 
     @property
-    def usable(self) -> bool:
+    def is_usable(self) -> bool:
         return self.position is not None and not self.foreign
 
     @property
@@ -68,57 +68,69 @@ class Survivor:
         return "is not responding" if self.position is not None else "is in an unknown state"
 
 
-def rank(survivors: Iterable[Survivor]) -> tuple[Survivor, ...]:
+def rank_survivors(survivors: Iterable[Survivor]) -> tuple[Survivor, ...]:
     """Sort the survivors by how new their data is. Data that cannot be compared comes last."""
     candidates = list(survivors)
-    usable = [s for s in candidates if s.usable]
-    terms = all(s.position is not None and s.position.term is not None for s in usable)
+    usable = [candidate for candidate in candidates if candidate.is_usable]
+    all_have_terms = all(
+        candidate.position is not None and candidate.position.term is not None for candidate in usable
+    )
 
-    def key(survivor: Survivor) -> tuple[int, int, int]:
+    def sort_key(survivor: Survivor) -> tuple[int, int, int]:
         position = survivor.position
         if position is None:
             return (0, 0, 0)
-        return (position.term or 0) if terms else 0, position.index or 0, position.revision
+        return (position.term or 0) if all_have_terms else 0, position.index or 0, position.revision
 
-    ordered = sorted(usable, key=lambda s: s.name)
-    ordered.sort(key=key, reverse=True)
-    return (*ordered, *(s for s in candidates if not s.usable))
+    ordered = sorted(usable, key=lambda candidate: candidate.name)
+    ordered.sort(key=sort_key, reverse=True)
+    return (*ordered, *(candidate for candidate in candidates if not candidate.is_usable))
 
 
-def best(survivors: Iterable[Survivor]) -> Survivor | None:
+def find_newest_survivor(survivors: Iterable[Survivor]) -> Survivor | None:
     """Return the host with the newest data, preferring a running member in a tie."""
-    ranked = [s for s in rank(survivors) if s.usable]
+    ranked = [candidate for candidate in rank_survivors(survivors) if candidate.is_usable]
     if not ranked:
         return None
-    equal = [s for s in ranked if _same(s, ranked[0])]
-    return next((s for s in equal if s.running), ranked[0])
+    tied = [candidate for candidate in ranked if _has_same_revision(candidate, ranked[0])]
+    return next((candidate for candidate in tied if candidate.running), ranked[0])
 
 
-def _same(one: Survivor, other: Survivor) -> bool:
-    first, second = one.position, other.position
+def _has_same_revision(survivor: Survivor, other: Survivor) -> bool:
+    first, second = survivor.position, other.position
     return first is not None and second is not None and first.revision == second.revision
 
 
-def in_words(survivor: Survivor, newest: Survivor | None, now: float) -> str:
+def describe_survivor(survivor: Survivor, newest: Survivor | None, now: float) -> str:
     """Describe a host's data, and what would be lost if the cluster continued with it."""
     position = survivor.position
     if position is None:
-        trouble = survivor.trouble or "its data is not known."
-        return trouble if trouble.startswith(f"{survivor.name} ") else f"{survivor.name}: {trouble}"
+        error = survivor.error or "its data is not known."
+        return error if error.startswith(f"{survivor.name} ") else f"{survivor.name}: {error}"
     if survivor.foreign:
         return f"{survivor.name} holds the data of another cluster."
-    when = f", written {age(now - survivor.written)} ago" if survivor.written is not None else ""
-    text = f"{survivor.name} {survivor.state}: revision {grouped(position.revision)}{when}."
+    write_time = (
+        f", written {format_duration(now - survivor.last_write_time)} ago"
+        if survivor.last_write_time is not None
+        else ""
+    )
+    description = (
+        f"{survivor.name} {survivor.state}: revision {format_number(position.revision)}{write_time}."
+    )
     if newest is None or newest.position is None:
-        return text
+        return description
     lost = newest.position.revision - position.revision
     if survivor.host == newest.host:
-        return f"{text} Newest data."
-    return f"{text} {in_revisions(lost)} behind {newest.name}." if lost > 0 else f"{text} Equally new."
+        return f"{description} Newest data."
+    return (
+        f"{description} {format_revision_count(lost)} behind {newest.name}."
+        if lost > 0
+        else f"{description} Equally new."
+    )
 
 
 @dataclass(frozen=True, slots=True)
-class Gap:
+class BackupGap:
     """A backup compared with the newest data.
 
     ``seconds`` and ``revisions`` say how far the backup is behind. They are negative if it is ahead, and None
@@ -127,7 +139,7 @@ class Gap:
     """
 
     stamp: str
-    sentence: str
+    description: str
     seconds: float | None = None
     revisions: int | None = None
     comparable: bool = True
@@ -136,73 +148,79 @@ class Gap:
     @property
     def loss(self) -> str:
         """Data that restoring this backup would lose, in a few words."""
-        if not self.behind:
+        if not self.is_behind:
             return "nothing"
         ago = self.describe_age()
-        if self.revisions is None or skipped(self.revisions):
+        if self.revisions is None or includes_revision_bump(self.revisions):
             return f"all writes of the last {ago}" if ago else "an unknown number of writes"
-        return f"{in_revisions(self.revisions)} ({ago})" if ago else in_revisions(self.revisions)
+        return (
+            f"{format_revision_count(self.revisions)} ({ago})"
+            if ago
+            else format_revision_count(self.revisions)
+        )
 
     def describe_age(self) -> str:
         """Return the backup's age if data is known to have been written after it, otherwise ""."""
         is_older = self.seconds is not None and self.seconds > 0
-        return age(self.backup_age) if is_older and self.backup_age is not None else ""
+        return format_duration(self.backup_age) if is_older and self.backup_age is not None else ""
 
     @property
-    def behind(self) -> bool:
+    def is_behind(self) -> bool:
         """Whether the backup lacks data that the host has; True if unknown."""
         if self.revisions is not None:
             return self.revisions > 0
         return self.seconds is None or self.seconds > 0
 
 
-def gap(backup: Backup, newest: Survivor | None, *, foreign: bool | None, now: float) -> Gap:
+def measure_backup_gap(
+    backup: Backup, newest: Survivor | None, *, foreign: bool | None, now: float
+) -> BackupGap:
     """Compare ``backup`` with the data of ``newest``, if any was found.
 
     ``foreign`` says whether the backup is from another cluster, and is None if that is unknown.
     """
-    name = label(backup, now)
-    first = f"{name[0].upper()}{name[1:]}"
+    name = format_backup_label(backup, now)
+    subject = f"{name[0].upper()}{name[1:]}"
     if foreign:
-        return Gap(backup.stamp, f"{first} is from another cluster.", comparable=False)
-    if not backup.complete:
-        return Gap(backup.stamp, f"{first} is incomplete.", comparable=False)
+        return BackupGap(backup.stamp, f"{subject} is from another cluster.", comparable=False)
+    if not backup.is_complete:
+        return BackupGap(backup.stamp, f"{subject} is incomplete.", comparable=False)
     if newest is None:
-        return Gap(backup.stamp, f"{first}: loss unknown, no etcd data found.")
+        return BackupGap(backup.stamp, f"{subject}: loss unknown, no etcd data found.")
     position = newest.position
     seconds = revisions = None
-    if backup.taken is not None and newest.written is not None:
-        seconds = newest.written - backup.taken
-    if not counts_on(backup, newest):
+    if backup.taken_at is not None and newest.last_write_time is not None:
+        seconds = newest.last_write_time - backup.taken_at
+    if not has_comparable_revisions(backup, newest):
         if seconds is not None and seconds <= 0:
             # The histories differ, so a later time does not show that the backup has every write.
             seconds = None
     elif backup.revision is not None and position is not None:
         revisions = position.revision - backup.revision
-    result = Gap(backup.stamp, "", seconds, revisions, backup_age=backup.age(now))
+    result = BackupGap(backup.stamp, "", seconds, revisions, backup_age=backup.age(now))
     if revisions is not None and revisions < 0:
-        text = f"{first} is {in_revisions(-revisions)} ahead of {newest.name}."
-    elif not result.behind:
-        text = f"{first} has everything that {newest.name} has."
+        description = f"{subject} is {format_revision_count(-revisions)} ahead of {newest.name}."
+    elif not result.is_behind:
+        description = f"{subject} has everything that {newest.name} has."
     else:
-        text = f"{first} lacks {result.loss} that {newest.name} has."
-    return replace(result, sentence=text)
+        description = f"{subject} lacks {result.loss} that {newest.name} has."
+    return replace(result, description=description)
 
 
-def counts_on(backup: Backup, newest: Survivor | None) -> bool:
+def has_comparable_revisions(backup: Backup, newest: Survivor | None) -> bool:
     """Return whether the revisions of the backup and the surviving data can be compared.
 
     A restore changes every member ID, and the new cluster continues from an older or a bumped revision.
     """
-    then = {member.id for member in backup.manifest.members} if backup.manifest else set()
-    now = set(newest.position.members) if newest and newest.position else set()
-    return not (then and now) or bool(then & now)
+    backup_member_ids = {member.id for member in backup.manifest.members} if backup.manifest else set()
+    current_member_ids = set(newest.position.members) if newest and newest.position else set()
+    return not (backup_member_ids and current_member_ids) or bool(backup_member_ids & current_member_ids)
 
 
-def label(backup: Backup, now: float) -> str:
+def format_backup_label(backup: Backup, now: float) -> str:
     """Return a label such as ``backup 02:00``, which includes the date unless the backup is from today."""
-    if backup.taken is None:
+    if backup.taken_at is None:
         return f"backup {backup.stamp}"
-    when, today = datetime.fromtimestamp(backup.taken), datetime.fromtimestamp(now)
-    day = "" if when.date() == today.date() else f"{when:%Y-%m-%d} "
-    return f"backup {day}{when:%H:%M}"
+    taken_at, today = datetime.fromtimestamp(backup.taken_at), datetime.fromtimestamp(now)
+    day = "" if taken_at.date() == today.date() else f"{taken_at:%Y-%m-%d} "
+    return f"backup {day}{taken_at:%H:%M}"

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from etcdtui.text import clean, grouped, size
+from etcdtui.text import format_number, format_size, sanitize
 
-ROOTS = ("registry", "kubernetes.io", "openshift.io")
+KEY_ROOTS = ("registry", "kubernetes.io", "openshift.io")
 # Kinds whose key prefix differs from their usual name.
-_RENAMED = {"minions": "nodes", "services/specs": "services", "services/endpoints": "endpoints"}
-_SHORT = {
+_KIND_BY_PREFIX = {"minions": "nodes", "services/specs": "services", "services/endpoints": "endpoints"}
+_KIND_BY_SHORT_NAME = {
     "cm": "configmap", "crd": "customresourcedefinition", "deploy": "deployment", "ds": "daemonset",
     "ep": "endpoints", "ing": "ingress", "no": "node", "ns": "namespace", "po": "pod",
     "pv": "persistentvolume", "pvc": "persistentvolumeclaim", "rs": "replicaset", "sa": "serviceaccount",
@@ -21,7 +21,7 @@ _SHORT = {
 
 
 @dataclass(frozen=True, slots=True)
-class KeyName:
+class ObjectName:
     """The name of an object, as derived from its key. Parts that the key lacks are empty."""
 
     group: str
@@ -29,50 +29,52 @@ class KeyName:
     namespace: str
     name: str
 
-    def meant(self, kind: str, namespace: str, name: str) -> bool:
+    def is_named(self, kind: str, namespace: str, name: str) -> bool:
         """Return whether this object has that kind, namespace and name. The kind may be singular, plural or
         short.
         """
         if self.name != name or (namespace and self.namespace != namespace):
             return False
-        return singular(self.kind.rpartition("/")[2]) == singular(_SHORT.get(kind.lower(), kind.lower()))
+        return singularize(self.kind.rpartition("/")[2]) == singularize(
+            _KIND_BY_SHORT_NAME.get(kind.lower(), kind.lower())
+        )
 
-    def matches(self, what: str) -> bool:
+    def matches(self, selector: str) -> bool:
         """Return whether this object matches ``KIND[.GROUP][/NAME]``. The keys of built-in kinds have no
         group.
         """
-        resource, _, name = what.partition("/")
+        resource, _, name = selector.partition("/")
         kind, _, group = resource.partition(".")
         built_in = "." not in group or group.endswith((".k8s.io", ".openshift.io"))
         group_matches = self.group.startswith(group) if self.group else built_in
-        return group_matches and self.meant(kind, "", name or self.name)
+        return group_matches and self.is_named(kind, "", name or self.name)
 
     def __str__(self) -> str:
-        place = f"{self.namespace}/{self.name}" if self.namespace else self.name
-        return clean(f"{self.kind} {place}".strip())
+        qualified_name = f"{self.namespace}/{self.name}" if self.namespace else self.name
+        return sanitize(f"{self.kind} {qualified_name}".strip())
 
 
-def key_name(key: str) -> KeyName:
+def parse_object_name(key: str) -> ObjectName:
     """Parse an etcd key. For a key that is not from Kubernetes, the first part is the kind and the rest the
     name.
     """
     parts = key.strip("/").split("/")
-    if len(parts) < 2 or parts[0] not in ROOTS:
-        return KeyName("", parts[0] if len(parts) > 1 else "", "", "/".join(parts[1:]) or parts[0])
+    if len(parts) < 2 or parts[0] not in KEY_ROOTS:
+        return ObjectName("", parts[0] if len(parts) > 1 else "", "", "/".join(parts[1:]) or parts[0])
     rest = parts[1:]
     group = rest.pop(0) if len(rest) > 2 and ("." in rest[0] or rest[0] in ("oauth", "authorization")) else ""
     kind = rest.pop(0)
     if len(rest) > 2 or (kind == "services" and not group and len(rest) > 1):
         kind = f"{kind}/{rest.pop(0)}"
-    kind = _RENAMED.get(kind, kind)
+    kind = _KIND_BY_PREFIX.get(kind, kind)
     namespace = rest[0] if len(rest) > 1 else ""
     name = "/".join(rest[1:] if len(rest) > 1 else rest)
     if kind == "namespaces":
         namespace = name  # a namespace object is counted in its own namespace
-    return KeyName(group, kind, namespace, name)
+    return ObjectName(group, kind, namespace, name)
 
 
-def singular(kind: str) -> str:
+def singularize(kind: str) -> str:
     """Return an approximate singular, which is the same for singular and plural input."""
     if kind.endswith("ies"):
         return f"{kind[:-3]}y"
@@ -91,28 +93,32 @@ class Tally:
     size: int
 
     @property
-    def numbers(self) -> str:
+    def formatted_numbers(self) -> str:
         """Both numbers, aligned with ``TALLY_HEADER``."""
-        return f"{grouped(self.keys):>9}{size(self.size):>8}"
+        return f"{format_number(self.keys):>9}{format_size(self.size):>8}"
 
 
-NUMBERS: Final = f"{'KEYS':>9}{'SIZE':>8}"
+TALLY_HEADER: Final = f"{'KEYS':>9}{'SIZE':>8}"
 """Column headings of the numbers."""
 
 
-MOST: Final = 12
+MAX_TALLY_ROWS: Final = 12
 """Maximum number of rows in one displayed list."""
 
 
-def shortened(tallies: Sequence[Tally]) -> tuple[Sequence[Tally], Tally | None]:
+def truncate_tallies(tallies: Sequence[Tally]) -> tuple[Sequence[Tally], Tally | None]:
     """Return the first ``MAX_TALLY_ROWS`` rows, and the sum of the remaining rows if there are any."""
-    rest = tallies[MOST:]
-    more = Tally(f"{len(rest)} more", sum(t.keys for t in rest), sum(t.size for t in rest)) if rest else None
-    return tallies[:MOST], more
+    rest = tallies[MAX_TALLY_ROWS:]
+    remainder = (
+        Tally(f"{len(rest)} more", sum(tally.keys for tally in rest), sum(tally.size for tally in rest))
+        if rest
+        else None
+    )
+    return tallies[:MAX_TALLY_ROWS], remainder
 
 
 @dataclass(frozen=True, slots=True)
-class Summary:
+class ContentSummary:
     """Live contents of a snapshot; each list starts with the largest."""
 
     keys: int
@@ -125,17 +131,17 @@ class Summary:
     tombstones: int
 
     @property
-    def sentences(self) -> tuple[tuple[str, str], ...]:
+    def totals(self) -> tuple[tuple[str, str], ...]:
         """The totals as pairs of title and text."""
-        newest = f"{clean(self.newest_key)}, revision {grouped(self.newest_revision)}"
+        newest = f"{sanitize(self.newest_key)}, revision {format_number(self.newest_revision)}"
         return (
-            ("Live keys", f"{grouped(self.keys)}, {size(self.size)} of values"),
+            ("Live keys", f"{format_number(self.keys)}, {format_size(self.size)} of values"),
             ("Newest change", newest if self.keys else "none"),
-            ("Tombstones", grouped(self.tombstones)),
+            ("Tombstones", format_number(self.tombstones)),
         )
 
     @property
-    def lists(self) -> tuple[tuple[str, tuple[Tally, ...]], ...]:
+    def titled_tallies(self) -> tuple[tuple[str, tuple[Tally, ...]], ...]:
         """Each list with its title."""
         return (
             ("By API group and kind", self.kinds),
@@ -145,7 +151,7 @@ class Summary:
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class ChangedKey:
     """A key that differs between two snapshots. Revisions are (main, sub); None if the key does not exist."""
 
     key: str
@@ -153,19 +159,19 @@ class Change:
     after: tuple[int, int] | None
 
     @property
-    def name(self) -> KeyName:
-        return key_name(self.key)
+    def name(self) -> ObjectName:
+        return parse_object_name(self.key)
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class SnapshotComparison:
     """The differences between two snapshots by key. Unchanged keys are only counted."""
 
-    added: tuple[Change, ...]
-    changed: tuple[Change, ...]
-    removed: tuple[Change, ...]
+    added: tuple[ChangedKey, ...]
+    changed: tuple[ChangedKey, ...]
+    removed: tuple[ChangedKey, ...]
     unchanged: int
 
     @property
-    def same(self) -> bool:
+    def is_identical(self) -> bool:
         return not (self.added or self.changed or self.removed)

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.model.backups.contents import Change, Comparison, key_name
+from etcdtui.model.backups.contents import ChangedKey, SnapshotComparison, parse_object_name
 
 
-class What(StrEnum):
+class ChangeType(StrEnum):
     """Kind of change, in display order."""
 
     ADDED = "added"
@@ -18,11 +18,11 @@ class What(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Difference:
+class ObjectDifference:
     """One changed object and its group."""
 
-    what: What
-    change: Change
+    change_type: ChangeType
+    change: ChangedKey
     namespace: str
     kind: str  # with its API group, for example config.openshift.io/clusterversions
 
@@ -32,7 +32,7 @@ class Difference:
 
 
 @dataclass(frozen=True, slots=True)
-class Group:
+class DifferenceGroup:
     """The number of changed objects of one kind in one namespace, which is empty for cluster-scoped kinds."""
 
     namespace: str
@@ -53,47 +53,64 @@ class Differences:
     ``revision`` is the revision at which the running cluster was listed, or 0 if it was not listed.
     """
 
-    found: tuple[Difference, ...]
+    entries: tuple[ObjectDifference, ...]
     unchanged: int
     revision: int = 0
 
-    def counts(self) -> dict[What, int]:
-        told = dict.fromkeys(What, 0)
-        for difference in self.found:
-            told[difference.what] += 1
-        return told
+    def count_by_type(self) -> dict[ChangeType, int]:
+        totals = dict.fromkeys(ChangeType, 0)
+        for difference in self.entries:
+            totals[difference.change_type] += 1
+        return totals
 
 
-def differences(comparison: Comparison) -> Differences:
+def list_differences(comparison: SnapshotComparison) -> Differences:
     """Return the differences of a comparison, with the object names that their keys imply."""
-    sides = (
-        (What.ADDED, comparison.added),
-        (What.CHANGED, comparison.changed),
-        (What.REMOVED, comparison.removed),
+    changes_by_type = (
+        (ChangeType.ADDED, comparison.added),
+        (ChangeType.CHANGED, comparison.changed),
+        (ChangeType.REMOVED, comparison.removed),
     )
     return Differences(
-        tuple(_named(what, change) for what, changes in sides for change in changes), comparison.unchanged
+        tuple(
+            _make_difference(change_type, change)
+            for change_type, changes in changes_by_type
+            for change in changes
+        ),
+        comparison.unchanged,
     )
 
 
-def filtered(found: Sequence[Difference], words: str) -> Sequence[Difference]:
+def filter_differences(entries: Sequence[ObjectDifference], query: str) -> Sequence[ObjectDifference]:
     """Return the differences whose key contains ``query``, ignoring case."""
-    wanted = words.strip().lower()
-    return [one for one in found if wanted in one.change.key.lower()] if wanted else found
+    needle = query.strip().lower()
+    return (
+        [difference for difference in entries if needle in difference.change.key.lower()]
+        if needle
+        else entries
+    )
 
 
-def groups(differences: Iterable[Difference]) -> tuple[Group, ...]:
+def group_differences(differences: Iterable[ObjectDifference]) -> tuple[DifferenceGroup, ...]:
     """Count the differences by namespace and kind, largest group first."""
-    counts: dict[tuple[str, str], dict[What, int]] = {}
-    for one in differences:
-        counts.setdefault(one.group, dict.fromkeys(What, 0))[one.what] += 1
+    counts: dict[tuple[str, str], dict[ChangeType, int]] = {}
+    for difference in differences:
+        counts.setdefault(difference.group, dict.fromkeys(ChangeType, 0))[difference.change_type] += 1
     counted_groups = [
-        Group(namespace, kind, c[What.ADDED], c[What.CHANGED], c[What.REMOVED])
-        for (namespace, kind), c in counts.items()
+        DifferenceGroup(
+            namespace,
+            kind,
+            by_type[ChangeType.ADDED],
+            by_type[ChangeType.CHANGED],
+            by_type[ChangeType.REMOVED],
+        )
+        for (namespace, kind), by_type in counts.items()
     ]
-    return tuple(sorted(counted_groups, key=lambda g: (-g.count, g.namespace, g.kind)))
+    return tuple(sorted(counted_groups, key=lambda group: (-group.count, group.namespace, group.kind)))
 
 
-def _named(what: What, change: Change) -> Difference:
-    name = key_name(change.key)
-    return Difference(what, change, name.namespace, f"{name.group}/{name.kind}" if name.group else name.kind)
+def _make_difference(change_type: ChangeType, change: ChangedKey) -> ObjectDifference:
+    name = parse_object_name(change.key)
+    return ObjectDifference(
+        change_type, change, name.namespace, f"{name.group}/{name.kind}" if name.group else name.kind
+    )

@@ -6,13 +6,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, Location, LocationKind
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.manifest import Manifest
 
-_ORDER = {kind: number for number, kind in enumerate(LocationKind)}
+_LOCATION_ORDER = {kind: number for number, kind in enumerate(LocationKind)}
 
 
-def join_places(sets: Iterable[BackupCopy]) -> tuple[Backup, ...]:
+def group_copies_into_backups(all_copies: Iterable[BackupCopy]) -> tuple[Backup, ...]:
     """Group copies into backups, newest first.
 
     Copies belong together if they have the same stamp, the same dirty marker and the same snapshot. Snapshots
@@ -21,83 +21,108 @@ def join_places(sets: Iterable[BackupCopy]) -> tuple[Backup, ...]:
     Incomplete copies stay separate.
     """
     groups: dict[tuple[str, bool], list[BackupCopy]] = defaultdict(list)
-    for placed in sets:
-        groups[placed.set.stamp, placed.set.dirty].append(placed)
+    for copy in all_copies:
+        groups[copy.file_set.stamp, copy.file_set.dirty].append(copy)
     backups = [
-        _backup(stamp, dirty, copies) for (stamp, dirty), group in groups.items() for copies in _same(group)
+        _make_backup(stamp, dirty, copies)
+        for (stamp, dirty), group in groups.items()
+        for copies in _split_by_backup(group)
     ]
-    return tuple(sorted(backups, key=lambda b: (b.taken or 0.0, b.stamp, b.places), reverse=True))
+    return tuple(
+        sorted(
+            backups,
+            key=lambda backup: (backup.taken_at or 0.0, backup.stamp, backup.location_labels),
+            reverse=True,
+        )
+    )
 
 
-def _same(group: list[BackupCopy]) -> list[list[BackupCopy]]:
+def _split_by_backup(group: list[BackupCopy]) -> list[list[BackupCopy]]:
     """Split copies that have the same stamp into one list for each backup."""
     if len(group) == 1:
         return [group]
     by_digest: dict[str, list[BackupCopy]] = {}
-    alone: list[list[BackupCopy]] = []
+    separate: list[list[BackupCopy]] = []
     without_manifest: list[BackupCopy] = []
-    for placed in group:
-        if not placed.complete:
-            alone.append([placed])
-        elif placed.fits and placed.manifest is not None:
-            by_digest.setdefault(placed.manifest.snapshot.sha256, []).append(placed)
+    for copy in group:
+        if not copy.is_complete:
+            separate.append([copy])
+        elif copy.matches_manifest and copy.manifest is not None:
+            by_digest.setdefault(copy.manifest.snapshot.sha256, []).append(copy)
         else:
-            without_manifest.append(placed)
+            without_manifest.append(copy)
     by_size: dict[tuple[int, int], list[list[BackupCopy]]] = defaultdict(list)
     for copies in by_digest.values():
-        by_size[_sizes(copies[0])].append(copies)
-    for placed in without_manifest:
-        same_size = by_size[_sizes(placed)]
-        home = _home(placed, same_size)
-        if placed.encrypted or (same_size and home is None):
-            alone.append([placed])
-        elif home is None:
-            same_size.append([placed])
+        by_size[_get_plain_sizes(copies[0])].append(copies)
+    for copy in without_manifest:
+        same_size = by_size[_get_plain_sizes(copy)]
+        matching_group = _find_matching_group(copy, same_size)
+        if copy.encrypted or (same_size and matching_group is None):
+            separate.append([copy])
+        elif matching_group is None:
+            same_size.append([copy])
         else:
-            home.append(placed)
-    return [*alone, *(copies for same in by_size.values() for copies in same)]
+            matching_group.append(copy)
+    return [*separate, *(copies for size_groups in by_size.values() for copies in size_groups)]
 
 
-def _home(placed: BackupCopy, same_size: Sequence[list[BackupCopy]]) -> list[BackupCopy] | None:
+def _find_matching_group(copy: BackupCopy, same_size: Sequence[list[BackupCopy]]) -> list[BackupCopy] | None:
     """Return the group of equally sized copies that this copy belongs to, or None if that is unclear.
 
     Snapshots that were taken on several hosts in the same second may have equal sizes.
     """
-    named = [copies for copies in same_size if _taken_on(copies[0].manifest, placed.place)]
-    if named:
-        return named[0]
+    taken_on_host = [copies for copies in same_size if _was_taken_on(copies[0].manifest, copy.location)]
+    if taken_on_host:
+        return taken_on_host[0]
     return same_size[0] if len(same_size) == 1 else None
 
 
-def _backup(stamp: str, dirty: bool, copies: list[BackupCopy]) -> Backup:
-    trusted = _believed([c for c in copies if c.fits])
+def _make_backup(stamp: str, dirty: bool, copies: list[BackupCopy]) -> Backup:
+    trusted = _filter_trusted_copies([copy for copy in copies if copy.matches_manifest])
     # Prefer the local copy, because its manifest also records rehearsals.
-    proven = sorted((c for c in trusted if c.proven), key=lambda c: c.place != HERE)
-    manifest = next((c.manifest for c in (*proven, *trusted)), None)
+    verified = sorted(
+        (copy for copy in trusted if copy.is_verified), key=lambda copy: copy.location != LOCAL_MACHINE
+    )
+    manifest = next((copy.manifest for copy in (*verified, *trusted)), None)
     if manifest is not None and len(copies) > 1:
-        bare = [c for c in copies if c.place.is_host and c.manifest is None and not c.trouble]
-        meant = [c for c in bare if _taken_on(manifest, c.place)]
-        copies = [replace(c, manifest=manifest) if c in meant else c for c in copies]
-    ordered = sorted(copies, key=lambda c: (_ORDER[c.place.kind], c.place.name, c.set.directory))
+        without_manifest = [
+            copy
+            for copy in copies
+            if copy.location.is_host and copy.manifest is None and not copy.manifest_error
+        ]
+        originals = [copy for copy in without_manifest if _was_taken_on(manifest, copy.location)]
+        copies = [replace(copy, manifest=manifest) if copy in originals else copy for copy in copies]
+    ordered = sorted(
+        copies,
+        key=lambda copy: (_LOCATION_ORDER[copy.location.kind], copy.location.name, copy.file_set.directory),
+    )
     return Backup(stamp, dirty, tuple(ordered), manifest)
 
 
-def _believed(copies: list[BackupCopy]) -> list[BackupCopy]:
+def _filter_trusted_copies(copies: list[BackupCopy]) -> list[BackupCopy]:
     """Return the copies with a manifest, except those that contradict a cluster ID read from the snapshot."""
-    read = {c.manifest.openshift_id for c in copies if c.manifest and c.manifest.read_openshift}
-    return [c for c in copies if c.manifest and (not read or c.manifest.openshift_id in read)]
+    snapshot_ids = {
+        copy.manifest.openshift_id
+        for copy in copies
+        if copy.manifest and copy.manifest.has_identity_from_snapshot
+    }
+    return [
+        copy
+        for copy in copies
+        if copy.manifest and (not snapshot_ids or copy.manifest.openshift_id in snapshot_ids)
+    ]
 
 
-def _sizes(placed: BackupCopy) -> tuple[int, int]:
+def _get_plain_sizes(copy: BackupCopy) -> tuple[int, int]:
     """Return the sizes of both files before encryption."""
-    if placed.encrypted and placed.manifest is not None:
-        resources = placed.manifest.resources
-        return placed.manifest.snapshot.size, resources.size if resources else 0
-    snapshot, resources_found = placed.set.snapshot, placed.set.resources
-    return (snapshot.size if snapshot else 0), (resources_found.size if resources_found else 0)
+    if copy.encrypted and copy.manifest is not None:
+        resources = copy.manifest.resources
+        return copy.manifest.snapshot.size, resources.size if resources else 0
+    snapshot, resources_file = copy.file_set.snapshot, copy.file_set.resources
+    return (snapshot.size if snapshot else 0), (resources_file.size if resources_file else 0)
 
 
-def _taken_on(manifest: Manifest | None, place: Location) -> bool:
-    if manifest is None or place.kind is not LocationKind.HOST:
+def _was_taken_on(manifest: Manifest | None, location: Location) -> bool:
+    if manifest is None or location.kind is not LocationKind.HOST:
         return False
-    return place.name in (manifest.member, manifest.host, manifest.host.rpartition("@")[2])
+    return location.name in (manifest.member, manifest.host, manifest.host.rpartition("@")[2])

@@ -9,23 +9,23 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Final
 
-from etcdtui.model.backups.time_taken import OUR_CLOCK, HostClock, Moment, taken_at
+from etcdtui.model.backups.time_taken import UNKNOWN_CLOCK, BackupTime, HostClock, resolve_backup_time
 
-DIRTY: Final = "__POSSIBLY_DIRTY__"
+DIRTY_MARKER: Final = "__POSSIBLY_DIRTY__"
 """The marker in the file names of a backup that was taken with --force."""
 
 PRE_RESTORE_PREFIX: Final = "before-restore-"
 """The name prefix of the directory in which a restore saves the previous state."""
 
-_PACKED = re.compile(r"\.db\.(?:gz|zip|zst|xz|bz2)\Z")
-_NAME = re.compile(
+_COMPRESSED_PATTERN = re.compile(r"\.db\.(?:gz|zip|zst|xz|bz2)\Z")
+_FILE_NAME_PATTERN = re.compile(
     r"^(?P<kind>snapshot|static_kuberesources)_(?P<stamp>\d{4}-\d\d-\d\d_\d{6})"
-    rf"(?P<dirty>{DIRTY})?\.(?P<ext>db|tar\.gz|db\.(?:gz|zip|zst|xz|bz2))(?P<part>\.part)?\Z"
+    rf"(?P<dirty>{DIRTY_MARKER})?\.(?P<ext>db|tar\.gz|db\.(?:gz|zip|zst|xz|bz2))(?P<part>\.part)?\Z"
 )
 
 
 @dataclass(frozen=True, slots=True)
-class FoundFile:
+class ListedFile:
     """A file in a backup directory. ``modified`` is in epoch seconds, and ``mode`` has permission bits."""
 
     host: str
@@ -43,7 +43,7 @@ class Completeness(StrEnum):
     WRITING = "being written"
     ONLY_SNAPSHOT = "only the snapshot"
     ONLY_RESOURCES = "only the resources"
-    PACKED = "packed"
+    COMPRESSED = "packed"
     HALF_WRITTEN = "half-written"
     EMPTY = "empty file"
 
@@ -58,55 +58,56 @@ class BackupSet:
     host: str
     directory: str
     stamp: str
-    files: tuple[FoundFile, ...]
+    files: tuple[ListedFile, ...]
     dirty: bool = False
     writing: bool = False
-    clock: HostClock = OUR_CLOCK
+    clock: HostClock = UNKNOWN_CLOCK
 
     @cached_property
-    def moment(self) -> Moment | None:
+    def backup_time(self) -> BackupTime | None:
         """Time of the backup; None if the stamp is not a date."""
-        written = self.snapshot.modified if self.snapshot else self.finished
-        return taken_at(self.stamp, written - self.clock.ahead, self.clock)
+        written_at = self.snapshot.modified if self.snapshot else self.last_modified
+        return resolve_backup_time(self.stamp, written_at - self.clock.seconds_ahead, self.clock)
 
     @property
-    def taken(self) -> float | None:
+    def taken_at(self) -> float | None:
         """Time of the backup in epoch seconds."""
-        return self.moment.at if self.moment else None
+        return self.backup_time.timestamp if self.backup_time else None
 
     @cached_property
-    def snapshot(self) -> FoundFile | None:
+    def snapshot(self) -> ListedFile | None:
         return next(
-            (f for f in self.files if f.name.startswith("snapshot_") and f.name.endswith(".db")), None
+            (file for file in self.files if file.name.startswith("snapshot_") and file.name.endswith(".db")),
+            None,
         )
 
     @property
-    def packed(self) -> FoundFile | None:
+    def compressed_snapshot(self) -> ListedFile | None:
         """A snapshot that was compressed manually. Its contents are unknown until it is decompressed."""
-        return next((f for f in self.files if _PACKED.search(f.name)), None)
+        return next((file for file in self.files if _COMPRESSED_PATTERN.search(file.name)), None)
 
     @cached_property
-    def resources(self) -> FoundFile | None:
-        return next((f for f in self.files if f.name.endswith(".tar.gz")), None)
+    def resources(self) -> ListedFile | None:
+        return next((file for file in self.files if file.name.endswith(".tar.gz")), None)
 
     @property
-    def partial(self) -> bool:
-        return any(f.name.endswith(".part") for f in self.files)
+    def has_partial_file(self) -> bool:
+        return any(file.name.endswith(".part") for file in self.files)
 
     @cached_property
     def completeness(self) -> Completeness:
         """Completeness by names and sizes. A snapshot consists of 512-byte blocks and a 32-byte digest."""
         if self.writing:
             return Completeness.WRITING
-        if self.partial:
+        if self.has_partial_file:
             return Completeness.HALF_WRITTEN
         snapshot, resources = self.snapshot, self.resources
-        if any(f.size == 0 for f in self.files):
+        if any(file.size == 0 for file in self.files):
             return Completeness.EMPTY
         if snapshot is not None and snapshot.size % 512 != 32:
             return Completeness.HALF_WRITTEN
-        if snapshot is None and self.packed:
-            return Completeness.PACKED
+        if snapshot is None and self.compressed_snapshot:
+            return Completeness.COMPRESSED
         if snapshot is None:
             return Completeness.ONLY_RESOURCES
         if resources is None:
@@ -114,28 +115,28 @@ class BackupSet:
         return Completeness.COMPLETE
 
     @property
-    def complete(self) -> bool:
+    def is_complete(self) -> bool:
         return self.completeness is Completeness.COMPLETE
 
     @property
     def size(self) -> int:
         """Total size of its files in bytes."""
-        return sum(f.size for f in self.files)
+        return sum(file.size for file in self.files)
 
     @property
-    def finished(self) -> float:
+    def last_modified(self) -> float:
         """Epoch seconds of the last write to any file."""
-        return max((f.modified for f in self.files), default=0.0)
+        return max((file.modified for file in self.files), default=0.0)
 
 
-def stamp_of(name: str) -> str:
+def parse_stamp(name: str) -> str:
     """Return the time stamp in the name of a backup file, or "" for any other file."""
-    match = _NAME.match(name)
+    match = _FILE_NAME_PATTERN.match(name)
     return match["stamp"] if match else ""
 
 
-def join(
-    files: Iterable[FoundFile],
+def group_files_into_sets(
+    files: Iterable[ListedFile],
     *,
     writing: frozenset[tuple[str, str]] = frozenset(),
     clocks: Mapping[str, HostClock] | None = None,
@@ -145,10 +146,10 @@ def join(
     ``writing`` holds the host and stamp of each backup that is being written. ``clocks`` maps hosts to their
     clocks.
     """
-    known = clocks or {}
-    groups: dict[tuple[str, str, str, bool], list[FoundFile]] = {}
+    host_clocks = clocks or {}
+    groups: dict[tuple[str, str, str, bool], list[ListedFile]] = {}
     for file in files:
-        match = _NAME.match(file.name)
+        match = _FILE_NAME_PATTERN.match(file.name)
         if match is None:
             continue
         key = (file.host, file.directory, match["stamp"], match["dirty"] is not None)
@@ -158,11 +159,17 @@ def join(
             host,
             directory,
             stamp,
-            tuple(sorted(files_of_set, key=lambda f: f.name)),
+            tuple(sorted(files_of_set, key=lambda file: file.name)),
             dirty,
             (host, stamp) in writing,
-            known.get(host, OUR_CLOCK),
+            host_clocks.get(host, UNKNOWN_CLOCK),
         )
         for (host, directory, stamp, dirty), files_of_set in groups.items()
     ]
-    return tuple(sorted(sets, key=lambda s: (s.taken or 0.0, s.stamp, s.host), reverse=True))
+    return tuple(
+        sorted(
+            sets,
+            key=lambda backup_set: (backup_set.taken_at or 0.0, backup_set.stamp, backup_set.host),
+            reverse=True,
+        )
+    )

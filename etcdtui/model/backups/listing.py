@@ -6,14 +6,14 @@ import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
-from etcdtui.model.backups.file_names import AGE, manifest_name
-from etcdtui.model.backups.host_files import BackupSet, FoundFile, join
+from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX, format_manifest_name
+from etcdtui.model.backups.host_files import BackupSet, ListedFile, group_files_into_sets
 from etcdtui.model.backups.locations import BackupCopy, Location
-from etcdtui.model.backups.manifest import SUFFIX, BadManifest, Manifest, from_json
-from etcdtui.text import clean
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX, BadManifest, Manifest, manifest_from_json
+from etcdtui.text import sanitize
 
-ARRIVING = 120.0  # an incomplete backup that is unchanged for this long was interrupted
-LARGEST = 256 * 1024  # real manifests are smaller than 20 KiB
+WRITE_IDLE_SECONDS = 120.0  # an incomplete backup that is unchanged for this long was interrupted
+MAX_MANIFEST_BYTES = 256 * 1024  # real manifests are smaller than 20 KiB
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,29 +21,32 @@ class ManifestReading:
     """A parsed manifest, or a message that says why it is invalid."""
 
     manifest: Manifest | None = None
-    trouble: str = ""
+    error: str = ""
 
 
 def parse_manifest(raw: bytes, name: str) -> ManifestReading:
     """Parse the manifest file ``name``."""
-    if len(raw) > LARGEST:
-        return ManifestReading(trouble=f"{clean(name)} is far too large for a manifest.")
+    if len(raw) > MAX_MANIFEST_BYTES:
+        return ManifestReading(error=f"{sanitize(name)} is far too large for a manifest.")
     try:
-        return ManifestReading(from_json(json.loads(raw)))
+        return ManifestReading(manifest_from_json(json.loads(raw)))
     except BadManifest as error:
-        return ManifestReading(trouble=f"{clean(name)}: {error}")
+        return ManifestReading(error=f"{sanitize(name)}: {error}")
     except (ValueError, RecursionError):
         return ManifestReading(
-            trouble=f"{clean(name)} is not valid JSON. It is truncated, or was written by something else."
+            error=f"{sanitize(name)} is not valid JSON. It is truncated, or was written by something else."
         )
 
 
-def is_manifest(file: FoundFile) -> bool:
-    return file.name.startswith("snapshot_") and file.name.endswith(SUFFIX)
+def is_manifest(file: ListedFile) -> bool:
+    return file.name.startswith("snapshot_") and file.name.endswith(MANIFEST_SUFFIX)
 
 
-def sets_in(
-    place: Location, files: Iterable[FoundFile], read: Mapping[FoundFile, ManifestReading], now: float
+def build_backup_copies(
+    location: Location,
+    files: Iterable[ListedFile],
+    readings: Mapping[ListedFile, ManifestReading],
+    now: float,
 ) -> tuple[BackupCopy, ...]:
     """Return the backups in ``location``, newest first. Manifests that ``readings`` lacks count as not yet
     read.
@@ -51,55 +54,59 @@ def sets_in(
     Incomplete files that changed shortly before ``now`` (epoch seconds) count as being written. A manifest
     without files, as an interrupted removal leaves it, becomes an empty set.
     """
-    plain: list[FoundFile] = []
-    sealed: list[FoundFile] = []
-    manifests: dict[tuple[str, str], FoundFile] = {}
+    plain_files: list[ListedFile] = []
+    encrypted_files: list[ListedFile] = []
+    manifests: dict[tuple[str, str], ListedFile] = {}
     for file in files:
         if is_manifest(file):
             manifests[file.directory, file.name] = file
-        elif file.name.endswith(AGE):
-            sealed.append(replace(file, name=file.name.removesuffix(AGE)))
+        elif file.name.endswith(ENCRYPTED_SUFFIX):
+            encrypted_files.append(replace(file, name=file.name.removesuffix(ENCRYPTED_SUFFIX)))
         else:
-            plain.append(file)
+            plain_files.append(file)
     copies = [
-        _placed(place, backup, encrypted, manifests, read, now)
-        for encrypted, some in ((False, plain), (True, sealed))
-        for backup in join(some)
+        _make_copy(location, backup, encrypted, manifests, readings, now)
+        for encrypted, file_group in ((False, plain_files), (True, encrypted_files))
+        for backup in group_files_into_sets(file_group)
     ]
-    whole = {(one.set.directory, manifest_name(one.set)) for one in copies}
-    alone = [file for at, file in manifests.items() if at not in whole and file in read]
-    copies += [_orphan(place, file, read[file]) for file in alone]
+    used_manifests = {(copy.file_set.directory, format_manifest_name(copy.file_set)) for copy in copies}
+    orphans = [file for key, file in manifests.items() if key not in used_manifests and file in readings]
+    copies += [_make_orphan_copy(location, file, readings[file]) for file in orphans]
     return tuple(
-        sorted(copies, key=lambda p: (p.set.taken or 0.0, p.set.directory, p.encrypted), reverse=True)
+        sorted(
+            copies,
+            key=lambda copy: (copy.file_set.taken_at or 0.0, copy.file_set.directory, copy.encrypted),
+            reverse=True,
+        )
     )
 
 
-def _orphan(place: Location, file: FoundFile, reading: ManifestReading) -> BackupCopy:
-    mark = "__POSSIBLY_DIRTY__"
-    stamp = file.name.removeprefix("snapshot_").removesuffix(SUFFIX)
-    dirty = stamp.endswith(mark)
-    made = BackupSet(file.host, file.directory, stamp.removesuffix(mark), (), dirty)
-    return BackupCopy(place, made, reading.manifest, reading.trouble)
+def _make_orphan_copy(location: Location, file: ListedFile, reading: ManifestReading) -> BackupCopy:
+    dirty_marker = "__POSSIBLY_DIRTY__"
+    stamp = file.name.removeprefix("snapshot_").removesuffix(MANIFEST_SUFFIX)
+    dirty = stamp.endswith(dirty_marker)
+    empty_set = BackupSet(file.host, file.directory, stamp.removesuffix(dirty_marker), (), dirty)
+    return BackupCopy(location, empty_set, reading.manifest, reading.error)
 
 
-def _placed(
-    place: Location,
+def _make_copy(
+    location: Location,
     backup: BackupSet,
     encrypted: bool,
-    manifests: Mapping[tuple[str, str], FoundFile],
-    read: Mapping[FoundFile, ManifestReading],
+    manifests: Mapping[tuple[str, str], ListedFile],
+    readings: Mapping[ListedFile, ManifestReading],
     now: float,
 ) -> BackupCopy:
-    beside = manifests.get((backup.directory, manifest_name(backup)))
-    reading = read.get(beside, None) if beside is not None else ManifestReading()
-    placed = BackupCopy(
-        place,
+    manifest_file = manifests.get((backup.directory, format_manifest_name(backup)))
+    reading = readings.get(manifest_file, None) if manifest_file is not None else ManifestReading()
+    copy = BackupCopy(
+        location,
         backup,
         reading.manifest if reading else None,
-        reading.trouble if reading else "",
+        reading.error if reading else "",
         encrypted,
-        unread=reading is None,
+        manifest_unread=reading is None,
     )
-    if not placed.complete and abs(now - backup.finished) < ARRIVING:
-        return replace(placed, set=replace(backup, writing=True))
-    return placed
+    if not copy.is_complete and abs(now - backup.last_modified) < WRITE_IDLE_SECONDS:
+        return replace(copy, file_set=replace(backup, writing=True))
+    return copy

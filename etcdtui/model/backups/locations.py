@@ -13,23 +13,23 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Final
 
-from etcdtui.model.backups.file_names import AGE
-from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX, BackupSet, FoundFile
-from etcdtui.model.backups.manifest import File, Manifest
-from etcdtui.model.backups.origin import RunningCluster, identify
-from etcdtui.model.backups.time_taken import Moment, age_of
-from etcdtui.model.backups.verification import ADDED_DIGEST, RESTORED, Check, Outcome
-from etcdtui.model.readings import Reading
+from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
+from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX, BackupSet, ListedFile
+from etcdtui.model.backups.manifest import Manifest, ManifestFile
+from etcdtui.model.backups.origin import RunningCluster, identify_origin
+from etcdtui.model.backups.time_taken import BackupTime, compute_backup_age
+from etcdtui.model.backups.verification import ADDED_DIGEST_CHECK, REHEARSAL_CHECK, Check, CheckOutcome
+from etcdtui.model.sources.readings import Reading
 
-_CHUNK = 64 * 1024  # encryption adds a 16-byte tag to each chunk
-_HEADERS = range(100, 64 * 1024)  # from one recipient to hundreds
+_AGE_CHUNK_BYTES = 64 * 1024  # encryption adds a 16-byte tag to each chunk
+_AGE_HEADER_BYTES_RANGE = range(100, 64 * 1024)  # from one recipient to hundreds
 
 
 class LocationKind(StrEnum):
     """The kinds of backup location, in display order."""
 
     HOST = "host"
-    HERE = "here"
+    LOCAL = "here"
     STORE = "store"
 
 
@@ -47,19 +47,19 @@ class Location:
 
     @property
     def label(self) -> str:
-        return "here" if self.kind is LocationKind.HERE else self.name
+        return "here" if self.kind is LocationKind.LOCAL else self.name
 
     @property
     def is_host(self) -> bool:
         return self.kind is LocationKind.HOST
 
     @property
-    def on_cluster(self) -> bool:
+    def is_on_cluster(self) -> bool:
         """Whether it would be lost with the cluster."""
         return self.is_host or self.on_host
 
 
-HERE: Final = Location(LocationKind.HERE)
+LOCAL_MACHINE: Final = Location(LocationKind.LOCAL)
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,58 +71,68 @@ class BackupCopy:
     original file names, without ENCRYPTED_SUFFIX, but the sizes of the encrypted files.
     """
 
-    place: Location
-    set: BackupSet
+    location: Location
+    file_set: BackupSet
     manifest: Manifest | None = None
-    trouble: str = ""
+    manifest_error: str = ""
     encrypted: bool = False
-    unread: bool = False  # the manifest exists but has not been read yet
+    manifest_unread: bool = False  # the manifest exists but has not been read yet
 
     @property
-    def complete(self) -> bool:
+    def is_complete(self) -> bool:
         """Whether both files exist, by their names and sizes."""
         if not self.encrypted:
-            return self.set.complete
-        there = self.set
-        both = there.snapshot is not None and there.resources is not None
-        return both and all(f.size for f in there.files) and not (there.partial or there.writing)
+            return self.file_set.is_complete
+        file_set = self.file_set
+        has_both_files = file_set.snapshot is not None and file_set.resources is not None
+        return (
+            has_both_files
+            and all(file.size for file in file_set.files)
+            and not (file_set.has_partial_file or file_set.writing)
+        )
 
     @property
-    def fits(self) -> bool:
+    def matches_manifest(self) -> bool:
         """Whether a manifest exists and lists files with these names and sizes."""
         manifest = self.manifest
-        if manifest is None or self.trouble:
+        if manifest is None or self.manifest_error:
             return False
-        pairs = ((self.set.snapshot, manifest.snapshot), (self.set.resources, manifest.resources))
-        return all(self._is(found, file) for found, file in pairs)
+        pairs = ((self.file_set.snapshot, manifest.snapshot), (self.file_set.resources, manifest.resources))
+        return all(self._matches_recorded_file(stored, recorded) for stored, recorded in pairs)
 
     @property
-    def proven(self) -> bool:
+    def is_verified(self) -> bool:
         """Whether the copy is complete and its sizes match those recorded by a successful verification."""
-        return self.manifest is not None and self.manifest.good and self.fits and self.complete
+        return (
+            self.manifest is not None and self.manifest.is_good and self.matches_manifest and self.is_complete
+        )
 
-    def stored_name(self, file: FoundFile) -> str:
+    def get_stored_name(self, file: ListedFile) -> str:
         """Return the name that a file actually has in this location."""
-        return file.name + AGE if self.encrypted else file.name
+        return file.name + ENCRYPTED_SUFFIX if self.encrypted else file.name
 
-    def _is(self, stored: FoundFile | None, recorded: File | None) -> bool:
+    def _matches_recorded_file(self, stored: ListedFile | None, recorded: ManifestFile | None) -> bool:
         if stored is None or recorded is None:
             return stored is None and recorded is None
         if not self.encrypted:
             return (stored.name, stored.size) == (recorded.name, recorded.size)
         if stored.name != recorded.name:
             return False
-        exact = {file.size for file in self._sealed if file.name == self.stored_name(stored)}
-        if exact:
-            return stored.size in exact
-        sealed = recorded.size + 16 + 16 * max(1, -(-recorded.size // _CHUNK))
-        return stored.size - sealed in _HEADERS
+        recorded_sizes = {
+            file.size for file in self._recorded_encrypted_files if file.name == self.get_stored_name(stored)
+        }
+        if recorded_sizes:
+            return stored.size in recorded_sizes
+        payload_size = recorded.size + 16 + 16 * max(1, -(-recorded.size // _AGE_CHUNK_BYTES))
+        return stored.size - payload_size in _AGE_HEADER_BYTES_RANGE
 
     @property
-    def _sealed(self) -> tuple[File, ...]:
+    def _recorded_encrypted_files(self) -> tuple[ManifestFile, ...]:
         """Encrypted files that the manifest lists for this location; empty if none are listed."""
         copies = self.manifest.copies if self.manifest else ()
-        return tuple(file for copy in copies if copy.place == self.place.name for file in copy.encrypted)
+        return tuple(
+            file for copy in copies if copy.location_name == self.location.name for file in copy.encrypted
+        )
 
 
 @dataclass(frozen=True)
@@ -138,42 +148,44 @@ class Backup:
     manifest: Manifest | None = None
 
     @cached_property
-    def moment(self) -> Moment | None:
+    def backup_time(self) -> BackupTime | None:
         """Time of the backup, from its manifest or else from the most reliable copy; None if unknown."""
         if self.manifest is not None:
-            return Moment(self.manifest.taken.timestamp(), True)
-        found = [moment for copy in self.copies if (moment := copy.set.moment)]
-        return min(found, key=lambda moment: (not moment.sure, moment.at), default=None)
+            return BackupTime(self.manifest.taken_at.timestamp(), True)
+        times = [backup_time for copy in self.copies if (backup_time := copy.file_set.backup_time)]
+        return min(
+            times, key=lambda backup_time: (not backup_time.certain, backup_time.timestamp), default=None
+        )
 
     @property
-    def taken(self) -> float | None:
+    def taken_at(self) -> float | None:
         """Time of the backup in epoch seconds."""
-        moment = self.moment
-        return moment.at if moment else None
+        backup_time = self.backup_time
+        return backup_time.timestamp if backup_time else None
 
     def age(self, now: float) -> float | None:
         """Return the seconds since the backup, or None if it has no date or one in the future by the local
         clock.
         """
-        return age_of(self.taken, now)
+        return compute_backup_age(self.taken_at, now)
 
     @property
-    def complete(self) -> bool:
-        return any(copy.complete for copy in self.copies)
+    def is_complete(self) -> bool:
+        return any(copy.is_complete for copy in self.copies)
 
     @cached_property
-    def proven(self) -> bool:
-        return any(copy.proven for copy in self.copies)
+    def is_verified(self) -> bool:
+        return any(copy.is_verified for copy in self.copies)
 
     @property
-    def off_cluster(self) -> bool:
+    def is_off_cluster(self) -> bool:
         """Whether a verified copy would survive the loss of the cluster."""
-        return any(copy.proven and not copy.place.on_cluster for copy in self.copies)
+        return any(copy.is_verified and not copy.location.is_on_cluster for copy in self.copies)
 
     @property
-    def places(self) -> tuple[str, ...]:
+    def location_labels(self) -> tuple[str, ...]:
         """Labels of its locations: hosts, this machine, stores."""
-        return tuple(dict.fromkeys(copy.place.label for copy in self.copies))
+        return tuple(dict.fromkeys(copy.location.label for copy in self.copies))
 
     @property
     def size(self) -> int:
@@ -181,49 +193,58 @@ class Backup:
         if self.manifest is not None:
             resources = self.manifest.resources
             return self.manifest.snapshot.size + (resources.size if resources else 0)
-        return max((copy.set.size for copy in self.copies), default=0)
+        return max((copy.file_set.size for copy in self.copies), default=0)
 
     @property
     def revision(self) -> int | None:
         return self.manifest.revision if self.manifest else None
 
     @property
-    def database_copy(self) -> bool:
+    def is_database_copy(self) -> bool:
         """Whether it was made from a copy of etcd's database file instead of a snapshot."""
-        return self.manifest is not None and any(c.name == ADDED_DIGEST for c in self.manifest.checks)
+        return self.manifest is not None and any(
+            check.name == ADDED_DIGEST_CHECK for check in self.manifest.checks
+        )
 
     @cached_property
-    def pre_restore(self) -> bool:
+    def is_pre_restore(self) -> bool:
         """Whether a restore took it to save the previous state. Such a backup is forced, so it is always
         dirty.
         """
-        directories = (copy.set.directory for copy in self.copies if copy.place.is_host)
+        directories = (copy.file_set.directory for copy in self.copies if copy.location.is_host)
         return any(posixpath.basename(path).startswith(PRE_RESTORE_PREFIX) for path in directories)
 
     @property
     def failed_rehearsal(self) -> Check | None:
         """The failed rehearsal check of any copy. It applies to all copies, since they are identical."""
         checks = (check for copy in self.copies if copy.manifest for check in copy.manifest.checks)
-        return next((c for c in checks if c.name == RESTORED and c.outcome is Outcome.FAILED), None)
+        return next(
+            (
+                check
+                for check in checks
+                if check.name == REHEARSAL_CHECK and check.outcome is CheckOutcome.FAILED
+            ),
+            None,
+        )
 
-    def copy_in(self, place: Location) -> BackupCopy | None:
+    def find_copy(self, location: Location) -> BackupCopy | None:
         """Return the copy in ``location``, preferring a verified one if there are several."""
-        there = [copy for copy in self.copies if copy.place == place]
-        return next((copy for copy in there if copy.proven), there[0] if there else None)
+        matching = [copy for copy in self.copies if copy.location == location]
+        return next((copy for copy in matching if copy.is_verified), matching[0] if matching else None)
 
-    def foreign(self, cluster: RunningCluster) -> bool | None:
+    def is_foreign_to(self, cluster: RunningCluster) -> bool | None:
         """Return whether the backup belongs to another cluster, or None if that is unknown."""
-        return identify(self.manifest, cluster).foreign
+        return identify_origin(self.manifest, cluster).is_foreign
 
 
 @dataclass(frozen=True, slots=True)
 class LocationView:
     """A backup location with its contents at the last listing."""
 
-    place: Location
-    sets: Reading[tuple[BackupCopy, ...]] = field(default_factory=Reading)
+    location: Location
+    copies: Reading[tuple[BackupCopy, ...]] = field(default_factory=Reading)
 
     @property
-    def listed(self) -> bool:
+    def is_listed(self) -> bool:
         """Whether the listing is current."""
-        return self.sets.problem is None and self.sets.value is not None
+        return self.copies.problem is None and self.copies.value is not None

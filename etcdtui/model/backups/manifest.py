@@ -44,16 +44,16 @@ from datetime import datetime
 from typing import Any, Final, TypeVar
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.backups.verification import IDENTITY, OPENSHIFT, Check, Outcome
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.members import Member
-from etcdtui.text import clean
+from etcdtui.model.backups.verification import IDENTITY_CHECK, OPENSHIFT_CHECK, Check, CheckOutcome
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import Member
+from etcdtui.text import sanitize
 
-SCHEMA: Final = 1
-SUFFIX: Final = ".manifest.json"
+SCHEMA_VERSION: Final = 1
+MANIFEST_SUFFIX: Final = ".manifest.json"
 _T = TypeVar("_T")
-_SHA256 = re.compile(r"[0-9a-f]{64}\Z")
-_HEX = re.compile(r"[0-9a-f]{1,16}\Z")
+_SHA256_PATTERN = re.compile(r"[0-9a-f]{64}\Z")
+_HEX_ID_PATTERN = re.compile(r"[0-9a-f]{1,16}\Z")
 
 
 class BadManifest(EtcdTuiError):
@@ -61,7 +61,7 @@ class BadManifest(EtcdTuiError):
 
 
 @dataclass(frozen=True, slots=True)
-class File:
+class ManifestFile:
     """One file of the backup. ``size`` in bytes, ``sha256`` in hex."""
 
     name: str
@@ -70,29 +70,29 @@ class File:
 
 
 @dataclass(frozen=True, slots=True)
-class Copy:
+class RecordedCopy:
     """A copy of the backup, as recorded in the manifest.
 
     ``verified`` says how it was compared with the original, and is empty if it was not. ``encrypted`` lists
     the encrypted files in that location, if any.
     """
 
-    place: str
+    location_name: str
     location: str
     time: datetime
     verified: str = ""
-    encrypted: tuple[File, ...] = ()
+    encrypted: tuple[ManifestFile, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Manifest:
     """Manifest of a backup. All times have a zone."""
 
-    etcdtui: str
-    taken: datetime
-    proven: datetime
-    snapshot: File
-    resources: File | None
+    etcdtui_version: str
+    taken_at: datetime
+    verified_at: datetime
+    snapshot: ManifestFile
+    resources: ManifestFile | None
     cluster: str
     members: tuple[Member, ...]
     revision: int
@@ -108,34 +108,34 @@ class Manifest:
     member: str = ""
     host: str = ""
     resource_revisions: tuple[tuple[str, int], ...] = ()
-    copies: tuple[Copy, ...] = ()
+    copies: tuple[RecordedCopy, ...] = ()
 
     @property
-    def files(self) -> tuple[File, ...]:
+    def files(self) -> tuple[ManifestFile, ...]:
         """The files of the backup."""
         return (self.snapshot, self.resources) if self.resources is not None else (self.snapshot,)
 
     @property
-    def good(self) -> bool:
+    def is_good(self) -> bool:
         """Whether all checks passed when it was written. The backup's cluster may be unknown."""
-        return bool(self.checks) and all(check.ok or check.whose_unknown for check in self.checks)
+        return bool(self.checks) and all(check.ok or check.is_origin_unknown for check in self.checks)
 
     @property
-    def identified(self) -> bool:
+    def is_identified(self) -> bool:
         """Whether the backup's cluster was confirmed at its verification."""
-        return all(check.ok for check in self.checks if check.name == IDENTITY)
+        return all(check.ok for check in self.checks if check.name == IDENTITY_CHECK)
 
     @property
     def openshift(self) -> ClusterVersion:
         return ClusterVersion(self.openshift_id, self.openshift_version)
 
     @property
-    def read_openshift(self) -> bool:
+    def has_identity_from_snapshot(self) -> bool:
         """Whether the cluster ID and release were read from the snapshot.
 
         Otherwise they may be those of the cluster that was connected during the verification.
         """
-        return any(check.name == OPENSHIFT for check in self.checks)
+        return any(check.name == OPENSHIFT_CHECK for check in self.checks)
 
     @property
     def z_stream(self) -> str:
@@ -143,20 +143,20 @@ class Manifest:
         return self.openshift_version
 
 
-def to_json(manifest: Manifest) -> dict[str, Any]:
+def manifest_to_json(manifest: Manifest) -> dict[str, Any]:
     """Return the JSON object that the module docstring documents."""
     return {
-        "schema": SCHEMA,
-        "etcdtui": manifest.etcdtui,
-        "taken": manifest.taken.isoformat(),
-        "proven": manifest.proven.isoformat(),
-        "snapshot": _file_json(manifest.snapshot),
-        "resources": _file_json(manifest.resources) if manifest.resources is not None else None,
+        "schema": SCHEMA_VERSION,
+        "etcdtui": manifest.etcdtui_version,
+        "taken": manifest.taken_at.isoformat(),
+        "proven": manifest.verified_at.isoformat(),
+        "snapshot": _file_to_json(manifest.snapshot),
+        "resources": _file_to_json(manifest.resources) if manifest.resources is not None else None,
         "cluster": {
             "name": manifest.cluster,
             "cluster_id": manifest.cluster_id,
             "openshift_id": manifest.openshift_id,
-            "members": [_member_json(member) for member in manifest.members],
+            "members": [_member_to_json(member) for member in manifest.members],
         },
         "versions": {
             "openshift": manifest.openshift_version,
@@ -171,29 +171,29 @@ def to_json(manifest: Manifest) -> dict[str, Any]:
             {
                 "name": check.name,
                 "outcome": check.outcome.value,
-                "sentence": check.sentence,
+                "sentence": check.message,
                 **({"details": list(check.details)} if check.details else {}),
             }
             for check in manifest.checks
         ],
         "copies": [
             {
-                "place": copy.place,
+                "place": copy.location_name,
                 "location": copy.location,
                 "time": copy.time.isoformat(),
                 "verified": copy.verified,
-                **({"encrypted": [_file_json(file) for file in copy.encrypted]} if copy.encrypted else {}),
+                **({"encrypted": [_file_to_json(file) for file in copy.encrypted]} if copy.encrypted else {}),
             }
             for copy in manifest.copies
         ],
     }
 
 
-def _file_json(file: File) -> dict[str, Any]:
+def _file_to_json(file: ManifestFile) -> dict[str, Any]:
     return {"name": file.name, "size": file.size, "sha256": file.sha256}
 
 
-def _member_json(member: Member) -> dict[str, Any]:
+def _member_to_json(member: Member) -> dict[str, Any]:
     return {
         "id": member.hex_id,
         "name": member.name,
@@ -203,166 +203,177 @@ def _member_json(member: Member) -> dict[str, Any]:
     }
 
 
-def from_json(data: object) -> Manifest:
+def manifest_from_json(data: object) -> Manifest:
     """Parse a manifest strictly. Raises ``BadManifest`` with a message that names the offending field."""
-    if isinstance(data, dict) and type(data.get("schema")) is int and data["schema"] != SCHEMA:
+    if isinstance(data, dict) and type(data.get("schema")) is int and data["schema"] != SCHEMA_VERSION:
         raise BadManifest(
-            f"The manifest has schema {data['schema']}, but this etcdtui only supports schema {SCHEMA}.",
+            f"The manifest has schema {data['schema']}, "
+            f"but this etcdtui only supports schema {SCHEMA_VERSION}.",
             "Read it with the etcdtui that wrote it, or a newer one.",
         )
-    top = _Table(data, "")
-    top.take("schema", _number)
-    cluster, versions = top.take("cluster", _Table), top.take("versions", _Table)
-    taken_on, keys = top.take("taken_on", _Table), top.take("keys", _Table)
+    root = _StrictObject(data, "")
+    root.read("schema", _parse_number)
+    cluster, versions = root.read("cluster", _StrictObject), root.read("versions", _StrictObject)
+    taken_on, keys = root.read("taken_on", _StrictObject), root.read("keys", _StrictObject)
     manifest = Manifest(
-        etcdtui=top.take("etcdtui", _text),
-        taken=top.take("taken", _time),
-        proven=top.take("proven", _time),
-        snapshot=top.take("snapshot", _file),
-        resources=top.take("resources", lambda value, at: None if value is None else _file(value, at)),
-        cluster=cluster.take("name", _text),
-        members=cluster.take("members", _each(_member)),
-        cluster_id=cluster.take("cluster_id", _hex),
-        openshift_id=cluster.take("openshift_id", _text),
-        openshift_version=versions.take("openshift", _text),
-        etcd_version=versions.take("etcd", _text),
-        storage_version=versions.take("storage", _text),
-        member=taken_on.take("member", _text),
-        host=taken_on.take("host", _text),
-        revision=top.take("revision", _number),
-        live_keys=keys.take("live", _number),
-        entries=keys.take("entries", _number),
-        revisions=keys.take("revisions", _number),
-        resource_revisions=top.take("resource_revisions", _numbers),
-        checks=top.take("checks", _each(_check)),
-        copies=top.take("copies", _each(_copy)),
+        etcdtui_version=root.read("etcdtui", _parse_string),
+        taken_at=root.read("taken", _parse_time),
+        verified_at=root.read("proven", _parse_time),
+        snapshot=root.read("snapshot", _parse_file),
+        resources=root.read(
+            "resources", lambda value, path: None if value is None else _parse_file(value, path)
+        ),
+        cluster=cluster.read("name", _parse_string),
+        members=cluster.read("members", _make_list_parser(_parse_member)),
+        cluster_id=cluster.read("cluster_id", _parse_hex_id),
+        openshift_id=cluster.read("openshift_id", _parse_string),
+        openshift_version=versions.read("openshift", _parse_string),
+        etcd_version=versions.read("etcd", _parse_string),
+        storage_version=versions.read("storage", _parse_string),
+        member=taken_on.read("member", _parse_string),
+        host=taken_on.read("host", _parse_string),
+        revision=root.read("revision", _parse_number),
+        live_keys=keys.read("live", _parse_number),
+        entries=keys.read("entries", _parse_number),
+        revisions=keys.read("revisions", _parse_number),
+        resource_revisions=root.read("resource_revisions", _parse_number_map),
+        checks=root.read("checks", _make_list_parser(_parse_check)),
+        copies=root.read("copies", _make_list_parser(_parse_copy)),
     )
-    for table in (top, cluster, versions, taken_on, keys):
-        table.end()
+    for fields in (root, cluster, versions, taken_on, keys):
+        fields.reject_unread_keys()
     return manifest
 
 
-class _Table:
+class _StrictObject:
     """A JSON object in which every key must be read."""
 
-    def __init__(self, value: object, at: str) -> None:
+    def __init__(self, value: object, path: str) -> None:
         if not isinstance(value, dict) or not all(isinstance(key, str) for key in value):
-            raise _wrong(at, "must be an object")
+            raise _make_field_error(path, "must be an object")
         self._value: Mapping[str, object] = value
-        self._at = at
-        self._left = set(value)
+        self._path = path
+        self._unread_keys = set(value)
 
-    def take(self, key: str, read: Callable[[object, str], _T]) -> _T:
-        at = f"{self._at}.{key}" if self._at else key
+    def read(self, key: str, parse: Callable[[object, str], _T]) -> _T:
+        path = f"{self._path}.{key}" if self._path else key
         if key not in self._value:
-            raise _wrong(at, "is missing")
-        self._left.discard(key)
-        return read(self._value[key], at)
+            raise _make_field_error(path, "is missing")
+        self._unread_keys.discard(key)
+        return parse(self._value[key], path)
 
-    def maybe(self, key: str, read: Callable[[object, str], _T], otherwise: _T) -> _T:
-        return self.take(key, read) if key in self._value else otherwise
+    def read_optional(self, key: str, parse: Callable[[object, str], _T], default: _T) -> _T:
+        return self.read(key, parse) if key in self._value else default
 
-    def end(self) -> None:
-        if self._left:
-            key = clean(sorted(self._left)[0], 40)
-            raise _wrong(f"{self._at}.{key}" if self._at else key, "is not a known field")
-
-
-def _wrong(at: str, what: str) -> BadManifest:
-    return BadManifest(f"The manifest is not valid: {at or 'it'} {what}.")
+    def reject_unread_keys(self) -> None:
+        if self._unread_keys:
+            key = sanitize(sorted(self._unread_keys)[0], 40)
+            raise _make_field_error(f"{self._path}.{key}" if self._path else key, "is not a known field")
 
 
-def _text(value: object, at: str) -> str:
+def _make_field_error(path: str, problem: str) -> BadManifest:
+    return BadManifest(f"The manifest is not valid: {path or 'it'} {problem}.")
+
+
+def _parse_string(value: object, path: str) -> str:
     if not isinstance(value, str):
-        raise _wrong(at, "must be a string")
+        raise _make_field_error(path, "must be a string")
     return value
 
 
-def _hex(value: object, at: str) -> str:
-    if value != "" and (not isinstance(value, str) or not _HEX.match(value)):
-        raise _wrong(at, "must be up to 16 hexadecimal digits")
+def _parse_hex_id(value: object, path: str) -> str:
+    if value != "" and (not isinstance(value, str) or not _HEX_ID_PATTERN.match(value)):
+        raise _make_field_error(path, "must be up to 16 hexadecimal digits")
     return str(value)
 
 
-def _number(value: object, at: str) -> int:
+def _parse_number(value: object, path: str) -> int:
     if type(value) is not int or value < 0:
-        raise _wrong(at, "must be a whole number, zero or more")
+        raise _make_field_error(path, "must be a whole number, zero or more")
     return value
 
 
-def _time(value: object, at: str) -> datetime:
+def _parse_time(value: object, path: str) -> datetime:
     try:
-        time = datetime.fromisoformat(_text(value, at))
+        time = datetime.fromisoformat(_parse_string(value, path))
     except ValueError as exc:
-        raise _wrong(at, "must be a time like 2026-11-23T02:00:04+00:00") from exc
+        raise _make_field_error(path, "must be a time like 2026-11-23T02:00:04+00:00") from exc
     if time.tzinfo is None:
-        raise _wrong(at, "must include a time zone")
+        raise _make_field_error(path, "must include a time zone")
     return time
 
 
-def _each(read: Callable[[object, str], _T]) -> Callable[[object, str], tuple[_T, ...]]:
-    def every(value: object, at: str) -> tuple[_T, ...]:
+def _make_list_parser(parse: Callable[[object, str], _T]) -> Callable[[object, str], tuple[_T, ...]]:
+    def parse_list(value: object, path: str) -> tuple[_T, ...]:
         if not isinstance(value, list):
-            raise _wrong(at, "must be a list")
-        return tuple(read(item, f"{at}[{place}]") for place, item in enumerate(value))
+            raise _make_field_error(path, "must be a list")
+        return tuple(parse(item, f"{path}[{index}]") for index, item in enumerate(value))
 
-    return every
+    return parse_list
 
 
-def _numbers(value: object, at: str) -> tuple[tuple[str, int], ...]:
+def _parse_number_map(value: object, path: str) -> tuple[tuple[str, int], ...]:
     if not isinstance(value, dict):
-        raise _wrong(at, "must be an object")
-    return tuple((_text(key, at), _number(number, f"{at}.{key}")) for key, number in value.items())
+        raise _make_field_error(path, "must be an object")
+    return tuple(
+        (_parse_string(key, path), _parse_number(number, f"{path}.{key}")) for key, number in value.items()
+    )
 
 
-def _file(value: object, at: str) -> File:
-    table = _Table(value, at)
-    name, sha256 = table.take("name", _text), table.take("sha256", _text)
+def _parse_file(value: object, path: str) -> ManifestFile:
+    fields = _StrictObject(value, path)
+    name, sha256 = fields.read("name", _parse_string), fields.read("sha256", _parse_string)
     if not name or "/" in name or "\\" in name or "\0" in name or name in (".", ".."):
-        raise _wrong(f"{at}.name", "must be a file name without a directory")
-    if not _SHA256.match(sha256):
-        raise _wrong(f"{at}.sha256", "must be 64 hexadecimal digits")
-    file = File(name, table.take("size", _number), sha256)
-    table.end()
+        raise _make_field_error(f"{path}.name", "must be a file name without a directory")
+    if not _SHA256_PATTERN.match(sha256):
+        raise _make_field_error(f"{path}.sha256", "must be 64 hexadecimal digits")
+    file = ManifestFile(name, fields.read("size", _parse_number), sha256)
+    fields.reject_unread_keys()
     return file
 
 
-def _member(value: object, at: str) -> Member:
-    table = _Table(value, at)
-    identity = table.take("id", _hex)
-    if not identity:
-        raise _wrong(f"{at}.id", "is empty")
-    name, peers = table.take("name", _text), table.take("peer_urls", _each(_text))
-    clients, learner = table.take("client_urls", _each(_text)), table.take("learner", _flag)
-    table.end()
-    return Member(int(identity, 16), name, peers, clients, learner)
+def _parse_member(value: object, path: str) -> Member:
+    fields = _StrictObject(value, path)
+    member_id = fields.read("id", _parse_hex_id)
+    if not member_id:
+        raise _make_field_error(f"{path}.id", "is empty")
+    name, peers = (
+        fields.read("name", _parse_string),
+        fields.read("peer_urls", _make_list_parser(_parse_string)),
+    )
+    clients, learner = (
+        fields.read("client_urls", _make_list_parser(_parse_string)),
+        fields.read("learner", _parse_bool),
+    )
+    fields.reject_unread_keys()
+    return Member(int(member_id, 16), name, peers, clients, learner)
 
 
-def _flag(value: object, at: str) -> bool:
+def _parse_bool(value: object, path: str) -> bool:
     if not isinstance(value, bool):
-        raise _wrong(at, "must be true or false")
+        raise _make_field_error(path, "must be true or false")
     return value
 
 
-def _check(value: object, at: str) -> Check:
-    table = _Table(value, at)
-    name, word = table.take("name", _text), table.take("outcome", _text)
+def _parse_check(value: object, path: str) -> Check:
+    fields = _StrictObject(value, path)
+    name, outcome_text = fields.read("name", _parse_string), fields.read("outcome", _parse_string)
     try:
-        outcome = Outcome(word)
+        outcome = CheckOutcome(outcome_text)
     except ValueError as exc:
-        raise _wrong(f"{at}.outcome", f"must be one of {', '.join(Outcome)}") from exc
-    sentence = table.take("sentence", _text)
-    none: tuple[str, ...] = ()
-    details = table.maybe("details", _each(_text), none)
-    table.end()
-    return Check(name, outcome, sentence, details)
+        raise _make_field_error(f"{path}.outcome", f"must be one of {', '.join(CheckOutcome)}") from exc
+    message = fields.read("sentence", _parse_string)
+    empty: tuple[str, ...] = ()
+    details = fields.read_optional("details", _make_list_parser(_parse_string), empty)
+    fields.reject_unread_keys()
+    return Check(name, outcome, message, details)
 
 
-def _copy(value: object, at: str) -> Copy:
-    table = _Table(value, at)
-    place, location = table.take("place", _text), table.take("location", _text)
-    time, verified = table.take("time", _time), table.take("verified", _text)
-    none: tuple[File, ...] = ()
-    encrypted = table.maybe("encrypted", _each(_file), none)
-    table.end()
-    return Copy(place, location, time, verified, encrypted)
+def _parse_copy(value: object, path: str) -> RecordedCopy:
+    fields = _StrictObject(value, path)
+    location_name, location = fields.read("place", _parse_string), fields.read("location", _parse_string)
+    time, verified = fields.read("time", _parse_time), fields.read("verified", _parse_string)
+    empty: tuple[ManifestFile, ...] = ()
+    encrypted = fields.read_optional("encrypted", _make_list_parser(_parse_file), empty)
+    fields.reject_unread_keys()
+    return RecordedCopy(location_name, location, time, verified, encrypted)

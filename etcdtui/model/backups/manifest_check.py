@@ -11,41 +11,43 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from etcdtui.model.backups.manifest import File, Manifest
+from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import (
-    IDENTITY,
-    OPENSHIFT,
+    IDENTITY_CHECK,
+    OPENSHIFT_CHECK,
     Check,
-    Outcome,
-    Proof,
-    ResourcesProof,
+    CheckOutcome,
+    ResourcesVerification,
     SnapshotFacts,
-    openshift_check,
+    SnapshotVerification,
+    make_openshift_checks,
 )
-from etcdtui.model.members import Member
-from etcdtui.text import counted, grouped, listed
+from etcdtui.model.membership.members import Member
+from etcdtui.text import format_count, format_number, join_with_and
 
-NAME: Final = "manifest"
-MOST: Final = 4
-EDITED: Final = "it was edited or belongs to another file"
+MANIFEST_CHECK: Final = "manifest"
+MAX_LISTED_DIFFERENCES: Final = 4
+MISMATCH_EXPLANATION: Final = "it was edited or belongs to another file"
 
-Difference = tuple[str, str]
+Mismatch = tuple[str, str]
 """The value in the manifest, with its name, and the value in the file."""
 
 
-def snapshot_against(manifest: Manifest, proof: Proof) -> Check:
+def check_snapshot_against_manifest(manifest: Manifest, verification: SnapshotVerification) -> Check:
     """Check that this is the snapshot that the manifest describes, with the recorded contents."""
-    facts = _of_snapshot(manifest, proof.facts) if proof.facts is not None else ()
-    return _check(manifest.snapshot, proof, "snapshot", tuple(facts))
+    mismatches = (
+        _compare_snapshot_facts(manifest, verification.facts) if verification.facts is not None else ()
+    )
+    return _check_file(manifest.snapshot, verification, "snapshot", tuple(mismatches))
 
 
-def resources_against(manifest: Manifest, proof: ResourcesProof) -> Check:
+def check_resources_against_manifest(manifest: Manifest, verification: ResourcesVerification) -> Check:
     """Check that this is the manifest's resources file. An unreadable file has no revisions to compare."""
-    facts = _of_resources(manifest, proof) if proof.good else ()
-    return _check(manifest.resources, proof, "resources file", tuple(facts))
+    mismatches = _compare_resource_revisions(manifest, verification) if verification.is_good else ()
+    return _check_file(manifest.resources, verification, "resources file", tuple(mismatches))
 
 
-def corrected(manifest: Manifest, facts: SnapshotFacts) -> Manifest:
+def correct_cluster_identity(manifest: Manifest, facts: SnapshotFacts) -> Manifest:
     """Return ``manifest`` with the cluster ID and release from the snapshot, or unchanged if it has none.
 
     If the manifest named another cluster, its cluster name, etcd ID and identity check are removed, because
@@ -54,96 +56,126 @@ def corrected(manifest: Manifest, facts: SnapshotFacts) -> Manifest:
     actual, claimed = facts.openshift, manifest.openshift
     if not actual.cluster_id or actual == claimed:
         return manifest
-    others = tuple(check for check in manifest.checks if check.name != OPENSHIFT)
-    right = replace(
+    other_checks = tuple(check for check in manifest.checks if check.name != OPENSHIFT_CHECK)
+    updated = replace(
         manifest,
         openshift_id=actual.cluster_id,
         openshift_version=actual.version,
-        checks=(*others, *openshift_check(actual)),
+        checks=(*other_checks, *make_openshift_checks(actual)),
     )
-    if not actual.other_than(claimed):
-        return right
-    checks = tuple(check for check in right.checks if check.name != IDENTITY)
-    return replace(right, cluster="", cluster_id="", checks=checks)
+    if not actual.is_different_cluster(claimed):
+        return updated
+    checks = tuple(check for check in updated.checks if check.name != IDENTITY_CHECK)
+    return replace(updated, cluster="", cluster_id="", checks=checks)
 
 
-def _check(
-    named: File | None, proof: Proof | ResourcesProof, what: str, facts: Sequence[Difference]
+def _check_file(
+    recorded: ManifestFile | None,
+    verification: SnapshotVerification | ResourcesVerification,
+    file_kind: str,
+    content_mismatches: Sequence[Mismatch],
 ) -> Check:
-    if named is None:
-        text = f"The manifest does not list {proof.name}, so it is not the file that was verified earlier."
-        return Check(NAME, Outcome.FAILED, text)
-    sizes = [(f"{grouped(named.size)} bytes", grouped(proof.size))] if named.size != proof.size else []
-    differences = [*sizes, *facts]
-    if named.sha256 != proof.sha256:
-        text = (
-            f"{proof.name} is not the file that was verified earlier: its SHA-256 is "
-            f"{proof.sha256[:16] or 'not known'}…, but the manifest says {named.sha256[:16]}…."
+    if recorded is None:
+        message = (
+            f"The manifest does not list {verification.name}, "
+            "so it is not the file that was verified earlier."
+        )
+        return Check(MANIFEST_CHECK, CheckOutcome.FAILED, message)
+    size_mismatches = (
+        [(f"{format_number(recorded.size)} bytes", format_number(verification.size))]
+        if recorded.size != verification.size
+        else []
+    )
+    differences = [*size_mismatches, *content_mismatches]
+    if recorded.sha256 != verification.sha256:
+        message = (
+            f"{verification.name} is not the file that was verified earlier: its SHA-256 is "
+            f"{verification.sha256[:16] or 'not known'}…, but the manifest says {recorded.sha256[:16]}…."
         )
         return Check(
-            NAME, Outcome.FAILED, f"{text} {_contradiction(differences, what)}." if differences else text
+            MANIFEST_CHECK,
+            CheckOutcome.FAILED,
+            f"{message} {_describe_mismatches(differences, file_kind)}." if differences else message,
         )
     if differences:
-        return Check(NAME, Outcome.FAILED, f"{_contradiction(differences, what)}: {EDITED}.")
-    if named.name != proof.name:
-        text = f"The manifest describes {named.name}, not {proof.name}: {EDITED}."
-        return Check(NAME, Outcome.FAILED, text)
-    return Check(NAME, Outcome.OK, f"{proof.name} is unchanged since it was verified.")
+        return Check(
+            MANIFEST_CHECK,
+            CheckOutcome.FAILED,
+            f"{_describe_mismatches(differences, file_kind)}: {MISMATCH_EXPLANATION}.",
+        )
+    if recorded.name != verification.name:
+        message = f"The manifest describes {recorded.name}, not {verification.name}: {MISMATCH_EXPLANATION}."
+        return Check(MANIFEST_CHECK, CheckOutcome.FAILED, message)
+    return Check(MANIFEST_CHECK, CheckOutcome.OK, f"{verification.name} is unchanged since it was verified.")
 
 
-def _contradiction(differences: Sequence[Difference], what: str) -> str:
-    says, holds = (
-        listed([says for says, _ in differences[:MOST]]),
-        listed([holds for _, holds in differences[:MOST]]),
+def _describe_mismatches(differences: Sequence[Mismatch], file_kind: str) -> str:
+    expected, actual_value = (
+        join_with_and([expected for expected, _ in differences[:MAX_LISTED_DIFFERENCES]]),
+        join_with_and([actual_value for _, actual_value in differences[:MAX_LISTED_DIFFERENCES]]),
     )
-    rest = len(differences) - MOST
-    more = f" (and {counted(rest, 'more difference')})" if rest > 0 else ""
-    return f"The manifest says {says}, but the {what} has {holds}{more}"
+    unlisted_count = len(differences) - MAX_LISTED_DIFFERENCES
+    suffix = f" (and {format_count(unlisted_count, 'more difference')})" if unlisted_count > 0 else ""
+    return f"The manifest says {expected}, but the {file_kind} has {actual_value}{suffix}"
 
 
-def _of_snapshot(manifest: Manifest, facts: SnapshotFacts) -> Iterator[Difference]:
+def _compare_snapshot_facts(manifest: Manifest, facts: SnapshotFacts) -> Iterator[Mismatch]:
     if manifest.revision != facts.revision:
-        yield f"revision {grouped(manifest.revision)}", grouped(facts.revision)
-    for says, holds, one, many in (
+        yield f"revision {format_number(manifest.revision)}", format_number(facts.revision)
+    for expected, actual_value, singular, plural in (
         (manifest.live_keys, facts.live_keys, "live key", "live keys"),
         (manifest.entries, facts.entries, "entry", "entries"),
         (manifest.revisions, facts.revisions, "key revision", "key revisions"),
     ):
-        if says != holds:
-            yield f"{grouped(says)} {one if says == 1 else many}", grouped(holds)
+        if expected != actual_value:
+            yield (
+                f"{format_number(expected)} {singular if expected == 1 else plural}",
+                format_number(actual_value),
+            )
     if manifest.storage_version != facts.storage_version:
         yield f"storage version {manifest.storage_version or 'none'}", facts.storage_version or "none"
-    yield from _of_members(manifest.members, facts.members)
+    yield from _compare_member_lists(manifest.members, facts.members)
 
 
-def _of_members(recorded: Iterable[Member], held: Iterable[Member]) -> Iterator[Difference]:
-    then, now = {member.id: member for member in recorded}, {member.id: member for member in held}
-    if then.keys() != now.keys():
-        says, holds = (listed([f"{m.label} ({m.hex_id})" for m in each.values()]) for each in (then, now))
-        yield f"members {says or 'none'}", holds or "none"
-    for key in sorted(then.keys() & now.keys()):
-        yield from _of_member(then[key], now[key])
+def _compare_member_lists(recorded: Iterable[Member], actual: Iterable[Member]) -> Iterator[Mismatch]:
+    recorded_by_id, actual_by_id = (
+        {member.id: member for member in recorded},
+        {member.id: member for member in actual},
+    )
+    if recorded_by_id.keys() != actual_by_id.keys():
+        expected, actual_value = (
+            join_with_and([f"{member.label} ({member.hex_id})" for member in members.values()])
+            for members in (recorded_by_id, actual_by_id)
+        )
+        yield f"members {expected or 'none'}", actual_value or "none"
+    for member_id in sorted(recorded_by_id.keys() & actual_by_id.keys()):
+        yield from _compare_member(recorded_by_id[member_id], actual_by_id[member_id])
 
 
-def _of_member(recorded: Member, actual: Member) -> Iterator[Difference]:
-    of = f"of member {recorded.hex_id}"
-    for title, says, holds in (
+def _compare_member(recorded: Member, actual: Member) -> Iterator[Mismatch]:
+    of_member = f"of member {recorded.hex_id}"
+    for title, expected, actual_value in (
         ("name", recorded.name, actual.name),
-        ("peer URLs", listed(recorded.peer_urls), listed(actual.peer_urls)),
-        ("client URLs", listed(recorded.client_urls), listed(actual.client_urls)),
-        ("role", _role(recorded), _role(actual)),
+        ("peer URLs", join_with_and(recorded.peer_urls), join_with_and(actual.peer_urls)),
+        ("client URLs", join_with_and(recorded.client_urls), join_with_and(actual.client_urls)),
+        ("role", _describe_role(recorded), _describe_role(actual)),
     ):
-        if says != holds:
-            yield f"{title} {says or 'none'} {of}", holds or "none"
+        if expected != actual_value:
+            yield f"{title} {expected or 'none'} {of_member}", actual_value or "none"
 
 
-def _role(member: Member) -> str:
+def _describe_role(member: Member) -> str:
     return "learner" if member.learner else "voter"
 
 
-def _of_resources(manifest: Manifest, proof: ResourcesProof) -> Iterator[Difference]:
-    then, now = dict(manifest.resource_revisions), dict(proof.revisions)
-    for pod in sorted(then.keys() | now.keys()):
-        if then.get(pod) != now.get(pod):
-            says, holds = (grouped(at[pod]) if pod in at else "none" for at in (then, now))
-            yield f"revision {says} of {pod}", holds
+def _compare_resource_revisions(
+    manifest: Manifest, verification: ResourcesVerification
+) -> Iterator[Mismatch]:
+    recorded, actual = dict(manifest.resource_revisions), dict(verification.revisions)
+    for pod in sorted(recorded.keys() | actual.keys()):
+        if recorded.get(pod) != actual.get(pod):
+            expected, actual_value = (
+                format_number(revisions[pod]) if pod in revisions else "none"
+                for revisions in (recorded, actual)
+            )
+            yield f"revision {expected} of {pod}", actual_value

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from etcdtui.model.backups.manifest import Manifest
-from etcdtui.model.backups.verification import IDENTITY, Check, Outcome, SnapshotFacts
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.members import Member
-from etcdtui.text import listed
+from etcdtui.model.backups.verification import IDENTITY_CHECK, Check, CheckOutcome, SnapshotFacts
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import Member
+from etcdtui.text import join_with_and
 
 
 class Origin(StrEnum):
@@ -34,24 +34,26 @@ class RunningCluster:
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
+class OriginVerdict:
     """The origin of a backup, and a sentence that gives the evidence."""
 
     origin: Origin
-    sentence: str
+    evidence: str
 
     @property
-    def foreign(self) -> bool | None:
+    def is_foreign(self) -> bool | None:
         """Whether the backup is from another cluster, or None if that is unknown."""
         return None if self.origin is Origin.UNKNOWN else self.origin is Origin.OTHER
 
     @property
     def check(self) -> Check:
-        outcome = {None: Outcome.NOT_APPLICABLE, True: Outcome.FAILED, False: Outcome.OK}[self.foreign]
-        return Check(IDENTITY, outcome, self.sentence)
+        outcome = {None: CheckOutcome.NOT_APPLICABLE, True: CheckOutcome.FAILED, False: CheckOutcome.OK}[
+            self.is_foreign
+        ]
+        return Check(IDENTITY_CHECK, outcome, self.evidence)
 
 
-def identify(backup: Manifest | SnapshotFacts | None, cluster: RunningCluster) -> Identity:
+def identify_origin(backup: Manifest | SnapshotFacts | None, cluster: RunningCluster) -> OriginVerdict:
     """Compare a backup, given by its manifest or its snapshot, with the running cluster.
 
     A different OpenShift ID is conclusive, even though a reinstalled cluster has the same addresses and maybe
@@ -59,39 +61,45 @@ def identify(backup: Manifest | SnapshotFacts | None, cluster: RunningCluster) -
     decide, and a different etcd cluster ID indicates a restore.
     """
     if backup is None:
-        return Identity(Origin.UNKNOWN, "Nothing identifies its cluster.")
-    if backup.openshift.other_than(cluster.openshift):
-        own = cluster.openshift.cluster_id
-        return Identity(
-            Origin.OTHER, f"Taken from another cluster: {backup.openshift}; this one's ID is {own}."
+        return OriginVerdict(Origin.UNKNOWN, "Nothing identifies its cluster.")
+    if backup.openshift.is_different_cluster(cluster.openshift):
+        running_id = cluster.openshift.cluster_id
+        return OriginVerdict(
+            Origin.OTHER, f"Taken from another cluster: {backup.openshift}; this one's ID is {running_id}."
         )
     if isinstance(backup, SnapshotFacts):
         return _compare_members(backup.members, cluster.members, backup.removed)
     # A manifest without a cluster name was corrected, because it is not from the cluster first recorded.
     if not backup.cluster and not cluster.openshift.cluster_id:
-        return Identity(
+        return OriginVerdict(
             Origin.UNKNOWN, f"Taken from {backup.openshift}; the ID of {cluster.name} is unknown."
         )
-    found, named = _compare_members(backup.members, cluster.members), backup.cluster == cluster.name
+    verdict, same_name = _compare_members(backup.members, cluster.members), backup.cluster == cluster.name
     comparable = bool(backup.members and cluster.members)
     same_etcd = bool(cluster.etcd_id) and backup.cluster_id == cluster.etcd_id
-    if found.foreign is not False:
-        if named and backup.identified and (same_etcd or not comparable):
-            found = Identity(Origin.THIS, f"It was verified as a backup of {cluster.name}.")
-        elif named and comparable:
-            return Identity(Origin.UNKNOWN, "Only the cluster's name matches, but no ID or address does.")
+    if verdict.is_foreign is not False:
+        if same_name and backup.is_identified and (same_etcd or not comparable):
+            verdict = OriginVerdict(Origin.THIS, f"It was verified as a backup of {cluster.name}.")
+        elif same_name and comparable:
+            return OriginVerdict(
+                Origin.UNKNOWN, "Only the cluster's name matches, but no ID or address does."
+            )
         elif backup.cluster and comparable:
-            return Identity(Origin.OTHER, f"Taken from another cluster, {backup.cluster}: no member matches.")
+            return OriginVerdict(
+                Origin.OTHER, f"Taken from another cluster, {backup.cluster}: no member matches."
+            )
         else:
-            return found
+            return verdict
     if backup.cluster_id and cluster.etcd_id and not same_etcd:
-        return Identity(Origin.BEFORE_RESTORE, "Taken from this cluster before a restore: etcd has a new ID.")
-    return Identity(Origin.THIS, found.sentence) if same_etcd else found
+        return OriginVerdict(
+            Origin.BEFORE_RESTORE, "Taken from this cluster before a restore: etcd has a new ID."
+        )
+    return OriginVerdict(Origin.THIS, verdict.evidence) if same_etcd else verdict
 
 
 def _compare_members(
-    then: Iterable[Member], live: tuple[Member, ...], removed: Iterable[int] = ()
-) -> Identity:
+    backup_members: Iterable[Member], running_members: tuple[Member, ...], removed: Iterable[int] = ()
+) -> OriginVerdict:
     """Identify a backup's origin by its members. ``removed`` holds the IDs of members removed before the
     backup.
 
@@ -100,42 +108,54 @@ def _compare_members(
     address decides. Equal names mean nothing, because names are reused.
     """
 
-    def ours(evidence: str, origin: Origin = Origin.THIS) -> Identity:
-        return Identity(origin, f"Taken from this cluster: {evidence}.")
+    def make_own_verdict(evidence: str, origin: Origin = Origin.THIS) -> OriginVerdict:
+        return OriginVerdict(origin, f"Taken from this cluster: {evidence}.")
 
-    stored = {member.id: member for member in then}
-    current = {member.id: member for member in live if member.listed}  # others have no real ID
+    stored = {member.id: member for member in backup_members}
+    current = {member.id: member for member in running_members if member.listed}  # others have no real ID
     if not stored:
-        return Identity(Origin.UNKNOWN, "The snapshot lists no members, so its cluster is unknown.")
-    if not live:
-        return Identity(
+        return OriginVerdict(Origin.UNKNOWN, "The snapshot lists no members, so its cluster is unknown.")
+    if not running_members:
+        return OriginVerdict(
             Origin.UNKNOWN, "The members of the running cluster are unknown, so they cannot be compared."
         )
-    common = [current[key].label for key in current if key in stored]
+    common = [current[member_id].label for member_id in current if member_id in stored]
     if len(common) == len(current) == len(stored):
-        return ours(f"same names and IDs ({listed(common)})")
+        return make_own_verdict(f"same names and IDs ({join_with_and(common)})")
     if common:
-        gone = [stored[key].label for key in stored if key not in current]
-        new = [current[key].label for key in current if key not in stored]
-        parts = [f"now without {listed(gone)}" if gone else "", f"now with {listed(new)}" if new else ""]
-        return ours(f"same IDs ({listed(common)}), {listed([part for part in parts if part])}")
-    if returned := [current[key].label for key in current if key in set(removed)]:
-        return ours(f"at a later time, when {listed(returned)} had been removed")
-    if shared := sorted(_urls(live) & _urls(stored.values())):
-        same = f"same {'address' if len(shared) == 1 else 'addresses'} ({listed(shared)})"
+        departed = [stored[member_id].label for member_id in stored if member_id not in current]
+        joined = [current[member_id].label for member_id in current if member_id not in stored]
+        parts = [
+            f"now without {join_with_and(departed)}" if departed else "",
+            f"now with {join_with_and(joined)}" if joined else "",
+        ]
+        return make_own_verdict(
+            f"same IDs ({join_with_and(common)}), {join_with_and([part for part in parts if part])}"
+        )
+    if returned := [current[member_id].label for member_id in current if member_id in set(removed)]:
+        return make_own_verdict(f"at a later time, when {join_with_and(returned)} had been removed")
+    if shared_urls := sorted(_collect_urls(running_members) & _collect_urls(stored.values())):
+        same_addresses = (
+            f"same {'address' if len(shared_urls) == 1 else 'addresses'} ({join_with_and(shared_urls)})"
+        )
         if current:
-            return ours(f"{same} but different IDs, as after a restore", Origin.BEFORE_RESTORE)
-        return ours(f"{same}; the current member IDs are unknown")
+            return make_own_verdict(
+                f"{same_addresses} but different IDs, as after a restore", Origin.BEFORE_RESTORE
+            )
+        return make_own_verdict(f"{same_addresses}; the current member IDs are unknown")
     if not current:
-        why = "the current member IDs are unknown, and no address matches"
-        return Identity(Origin.UNKNOWN, f"It may be from another cluster: {why}.")
-    if names := sorted({m.name for m in stored.values() if m.name} & {m.name for m in current.values()}):
-        why = f"only the names match ({listed(names)}), but no ID or address does"
+        reason = "the current member IDs are unknown, and no address matches"
+        return OriginVerdict(Origin.UNKNOWN, f"It may be from another cluster: {reason}.")
+    if names := sorted(
+        {member.name for member in stored.values() if member.name}
+        & {member.name for member in current.values()}
+    ):
+        reason = f"only the names match ({join_with_and(names)}), but no ID or address does"
     else:
-        its_members = listed([f"{m.label} ({m.hex_id})" for m in stored.values()])
-        why = f"its members are {its_members}, and none of them is in this cluster"
-    return Identity(Origin.OTHER, f"Taken from another cluster: {why}.")
+        its_members = join_with_and([f"{member.label} ({member.hex_id})" for member in stored.values()])
+        reason = f"its members are {its_members}, and none of them is in this cluster"
+    return OriginVerdict(Origin.OTHER, f"Taken from another cluster: {reason}.")
 
 
-def _urls(members: Iterable[Member]) -> set[str]:
+def _collect_urls(members: Iterable[Member]) -> set[str]:
     return {url for member in members for url in (*member.peer_urls, *member.client_urls)}

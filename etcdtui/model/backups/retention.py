@@ -13,7 +13,7 @@ from etcdtui.model.backups.origin import Origin
 
 
 @dataclass(frozen=True, slots=True)
-class Rule:
+class RetentionRule:
     """A retention rule. A backup is kept if any part matches it. None and 0 match nothing.
 
     ``count`` keeps that many of the newest backups, and ``days`` keeps all that are younger. ``daily``,
@@ -33,38 +33,46 @@ class Rule:
                 raise ValueError(f"{name} of a retention rule cannot be less than 0")
 
     @property
-    def empty(self) -> bool:
+    def is_empty(self) -> bool:
         return not (self.count or self.days or self.daily or self.weekly or self.monthly)
 
 
-WORDS = {"last": "count", "days": "days", "daily": "daily", "weekly": "weekly", "monthly": "monthly"}
+RULE_FIELD_BY_KEY = {
+    "last": "count",
+    "days": "days",
+    "daily": "daily",
+    "weekly": "weekly",
+    "monthly": "monthly",
+}
 """Maps the keys of a rule on the command line and in the configuration to its field names."""
 
 
-def rule_of_words(text: str) -> Rule:
+def parse_retention_rule(text: str) -> RetentionRule:
     """Parse ``last=7,days=1.5,weekly=4``, or a plain number of newest backups. Raises ValueError."""
-    if _NUMBER.fullmatch(text.strip()):
+    if _NUMBER_PATTERN.fullmatch(text.strip()):
         text = f"last={text.strip()}"
-    parts: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     for part in text.split(","):
-        word, equals, number = part.strip().partition("=")
-        if not equals or not _NUMBER.fullmatch(number) or not math.isfinite(float(number)):
+        key, equals, number = part.strip().partition("=")
+        if not equals or not _NUMBER_PATTERN.fullmatch(number) or not math.isfinite(float(number)):
             raise ValueError(f"{part.strip()!r} is not a valid rule; write it as last=7,daily=7")
-        if word not in WORDS:
-            raise ValueError(f"{word!r} is not a retention setting; choose from {', '.join(WORDS)}")
-        if word != "days" and "." in number:
-            raise ValueError(f"{word} must be a whole number, 0 or more")
-        if WORDS[word] in parts:
-            raise ValueError(f"{word} is given more than once")
-        parts[WORDS[word]] = float(number) if word == "days" else int(number)
-    return Rule(**parts)
+        if key not in RULE_FIELD_BY_KEY:
+            raise ValueError(
+                f"{key!r} is not a retention setting; choose from {', '.join(RULE_FIELD_BY_KEY)}"
+            )
+        if key != "days" and "." in number:
+            raise ValueError(f"{key} must be a whole number, 0 or more")
+        if RULE_FIELD_BY_KEY[key] in values:
+            raise ValueError(f"{key} is given more than once")
+        values[RULE_FIELD_BY_KEY[key]] = float(number) if key == "days" else int(number)
+    return RetentionRule(**values)
 
 
 # Stricter than float() and int(): ASCII digits only, and a limited number of them.
-_NUMBER = re.compile(r"[0-9]{1,400}(?:\.[0-9]{1,400})?")
+_NUMBER_PATTERN = re.compile(r"[0-9]{1,400}(?:\.[0-9]{1,400})?")
 
 
-_NOT_OURS: Final = {
+_KEEP_REASON_BY_ORIGIN: Final = {
     Origin.BEFORE_RESTORE: "is from before a restore",
     Origin.OTHER: "is from another cluster",
     Origin.UNKNOWN: "is from an unknown cluster",
@@ -72,7 +80,7 @@ _NOT_OURS: Final = {
 
 
 @dataclass(frozen=True, slots=True)
-class Kept:
+class RetentionCandidate:
     """A backup in one location, with the facts that a retention rule needs. ``key`` identifies it to the
     caller.
 
@@ -83,34 +91,36 @@ class Kept:
     """
 
     key: Hashable
-    taken: float | None
+    taken_at: float | None
     origin: Origin
-    proven: bool = False
+    verified: bool = False
     recognised: bool = True
     complete: bool = True
     busy: bool = False
     dirty: bool = False
-    doubted: bool = False
-    backup: Hashable = None
+    failed_rehearsal: bool = False
+    backup_id: Hashable = None
 
 
 @dataclass(frozen=True, slots=True)
-class Ruling:
+class RetentionDecision:
     """The decision about one backup. Each reason completes a sentence that starts with the backup's name."""
 
-    backup: Kept
+    backup: RetentionCandidate
     reasons: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Doomed:
+class RetentionResult:
     """The backups to keep and to remove, newest first, with those of unknown age last."""
 
-    keep: tuple[Ruling, ...] = field(default=())
-    delete: tuple[Ruling, ...] = field(default=())
+    keep: tuple[RetentionDecision, ...] = field(default=())
+    delete: tuple[RetentionDecision, ...] = field(default=())
 
 
-def doomed(sets: Iterable[Kept], rule: Rule, now: float, zone: tzinfo | None = UTC) -> Doomed:
+def apply_retention_rule(
+    backups: Iterable[RetentionCandidate], rule: RetentionRule, now: float, zone: tzinfo | None = UTC
+) -> RetentionResult:
     """Apply the rule to all backups of one location.
 
     ``now`` is in epoch seconds. Days and weeks start in ``zone``, where None is the local time zone with
@@ -122,111 +132,124 @@ def doomed(sets: Iterable[Kept], rule: Rule, now: float, zone: tzinfo | None = U
     Incomplete, unverified and dirty backups are only removed if a newer verified one is kept and ``days``
     does not protect them.
     """
-    everything = sorted(sets, key=lambda b: (b.taken is not None, b.taken or 0.0), reverse=True)
-    reasons: dict[int, list[str]] = {i: _always(b, now) for i, b in enumerate(everything)}
-    ours = [i for i, b in enumerate(everything) if not reasons[i]]
-    proven = [i for i in ours if _counts(everything[i])]
-    if proven:
-        reasons[proven[0]].append("is the last verified backup")
-    for index in ours:
-        if rule.empty:
+    ordered = sorted(
+        backups, key=lambda backup: (backup.taken_at is not None, backup.taken_at or 0.0), reverse=True
+    )
+    reasons: dict[int, list[str]] = {
+        i: _list_unconditional_keep_reasons(backup, now) for i, backup in enumerate(ordered)
+    }
+    eligible = [i for i, backup in enumerate(ordered) if not reasons[i]]
+    verified = [i for i in eligible if _is_reliable(ordered[i])]
+    if verified:
+        reasons[verified[0]].append("is the last verified backup")
+    for index in eligible:
+        if rule.is_empty:
             reasons[index].append("is kept because the rule is empty")
-        elif not proven:
+        elif not verified:
             reasons[index].append("is kept because no clean backup here is verified")
-        elif rule.days and now - _taken(everything[index]) < rule.days * 86400:
+        elif rule.days and now - _get_time_taken(ordered[index]) < rule.days * 86400:
             reasons[index].append(f"is younger than {rule.days:g} days")
     # Only verified backups use up slots, and several copies of one backup use up only one.
-    first = _first_copies(everything, proven)
-    distinct = [i for i in proven if first[i] == i]
-    candidates = [(i, datetime.fromtimestamp(_taken(everything[i]), zone)) for i in distinct]
+    first_copy = _map_to_first_copies(ordered, verified)
+    distinct = [i for i in verified if first_copy[i] == i]
+    candidates = [(i, datetime.fromtimestamp(_get_time_taken(ordered[i]), zone)) for i in distinct]
     for index in distinct[: rule.count or 0]:
         reasons[index].append(f"is one of the {rule.count} newest verified")
-    for name, many, period in _PERIODS:
-        _generations(candidates, getattr(rule, many), name, period, reasons)
-    for index in proven:
-        if first[index] != index and reasons[first[index]]:
+    for period_name, rule_field, get_period in _PERIODS:
+        _keep_newest_per_period(candidates, getattr(rule, rule_field), period_name, get_period, reasons)
+    for index in verified:
+        if first_copy[index] != index and reasons[first_copy[index]]:
             reasons[index].append("is another copy of one that is kept")
     # Backups newer than the last verified one may still be verified.
-    for index in ours:
-        if proven and index < proven[0]:
+    for index in eligible:
+        if verified and index < verified[0]:
             reasons[index].append("is newer than the last verified backup")
-    keep = tuple(Ruling(b, tuple(reasons[i])) for i, b in enumerate(everything) if reasons[i])
-    gone = tuple(Ruling(b, (_why(b, rule),)) for i, b in enumerate(everything) if not reasons[i])
-    return Doomed(keep, gone)
+    keep = tuple(
+        RetentionDecision(backup, tuple(reasons[i])) for i, backup in enumerate(ordered) if reasons[i]
+    )
+    delete = tuple(
+        RetentionDecision(backup, (_describe_removal_reason(backup, rule),))
+        for i, backup in enumerate(ordered)
+        if not reasons[i]
+    )
+    return RetentionResult(keep, delete)
 
 
-def _counts(backup: Kept) -> bool:
+def _is_reliable(backup: RetentionCandidate) -> bool:
     """Return whether the backup is verified, complete and clean. A rule only counts such backups."""
-    return backup.proven and backup.complete and not backup.dirty
+    return backup.verified and backup.complete and not backup.dirty
 
 
-def _first_copies(backups: Sequence[Kept], proven: Sequence[int]) -> dict[int, int]:
+def _map_to_first_copies(backups: Sequence[RetentionCandidate], verified: Sequence[int]) -> dict[int, int]:
     """Map the index of each verified backup to the index of the first copy of the same backup."""
-    seen: dict[Hashable, int] = {}
-    return {i: i if backups[i].backup is None else seen.setdefault(backups[i].backup, i) for i in proven}
+    first_index_by_backup: dict[Hashable, int] = {}
+    return {
+        i: i if backups[i].backup_id is None else first_index_by_backup.setdefault(backups[i].backup_id, i)
+        for i in verified
+    }
 
 
-def _always(backup: Kept, now: float) -> list[str]:
+def _list_unconditional_keep_reasons(backup: RetentionCandidate, now: float) -> list[str]:
     """Return the reasons to keep a backup regardless of the rule."""
     reasons = []
     if not backup.recognised:
         reasons.append("contains other files")
     if backup.busy:
         reasons.append("is being written")
-    if backup.doubted:
+    if backup.failed_rehearsal:
         reasons.append("failed a rehearsal")
     if backup.origin is not Origin.THIS:
-        reasons.append(_NOT_OURS[backup.origin])
-    if backup.taken is None:
+        reasons.append(_KEEP_REASON_BY_ORIGIN[backup.origin])
+    if backup.taken_at is None:
         reasons.append("has no date")
-    elif backup.taken > now:
+    elif backup.taken_at > now:
         reasons.append("is dated in the future")
     return reasons
 
 
-def _generations(
+def _keep_newest_per_period(
     candidates: list[tuple[int, datetime]],
-    many: int,
-    name: str,
-    period: Callable[[datetime], Hashable],
+    period_count: int,
+    period_name: str,
+    get_period: Callable[[datetime], Hashable],
     reasons: dict[int, list[str]],
 ) -> None:
     """Keep the newest backup of each of the last ``period_count`` periods that have one."""
-    seen: set[Hashable] = set()
-    for index, when in candidates:
-        if len(seen) >= many:
+    covered_periods: set[Hashable] = set()
+    for index, taken_at in candidates:
+        if len(covered_periods) >= period_count:
             return
-        if period(when) not in seen:
-            seen.add(period(when))
-            reasons[index].append(f"is the newest of its {name}")
+        if get_period(taken_at) not in covered_periods:
+            covered_periods.add(get_period(taken_at))
+            reasons[index].append(f"is the newest of its {period_name}")
 
 
-def _monday(when: datetime) -> date:
-    return when.date() - timedelta(days=when.weekday())
+def _get_week_start(taken_at: datetime) -> date:
+    return taken_at.date() - timedelta(days=taken_at.weekday())
 
 
 _PERIODS: tuple[tuple[str, str, Callable[[datetime], Hashable]], ...] = (
     ("day", "daily", datetime.date),
-    ("week", "weekly", _monday),
-    ("month", "monthly", lambda when: (when.year, when.month)),
+    ("week", "weekly", _get_week_start),
+    ("month", "monthly", lambda taken_at: (taken_at.year, taken_at.month)),
 )
 
 
-def _taken(backup: Kept) -> float:
-    assert backup.taken is not None
-    return backup.taken
+def _get_time_taken(backup: RetentionCandidate) -> float:
+    assert backup.taken_at is not None
+    return backup.taken_at
 
 
-def _why(backup: Kept, rule: Rule) -> str:
+def _describe_removal_reason(backup: RetentionCandidate, rule: RetentionRule) -> str:
     if not backup.complete:
         return "is incomplete, and newer verified ones are kept"
-    if not backup.proven:
+    if not backup.verified:
         return "is not verified, and newer verified ones are kept"
     if backup.dirty:
         return "is possibly dirty, and newer clean ones are kept"
-    wanted = [
+    kept_groups = [
         f"the {rule.count} newest" if rule.count else "",
         f"those of the last {rule.days:g} days" if rule.days else "",
-        *(f"the {n} {name}" for name in ("daily", "weekly", "monthly") if (n := getattr(rule, name))),
+        *(f"the {count} {name}" for name in ("daily", "weekly", "monthly") if (count := getattr(rule, name))),
     ]
-    return f"is not among {' or '.join(w for w in wanted if w)}"
+    return f"is not among {' or '.join(group for group in kept_groups if group)}"

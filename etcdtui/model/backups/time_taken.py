@@ -11,16 +11,16 @@ from datetime import UTC, datetime
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-HOUR: Final = 3600
-YEAR: Final = 366 * 24 * HOUR
-ZONES: Final = tuple(
-    int(hours * HOUR)
+SECONDS_PER_HOUR: Final = 3600
+SECONDS_PER_YEAR: Final = 366 * 24 * SECONDS_PER_HOUR
+UTC_OFFSETS: Final = tuple(
+    int(hours * SECONDS_PER_HOUR)
     for hours in (*range(-12, 15), -9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75)
 )
 """All UTC offsets in use, in seconds."""
-RUN: Final = 300.0  # from the stamp, which is set first, to the end of the snapshot
-AHEAD: Final = 300.0
-ASTRAY: Final = 10.0  # a file may appear this much older than its stamp
+MAX_BACKUP_DURATION_SECONDS: Final = 300.0  # from the stamp, which is set first, to the end of the snapshot
+MAX_CLOCK_SKEW_SECONDS: Final = 300.0
+MTIME_TOLERANCE_SECONDS: Final = 10.0  # a file may appear this much older than its stamp
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,41 +32,54 @@ class HostClock:
     """
 
     utc_offset: int | None = None
-    ahead: int = 0
+    seconds_ahead: int = 0
 
 
-OUR_CLOCK: Final = HostClock()
+UNKNOWN_CLOCK: Final = HostClock()
 """The default for a host whose clock is not known."""
 
 
-class Moment(NamedTuple):
+class BackupTime(NamedTuple):
     """A time in epoch seconds by the local clock. It is ``certain`` if the file's time and name agree."""
 
-    at: float
-    sure: bool
+    timestamp: float
+    certain: bool
 
 
-def age_of(taken: float | None, now: float) -> float | None:
+def compute_backup_age(backup_time: float | None, now: float) -> float | None:
     """Return the seconds since a backup, or None if it has no date or one in the future."""
-    return None if taken is None or taken > now + AHEAD else max(0.0, now - taken)
+    return (
+        None
+        if backup_time is None or backup_time > now + MAX_CLOCK_SKEW_SECONDS
+        else max(0.0, now - backup_time)
+    )
 
 
 @lru_cache(maxsize=1 << 14)
-def taken_at(stamp: str, written: float, clock: HostClock) -> Moment | None:
+def resolve_backup_time(stamp: str, written_at: float, clock: HostClock) -> BackupTime | None:
     """Return the time of a backup by the local clock, or None if the stamp is not a date.
 
     ``stamp`` comes from the file name, and ``written_at`` is the modification time of the snapshot.
     """
     try:
-        named = datetime.strptime(stamp, "%Y-%m-%d_%H%M%S").replace(tzinfo=UTC).timestamp() - clock.ahead
+        stamp_as_utc = (
+            datetime.strptime(stamp, "%Y-%m-%d_%H%M%S").replace(tzinfo=UTC).timestamp() - clock.seconds_ahead
+        )
     except ValueError:
         return None
-    here = clock.utc_offset
+    host_offset = clock.utc_offset
     # Daylight saving time may have started or ended since the backup.
-    zones = ZONES if here is None else (here, here - HOUR, here + HOUR)
-    if any(-ASTRAY <= written - (named - zone) <= RUN for zone in zones):
-        return Moment(written, True)
-    by_name = named - (here or 0)
+    offsets = (
+        UTC_OFFSETS
+        if host_offset is None
+        else (host_offset, host_offset - SECONDS_PER_HOUR, host_offset + SECONDS_PER_HOUR)
+    )
+    if any(
+        -MTIME_TOLERANCE_SECONDS <= written_at - (stamp_as_utc - offset) <= MAX_BACKUP_DURATION_SECONDS
+        for offset in offsets
+    ):
+        return BackupTime(written_at, True)
+    stamp_time = stamp_as_utc - (host_offset or 0)
     # A copied file is newer than the backup. Of two uncertain times the earlier one is safer,
     # unless the file time was lost (1970).
-    return Moment(written if 0 <= by_name - written <= YEAR else by_name, False)
+    return BackupTime(written_at if 0 <= stamp_time - written_at <= SECONDS_PER_YEAR else stamp_time, False)

@@ -7,24 +7,26 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final
 
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.hints import name_command
-from etcdtui.model.members import Member
-from etcdtui.model.revision_bump import in_revisions
-from etcdtui.text import counted, grouped, listed
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.model.backups.revision_bump import format_revision_count
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import Member
+from etcdtui.text import format_count, format_number, join_with_and
 
-IDENTITY: Final = "identity"
+IDENTITY_CHECK: Final = "identity"
 """Name of the check that identifies the cluster of a backup."""
-OPENSHIFT: Final = "openshift"
+OPENSHIFT_CHECK: Final = "openshift"
 """Name of the check for the OpenShift cluster ID in the snapshot; absent if the snapshot has none."""
-ADDED_DIGEST: Final = "added digest"
+ADDED_DIGEST_CHECK: Final = "added digest"
 """Name of the digest check for a copy of a database file. It says nothing about earlier damage."""
-UNPROVEN: Final = "no digest covers its values, and it lacks the last writes, which were only in the WAL"
-RESTORED: Final = "restored"
+DATABASE_COPY_CAVEAT: Final = (
+    "no digest covers its values, and it lacks the last writes, which were only in the WAL"
+)
+REHEARSAL_CHECK: Final = "restored"
 """Name of the check that records the result of a rehearsal."""
 
 
-class Outcome(StrEnum):
+class CheckOutcome(StrEnum):
     """The outcome of a check. NOT_APPLICABLE means that there is nothing to compare or a required check
     failed.
     """
@@ -42,7 +44,7 @@ class FileKind(StrEnum):
 
     SNAPSHOT = "snapshot"
     COPY = "database-copy"
-    COPY_OR_CUT = "database-copy-or-cut-snapshot"
+    COPY_OR_TRUNCATED = "database-copy-or-cut-snapshot"
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,25 +52,25 @@ class Check:
     """The result of one check. ``details`` holds additional messages."""
 
     name: str
-    outcome: Outcome
-    sentence: str
+    outcome: CheckOutcome
+    message: str
     details: tuple[str, ...] = ()
 
     @property
     def ok(self) -> bool:
-        return self.outcome is Outcome.OK
+        return self.outcome is CheckOutcome.OK
 
     @property
-    def whose_unknown(self) -> bool:
+    def is_origin_unknown(self) -> bool:
         """Whether this check found that the backup's cluster is unknown.
 
         The files may still be good. A restore warns about it and asks for confirmation.
         """
-        return self.name == IDENTITY and self.outcome is Outcome.NOT_APPLICABLE
+        return self.name == IDENTITY_CHECK and self.outcome is CheckOutcome.NOT_APPLICABLE
 
 
 @dataclass(frozen=True, slots=True)
-class Alarm:
+class SnapshotAlarm:
     """An alarm that was active when the snapshot was taken. ``kind`` is spelled as etcdctl prints it."""
 
     member_id: int
@@ -94,7 +96,7 @@ class SnapshotFacts:
     revisions: int = 0  # entries of the key bucket: live and old revisions, and tombstones
     tombstones: int = 0
     # A restore bumped the revision. Its marker is in the key bucket, but is not a key.
-    raised: bool = False
+    revision_bumped: bool = False
     compacted: int | None = None  # last compacted revision
     compacting: int | None = None  # revision of an unfinished compaction
     consistent_index: int | None = None
@@ -106,7 +108,7 @@ class SnapshotFacts:
     cluster_version: str = ""
     storage_version: str = ""  # since etcd 3.6
     leases: int = 0
-    alarms: tuple[Alarm, ...] = ()
+    alarms: tuple[SnapshotAlarm, ...] = ()
     auth: bool = False
     users: int = 0
     roles: int = 0
@@ -120,41 +122,45 @@ class SnapshotFacts:
         return max(self.revision, self.compacted or 0, self.compacting or 0)
 
     @property
-    def sentences(self) -> tuple[tuple[str, str], ...]:
+    def descriptions(self) -> tuple[tuple[str, str], ...]:
         """The facts that no check covers, as pairs of title and text."""
         raft = [f"term {self.term}" if self.term is not None else ""]
-        raft.append(f"consistent index {grouped(self.consistent_index)}" if self.consistent_index else "")
-        raft.append(f"voters {self._named(self.voters)}" if self.voters else "")
-        raft.append(f"learners {self._named(self.learners)}" if self.learners else "")
-        history = f"compacted up to revision {grouped(self.compacted)}" if self.compacted else "not compacted"
+        raft.append(
+            f"consistent index {format_number(self.consistent_index)}" if self.consistent_index else ""
+        )
+        raft.append(f"voters {self._format_members(self.voters)}" if self.voters else "")
+        raft.append(f"learners {self._format_members(self.learners)}" if self.learners else "")
+        history = (
+            f"compacted up to revision {format_number(self.compacted)}" if self.compacted else "not compacted"
+        )
         if self.compacting is not None and self.compacting > (self.compacted or 0):
-            history += f", with an unfinished compaction up to {grouped(self.compacting)}"
-        history += "; a restore has bumped the revision" if self.raised else ""
-        users = f"{counted(self.users, 'user')}, {counted(self.roles, 'role')}"
-        live, entries = grouped(self.live_keys), grouped(self.entries)
-        named = (
+            history += f", with an unfinished compaction up to {format_number(self.compacting)}"
+        history += "; a restore has bumped the revision" if self.revision_bumped else ""
+        users = f"{format_count(self.users, 'user')}, {format_count(self.roles, 'role')}"
+        live, entries = format_number(self.live_keys), format_number(self.entries)
+        descriptions = (
             ("keys", f"{live} live (as etcdctl 3.6 and newer counts), {entries} entries (up to 3.5)"),
             ("raft", ", ".join(filter(None, raft)) or "not recorded"),
-            ("history", f"{history}; {counted_grouped(self.tombstones, 'tombstone')}"),
-            ("leases", grouped(self.leases)),
+            ("history", f"{history}; {format_large_count(self.tombstones, 'tombstone')}"),
+            ("leases", format_number(self.leases)),
             ("auth", f"{'on' if self.auth else 'off'}; {users}"),
-            ("alarms", listed(self.alarm_sentences) or "none was active"),
+            ("alarms", join_with_and(self.alarm_descriptions) or "none was active"),
             ("etcd's hash", f"{self.etcd_hash:x}" if self.etcd_hash is not None else ""),
         )
-        return tuple((title, text) for title, text in named if text)
+        return tuple((title, text) for title, text in descriptions if text)
 
     @property
-    def alarm_sentences(self) -> tuple[str, ...]:
+    def alarm_descriptions(self) -> tuple[str, ...]:
         """A description of each alarm that was active."""
-        return tuple(f"{alarm.kind} on {self._named((alarm.member_id,))}" for alarm in self.alarms)
+        return tuple(f"{alarm.kind} on {self._format_members((alarm.member_id,))}" for alarm in self.alarms)
 
-    def _named(self, ids: Iterable[int]) -> str:
+    def _format_members(self, ids: Iterable[int]) -> str:
         labels = {member.id: member.label for member in self.members}
-        return listed([labels.get(one, f"{one:x}") for one in ids])
+        return join_with_and([labels.get(member_id, f"{member_id:x}") for member_id in ids])
 
 
 @dataclass(frozen=True, slots=True)
-class Proof:
+class SnapshotVerification:
     """Verification result of a snapshot file. ``facts`` is None if the file is too damaged."""
 
     name: str  # file name
@@ -165,48 +171,51 @@ class Proof:
     kind: FileKind = FileKind.SNAPSHOT
 
     @property
-    def good(self) -> bool:
+    def is_good(self) -> bool:
         return all_passed(self.checks)
 
     @property
-    def unsealed(self) -> bool:
+    def lacks_only_digest(self) -> bool:
         """Whether the file may be a copy of a database file, and lacks nothing but a digest."""
-        return self.kind is not FileKind.SNAPSHOT and not self.failed and not self.good
+        return self.kind is not FileKind.SNAPSHOT and not self.failed_checks and not self.is_good
 
     @property
-    def failed(self) -> tuple[Check, ...]:
-        return tuple(check for check in self.checks if check.outcome is Outcome.FAILED)
+    def failed_checks(self) -> tuple[Check, ...]:
+        return tuple(check for check in self.checks if check.outcome is CheckOutcome.FAILED)
 
     @property
     def verdict(self) -> str:
         """The result of all checks in one sentence."""
-        if self.good and self.kind is not FileKind.SNAPSHOT:
+        if self.is_good and self.kind is not FileKind.SNAPSHOT:
             return (
                 f"{self.name} is a copy of etcd's database file, unchanged since its digest was added. Its "
-                f"structure is intact, and it can be restored. But {UNPROVEN}."
+                f"structure is intact, and it can be restored. But {DATABASE_COPY_CAVEAT}."
             )
-        if self.good and self.facts is not None:
+        if self.is_good and self.facts is not None:
             facts = self.facts
             return (
-                f"{self.name} is good: checksum and structure are valid, revision {grouped(facts.revision)}, "
-                f"{counted_grouped(facts.live_keys, 'live key')}, members "
-                f"{listed([member.label for member in facts.members])}."
+                f"{self.name} is good: checksum and structure are valid, "
+                f"revision {format_number(facts.revision)}, "
+                f"{format_large_count(facts.live_keys, 'live key')}, members "
+                f"{join_with_and([member.label for member in facts.members])}."
             )
-        if self.unsealed:
-            what, then = "not a snapshot", "It"
-            if self.kind is FileKind.COPY_OR_CUT:
-                what, then = "or a snapshot that lost its digest", "If it is a copy, it"
+        if self.lacks_only_digest:
+            qualifier, subject = "not a snapshot", "It"
+            if self.kind is FileKind.COPY_OR_TRUNCATED:
+                qualifier, subject = "or a snapshot that lost its digest", "If it is a copy, it"
             return (
-                f"{self.name} is a copy of etcd's database file, {what}. Its structure is intact, but no "
-                f"digest covers its values. {then} can be restored, outside OpenShift with etcdutl snapshot "
+                f"{self.name} is a copy of etcd's database file, {qualifier}. Its structure is intact, "
+                "but no "
+                f"digest covers its values. {subject} can be restored, "
+                "outside OpenShift with etcdutl snapshot "
                 "restore --skip-hash-check. To plan a restore on OpenShift, run: "
-                f"{name_command('restore --dry-run --backup FILE')}"
+                f"{format_cli_command('restore --dry-run --backup FILE')}"
             )
-        return bad_verdict(self.name, self.checks)
+        return describe_failed_verification(self.name, self.checks)
 
 
 @dataclass(frozen=True, slots=True)
-class ResourcesProof:
+class ResourcesVerification:
     """The verification result of the resources file, which holds the resources of the static pods.
 
     ``revisions`` pairs each static pod with the revision in its directory name. ``has_restore_pod`` says
@@ -218,54 +227,59 @@ class ResourcesProof:
     sha256: str
     checks: tuple[Check, ...]
     revisions: tuple[tuple[str, int], ...] = ()
-    restore_pod: bool = False
-    files: int = 0
-    unpacked: int = 0
+    has_restore_pod: bool = False
+    file_count: int = 0
+    unpacked_bytes: int = 0
 
     @property
-    def good(self) -> bool:
+    def is_good(self) -> bool:
         return all_passed(self.checks)
 
     @property
     def verdict(self) -> str:
-        if self.good:
-            told = listed([f"{pod} {revision}" for pod, revision in self.revisions])
-            return f"{self.name} is good: it holds the resources of {told}."
-        return bad_verdict(self.name, self.checks)
+        if self.is_good:
+            pods = join_with_and([f"{pod} {revision}" for pod, revision in self.revisions])
+            return f"{self.name} is good: it holds the resources of {pods}."
+        return describe_failed_verification(self.name, self.checks)
 
 
 def all_passed(checks: Iterable[Check]) -> bool:
     """Return whether there are checks and all of them passed."""
     outcomes = [check.outcome for check in checks]
-    return bool(outcomes) and all(outcome is Outcome.OK for outcome in outcomes)
+    return bool(outcomes) and all(outcome is CheckOutcome.OK for outcome in outcomes)
 
 
-def bad_verdict(name: str, checks: Iterable[Check]) -> str:
-    failed = [check for check in checks if check.outcome is Outcome.FAILED]
+def describe_failed_verification(name: str, checks: Iterable[Check]) -> str:
+    failed = [check for check in checks if check.outcome is CheckOutcome.FAILED]
     if not failed:
         return f"{name} is not verified."
-    more = f" ({counted(len(failed) - 1, 'further check')} failed too)" if len(failed) > 1 else ""
-    return f"{name} is NOT good: {failed[0].sentence}{more}"
+    suffix = f" ({format_count(len(failed) - 1, 'further check')} failed too)" if len(failed) > 1 else ""
+    return f"{name} is NOT good: {failed[0].message}{suffix}"
 
 
-def counted_grouped(number: int, one: str) -> str:
+def format_large_count(number: int, singular: str) -> str:
     """Format a count with thousands separators, such as "18,442,107 live keys"."""
-    return f"{grouped(number)} {one if number == 1 else one + 's'}"
+    return f"{format_number(number)} {singular if number == 1 else singular + 's'}"
 
 
-def openshift_check(found: ClusterVersion) -> tuple[Check, ...]:
+def make_openshift_checks(cluster_version: ClusterVersion) -> tuple[Check, ...]:
     """Return the check that records the snapshot's OpenShift cluster, or no check if it has none."""
-    return (Check(OPENSHIFT, Outcome.OK, f"Taken from {found}."),) if found.cluster_id else ()
-
-
-def behind(own: int, live_revision: int) -> str:
-    """Describe how many writes (revisions) a snapshot is behind the running cluster."""
-    revisions = f"revision {grouped(own)}, live {grouped(live_revision)}"
-    if own == live_revision:
-        return f"Nothing has been written since: {revisions}."
-    if own < live_revision:
-        return f"{in_revisions(live_revision - own)} behind: {revisions}."
     return (
-        f"{in_revisions(own - live_revision)} AHEAD of the running cluster: {revisions}. "
+        (Check(OPENSHIFT_CHECK, CheckOutcome.OK, f"Taken from {cluster_version}."),)
+        if cluster_version.cluster_id
+        else ()
+    )
+
+
+def describe_revision_lag(snapshot_revision: int, live_revision: int) -> str:
+    """Describe how many writes (revisions) a snapshot is behind the running cluster."""
+    revisions = f"revision {format_number(snapshot_revision)}, live {format_number(live_revision)}"
+    if snapshot_revision == live_revision:
+        return f"Nothing has been written since: {revisions}."
+    if snapshot_revision < live_revision:
+        return f"{format_revision_count(live_revision - snapshot_revision)} behind: {revisions}."
+    return (
+        f"{format_revision_count(snapshot_revision - live_revision)} AHEAD of the running cluster: "
+        f"{revisions}. "
         "The cluster was restored to an older state, or the snapshot is from another cluster."
     )

@@ -10,17 +10,31 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
 
-from etcdtui.model.cluster.member_state import DENYING, MemberHealth, MemberState, is_slow, member_rows
-from etcdtui.model.cluster.quorum import Quorum, quorum_of
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.topology import keeper
-from etcdtui.model.cluster.view import FRESH, FRESH_API, ClusterView, HostView
-from etcdtui.model.problems import ACCESS, Fault
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.member_state import (
+    NO_QUORUM_STATES,
+    MemberHealth,
+    MemberState,
+    build_member_rows,
+    is_latency_slow,
+)
+from etcdtui.model.cluster.quorum import Quorum, compute_quorum
+from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView, HostView
+from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
 
-__all__ = ["ClusterHealth", "Level", "MemberHealth", "MemberState", "in_words", "is_slow", "judge"]
+__all__ = [
+    "ClusterHealth",
+    "HealthLevel",
+    "MemberHealth",
+    "MemberState",
+    "assess_cluster_health",
+    "describe_member_state",
+    "is_latency_slow",
+]
 
 
-class Level(IntEnum):
+class HealthLevel(IntEnum):
     """The health level of a cluster. Its value is the exit code of ``etcdtui status``."""
 
     HEALTHY = 0
@@ -29,7 +43,7 @@ class Level(IntEnum):
     UNKNOWN = 3
 
     @property
-    def word(self) -> str:
+    def label(self) -> str:
         return {0: "HEALTHY", 1: "DEGRADED", 2: "NO QUORUM", 3: "CANNOT TELL"}[self.value]
 
 
@@ -42,77 +56,90 @@ class ClusterHealth:
     voters are healthy but there are fewer voters than nodes; otherwise it is 0.
     """
 
-    level: Level
+    level: HealthLevel
     quorum: Quorum
-    sentence: str
+    summary: str
     # "operator" if the status came from the API because etcd itself did not respond.
     source: str = "etcd"
     age: float | None = None
     members: tuple[MemberHealth, ...] = field(default=())
-    nodes: int = 0
+    expected_members: int = 0
 
     @property
     def leader(self) -> MemberHealth | None:
-        return next((m for m in self.members if m.role == "leader"), None)
+        return next((row for row in self.members if row.role == "leader"), None)
 
-    def member(self, member_id: int) -> MemberHealth | None:
-        return next((m for m in self.members if m.member.id == member_id), None)
+    def find_member(self, member_id: int) -> MemberHealth | None:
+        return next((row for row in self.members if row.member.id == member_id), None)
 
     @property
-    def all_well(self) -> bool:
+    def all_voters_healthy(self) -> bool:
         """Whether all existing voters are healthy, even if the control plane has more nodes than voters."""
-        return self.level is Level.HEALTHY or self.nodes > 0
+        return self.level is HealthLevel.HEALTHY or self.expected_members > 0
 
     @property
-    def doubtful(self) -> bool:
+    def needs_second_opinion(self) -> bool:
         """Whether another query host might get a better result."""
-        return self.level in (Level.NO_QUORUM, Level.UNKNOWN)
+        return self.level in (HealthLevel.NO_QUORUM, HealthLevel.UNKNOWN)
 
 
-def judge(view: ClusterView) -> ClusterHealth:
+def assess_cluster_health(view: ClusterView) -> ClusterHealth:
     """Return the cluster's health as shown in the header and the member table."""
-    rows = member_rows(view)
+    rows = build_member_rows(view)
     voters = [row for row in rows if not row.member.learner]
-    quorum = quorum_of([r.member for r in rows], [r.member.id for r in rows if r.votes])
-    age = max((row.age for row in voters if row.votes and row.age is not None), default=None)
+    quorum = compute_quorum([row.member for row in rows], [row.member.id for row in rows if row.is_voting])
+    age = max((row.age for row in voters if row.is_voting and row.age is not None), default=None)
     if age is None:
         age = min((row.age for row in rows if row.age is not None), default=None)
 
-    def verdict(level: Level, sentence: str) -> ClusterHealth:
-        return ClusterHealth(level, quorum, sentence, "etcd", age, rows)
+    def make_health(level: HealthLevel, summary: str) -> ClusterHealth:
+        return ClusterHealth(level, quorum, summary, "etcd", age, rows)
 
-    unwell = [row for row in voters if not row.well]
-    if quorum.present:
-        if not unwell:
-            members = "member" if quorum.voters == 1 else "members"
-            all_of = f"{quorum.voters}/{quorum.voters} {members} healthy"
-            nodes = _more_nodes(view, quorum)
-            if nodes:
-                text = f"{all_of}, but the control plane has {nodes} nodes."
-                return replace(verdict(Level.DEGRADED, text), nodes=nodes)
-            return verdict(Level.HEALTHY, f"{all_of}.")
-        kept = f"{quorum.healthy} of {quorum.voters} healthy, {quorum.needed} needed"
-        return verdict(Level.DEGRADED, f"{_names(unwell)}. Quorum holds: {kept}.")
-    voting = [row for row in voters if row.votes]
+    unhealthy = [row for row in voters if not row.is_healthy]
+    if quorum.has_majority:
+        if not unhealthy:
+            noun = "member" if quorum.voters == 1 else "members"
+            healthy_summary = f"{quorum.voters}/{quorum.voters} {noun} healthy"
+            node_count = _count_nodes_if_more_than_voters(view, quorum)
+            if node_count:
+                summary_with_nodes = f"{healthy_summary}, but the control plane has {node_count} nodes."
+                return replace(
+                    make_health(HealthLevel.DEGRADED, summary_with_nodes), expected_members=node_count
+                )
+            return make_health(HealthLevel.HEALTHY, f"{healthy_summary}.")
+        quorum_counts = f"{quorum.healthy} of {quorum.voters} healthy, {quorum.needed} needed"
+        return make_health(
+            HealthLevel.DEGRADED, f"{_describe_members(unhealthy)}. Quorum holds: {quorum_counts}."
+        )
+    voting = [row for row in voters if row.is_voting]
     if voting:
         # A confirmed read needs a quorum, even if the members that took part are unreachable from here.
-        reads = f"{_names(unwell)}. {voting[0].member.label} still serves quorum reads."
-        asking = all(row.problem is None or row.problem.fault is Fault.NOT_ASKED for row in unwell)
-        return verdict(Level.UNKNOWN if asking else Level.DEGRADED, reads)
-    out = sum(1 for row in voters if _cannot_vote(view, row))
-    if voters and quorum.voters - out < quorum.needed:
-        return verdict(
-            Level.NO_QUORUM,
-            f"{quorum.healthy} of {quorum.voters} members healthy, {quorum.needed} needed: {_names(unwell)}.",
+        read_summary = f"{_describe_members(unhealthy)}. {voting[0].member.label} still serves quorum reads."
+        awaiting_replies = all(
+            row.problem is None or row.problem.fault is Fault.NOT_QUERIED for row in unhealthy
         )
-    asked = any(row.problem is not None and row.problem.fault is not Fault.NOT_ASKED for row in voters)
-    if asked and _link_alive(view):
+        return make_health(HealthLevel.UNKNOWN if awaiting_replies else HealthLevel.DEGRADED, read_summary)
+    non_voting_count = sum(1 for row in voters if _is_known_not_voting(view, row))
+    if voters and quorum.voters - non_voting_count < quorum.needed:
+        return make_health(
+            HealthLevel.NO_QUORUM,
+            f"{quorum.healthy} of {quorum.voters} members healthy, {quorum.needed} needed: "
+            f"{_describe_members(unhealthy)}.",
+        )
+    was_queried = any(
+        row.problem is not None and row.problem.fault is not Fault.NOT_QUERIED for row in voters
+    )
+    if was_queried and _is_query_host_reachable(view):
         # etcd itself was queried, and the operator's report may be older.
-        return verdict(Level.UNKNOWN, f"{_names(unwell)}, seen from {view.speaking} only.")
-    return _by_operator(view, rows, quorum) or verdict(Level.UNKNOWN, _why_unknown(view))
+        return make_health(
+            HealthLevel.UNKNOWN, f"{_describe_members(unhealthy)}, seen from {view.query_host} only."
+        )
+    return _assess_from_operator_report(view, rows, quorum) or make_health(
+        HealthLevel.UNKNOWN, _explain_unknown_health(view)
+    )
 
 
-def _more_nodes(view: ClusterView, quorum: Quorum) -> int:
+def _count_nodes_if_more_than_voters(view: ClusterView, quorum: Quorum) -> int:
     """Return the number of control plane nodes if it exceeds the number of voters, and 0 otherwise.
 
     The count comes from the last API response, however old, because nodes rarely change. Without one, the
@@ -123,54 +150,56 @@ def _more_nodes(view: ClusterView, quorum: Quorum) -> int:
     if facts is not None and facts.nodes:
         count = max(len(facts.nodes), facts.replicas)  # a Node is deleted before its host is rebuilt
     else:
-        count = 0 if quorum.tolerance else len(view.hosts)
+        count = 0 if quorum.fault_tolerance else len(view.hosts)
     return count if count > quorum.voters else 0
 
 
-def _cannot_vote(view: ClusterView, row: MemberHealth) -> bool:
+def _is_known_not_voting(view: ClusterView, row: MemberHealth) -> bool:
     """Return whether the member is known not to be voting. One that is unreachable by only one path may still
     vote.
     """
-    if row.state in DENYING or row.state is MemberState.UNSTARTED:
+    if row.state in NO_QUORUM_STATES or row.state is MemberState.UNSTARTED:
         return True
     fault = row.problem.fault if row.problem else None
     if fault in (Fault.REFUSED, Fault.DROPPED):
         return True
-    if fault not in (Fault.SILENT, Fault.UNREACHABLE) or not _link_alive(view):
+    if fault not in (Fault.SILENT, Fault.UNREACHABLE) or not _is_query_host_reachable(view):
         return False
     # Require a second piece of evidence: the member's host is unreachable too, the query ran on the
     # member's own host, or two hosts got the same result.
     host = row.host
-    if host is not None and (host.link.problem is not None or host.name == view.speaking):
+    if host is not None and (host.link.problem is not None or host.name == view.query_host):
         return True
-    return len(view.seen_from) >= 2 or (view.voices <= 1 and view.speaking != "")
+    return len(view.checked_from) >= 2 or (view.query_host_count <= 1 and view.query_host != "")
 
 
-def _link_alive(view: ClusterView) -> bool:
-    host = next((h for h in view.hosts if h.name == view.speaking), None)
-    return host is not None and host.link.current(view.now, FRESH) is not None
+def _is_query_host_reachable(view: ClusterView) -> bool:
+    query_host = next((host for host in view.hosts if host.name == view.query_host), None)
+    return (
+        query_host is not None and query_host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
+    )
 
 
-def _names(rows: list[MemberHealth]) -> str:
-    return ", ".join(f"{row.member.label} {in_words(row.state)}" for row in rows)
+def _describe_members(rows: list[MemberHealth]) -> str:
+    return ", ".join(f"{row.member.label} {describe_member_state(row.state)}" for row in rows)
 
 
-def not_in_cluster(view: ClusterView, health: ClusterHealth, host: HostView) -> bool:
+def is_host_outside_cluster(view: ClusterView, health: ClusterHealth, host: HostView) -> bool:
     """Return whether the host has neither a member nor a node, so it was replaced or is misconfigured."""
-    facts = view.api.current(view.now, FRESH_API)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None or not facts.nodes or not health.members:
         return False
-    known = {node.name for node in facts.nodes}
-    known |= {row.member.name for row in health.members}
-    known |= {row.host.name for row in health.members if row.host is not None}
-    return not {host.name, host.node} & known
+    known_names = {node.name for node in facts.nodes}
+    known_names |= {row.member.name for row in health.members}
+    known_names |= {row.host.name for row in health.members if row.host is not None}
+    return not {host.name, host.node} & known_names
 
 
-def in_words(state: MemberState) -> str:
+def describe_member_state(state: MemberState) -> str:
     """Return the phrase that follows a member's name in a sentence, such as "is not responding"."""
     return {
-        MemberState.SILENT: "is not responding",
-        MemberState.TLS: "fails the TLS handshake",
+        MemberState.UNRESPONSIVE: "is not responding",
+        MemberState.TLS_ERROR: "fails the TLS handshake",
         MemberState.ALARM: "has an alarm",
         MemberState.NO_LEADER: "has no leader",
         MemberState.ISOLATED: "cannot reach the quorum",
@@ -180,54 +209,69 @@ def in_words(state: MemberState) -> str:
     }.get(state, f"is {state.value}")
 
 
-def _by_operator(view: ClusterView, rows: tuple[MemberHealth, ...], seen: Quorum) -> ClusterHealth | None:
+def _assess_from_operator_report(
+    view: ClusterView, rows: tuple[MemberHealth, ...], observed_quorum: Quorum
+) -> ClusterHealth | None:
     """Return the health that the etcd operator reports through the API, or None if there is no current
     report.
     """
-    facts = view.api.current(view.now, FRESH_API)
-    if facts is None or facts.word is None:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if facts is None or facts.member_report is None:
         return None
-    word = facts.word
-    quorum = Quorum(max(word.members, seen.voters), word.available)
-    sentence = f"The etcd operator reports: {word.message}. etcd itself was not queried."
-    nodes = 0
-    if not quorum.present:
+    report = facts.member_report
+    quorum = Quorum(max(report.members, observed_quorum.voters), report.available)
+    summary = f"The etcd operator reports: {report.message}. etcd itself was not queried."
+    node_count = 0
+    if not quorum.has_majority:
         # Without a quorum the operator cannot update its report, so this one is outdated.
-        level = Level.UNKNOWN
+        level = HealthLevel.UNKNOWN
     else:
-        nodes = _more_nodes(view, quorum) if quorum.healthy == quorum.voters else 0
-        level = Level.HEALTHY if quorum.healthy == quorum.voters and not nodes else Level.DEGRADED
-    return ClusterHealth(level, quorum, sentence, "operator", view.api.age(view.now), rows, nodes)
+        node_count = _count_nodes_if_more_than_voters(view, quorum) if quorum.healthy == quorum.voters else 0
+        level = (
+            HealthLevel.HEALTHY
+            if quorum.healthy == quorum.voters and not node_count
+            else HealthLevel.DEGRADED
+        )
+    return ClusterHealth(level, quorum, summary, "operator", view.api.age(view.now), rows, node_count)
 
 
-def advise_access(view: ClusterView) -> str:
+def advise_on_api_access(view: ClusterView) -> str:
     """Return what to do if the API login is what prevents querying etcd, and "" otherwise."""
-    if any(host.reach is Reach.SSH for host in view.hosts):
+    if any(host.access_method is AccessMethod.SSH for host in view.hosts):
         return ""
     for problem in (view.api.problem, *(host.link.problem for host in view.hosts)):
-        if problem is not None and problem.fault in ACCESS:
+        if problem is not None and problem.fault in ACCESS_FAULTS:
             return problem.hint
-    if view.api.value and view.api.value.missing and not view.hosts:
+    if view.api.value and view.api.value.unreadable_parts and not view.hosts:
         return "Log in with the cluster-reader role, or specify a node: --ssh core@HOST"
     return ""
 
 
-def _why_unknown(view: ClusterView) -> str:
-    other = keeper(view)
-    if other is not None and other.hosted:
-        return f"Not in this cluster: {other.why}."
-    silent = [host.link.problem for host in view.hosts if host.link.problem]
-    if view.hosts and len(silent) == len(view.hosts):
-        return f"No host is reachable {view.hosts[0].reach.by}: {silent[0].message}"
-    unusable = [h for h in view.hosts if h.link.current(view.now, FRESH) is not None and not view.speaking]
-    for host in unusable:
-        way = "SSH works" if host.reach is Reach.SSH else "Access via the API works"
+def _explain_unknown_health(view: ClusterView) -> str:
+    manager = find_external_manager(view)
+    if manager is not None and manager.is_hosted:
+        return f"Not in this cluster: {manager.reason}."
+    link_problems = [host.link.problem for host in view.hosts if host.link.problem]
+    if view.hosts and len(link_problems) == len(view.hosts):
+        return f"No host is reachable {view.hosts[0].access_method.via_phrase}: {link_problems[0].message}"
+    unusable_hosts = [
+        host
+        for host in view.hosts
+        if host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None and not view.query_host
+    ]
+    for host in unusable_hosts:
+        transport_status = (
+            "SSH works" if host.access_method is AccessMethod.SSH else "Access via the API works"
+        )
         if host.facts.problem is not None:
-            return f"{way}, but etcd cannot be queried from {host.name}: {host.facts.problem.message}"
-        if host.missing:
-            return f"{way}, but etcd cannot be queried from {host.name}: {host.missing[0]}"
+            return (
+                f"{transport_status}, but etcd cannot be queried from {host.name}: "
+                f"{host.facts.problem.message}"
+            )
+        if host.missing_tools:
+            return f"{transport_status}, but etcd cannot be queried from {host.name}: {host.missing_tools[0]}"
     if view.api_configured and view.api.problem and not view.hosts:
         return f"The API is not responding: {view.api.problem.message}"
-    if view.api.value and view.api.value.missing and not view.hosts:
+    if view.api.value and view.api.value.unreadable_parts and not view.hosts:
         return "This login cannot see any control plane nodes."
     return "No response yet."

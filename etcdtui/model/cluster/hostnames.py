@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 
-def same_machine(one: str, other: str) -> bool:
+def is_same_host(first: str, second: str) -> bool:
     """Return whether two host names match. Short names are compared if at least one name has no domain."""
-    one, other = (name.strip().rstrip(".").lower() for name in (one, other))
-    if not one or not other:
+    first, second = (name.strip().rstrip(".").lower() for name in (first, second))
+    if not first or not second:
         return False
-    short, _, domain = one.partition(".")
-    other_short, _, other_domain = other.partition(".")
-    return one == other or (short == other_short and not (domain and other_domain))
+    first_short, _, first_domain = first.partition(".")
+    second_short, _, second_domain = second.partition(".")
+    return first == second or (first_short == second_short and not (first_domain and second_domain))

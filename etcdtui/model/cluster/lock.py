@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.text import age, clean
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.text import format_duration, sanitize
 
-REFRESH = 30.0  # seconds between refreshes by the lock's owner
-QUIET = 2 * REFRESH  # After this long without a refresh, the owner is considered inactive.
+LOCK_REFRESH_INTERVAL = 30.0  # seconds between refreshes by the lock's owner
+LOCK_INACTIVE_SECONDS = (
+    2 * LOCK_REFRESH_INTERVAL
+)  # After this long without a refresh, the owner is considered inactive.
 # After this long without a refresh, others may break the lock. A connection can be down for that long.
-STALE = 300.0
+LOCK_STALE_SECONDS = 300.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,34 +24,41 @@ class Lock:
     """
 
     run: str
-    who: str  # user@machine
+    owner: str  # user@machine
     title: str
     cluster: str
     age: float
-    silent: float
-    broke: str = ""  # why its owner broke the previous lock
-    over: str = ""  # how the owner is known to have stopped, if it has
+    seconds_since_refresh: float
+    break_reason: str = ""  # why its owner broke the previous lock
+    end_reason: str = ""  # how the owner is known to have stopped, if it has
     # The action that resumes or undoes the stopped run, if there is one.
-    way_on: WriteKey | None = None
+    recovery_key: WriteKey | None = None
 
     @property
-    def stale(self) -> bool:
+    def is_stale(self) -> bool:
         """Whether others may break the lock."""
-        return self.silent > STALE
+        return self.seconds_since_refresh > LOCK_STALE_SECONDS
 
-    def later(self, seconds: float) -> Lock:
+    def advance_by(self, seconds: float) -> Lock:
         """Return the lock as it would be ``seconds`` after it was read."""
-        return replace(self, age=self.age + seconds, silent=self.silent + seconds)
+        return replace(
+            self, age=self.age + seconds, seconds_since_refresh=self.seconds_since_refresh + seconds
+        )
 
     @property
-    def sentence(self) -> str:
+    def description(self) -> str:
         """A description of who holds the lock, for what, since when, and whether they are still active."""
         if not self.run:
-            return f"An unreadable lock has been in place for {age(self.age)}."
-        who, what = clean(self.who), f"“{clean(self.title)}” on {clean(self.cluster)}"
-        broke = f" The previous lock was broken: {clean(self.broke)}." if self.broke else ""
-        if not self.over and self.silent <= QUIET:
-            return f"{who} is running {what}, started {age(self.age)} ago.{broke}"
-        seen = f"{who} started {what} {age(self.age)} ago and was last active {age(self.silent)} ago."
-        ended = f" It is no longer running: {clean(self.over)}." if self.over else ""
-        return f"{seen}{ended}{broke}"
+            return f"An unreadable lock has been in place for {format_duration(self.age)}."
+        owner, task = sanitize(self.owner), f"“{sanitize(self.title)}” on {sanitize(self.cluster)}"
+        break_note = (
+            f" The previous lock was broken: {sanitize(self.break_reason)}." if self.break_reason else ""
+        )
+        if not self.end_reason and self.seconds_since_refresh <= LOCK_INACTIVE_SECONDS:
+            return f"{owner} is running {task}, started {format_duration(self.age)} ago.{break_note}"
+        history = (
+            f"{owner} started {task} {format_duration(self.age)} ago and was last active "
+            f"{format_duration(self.seconds_since_refresh)} ago."
+        )
+        end_note = f" It is no longer running: {sanitize(self.end_reason)}." if self.end_reason else ""
+        return f"{history}{end_note}{break_note}"

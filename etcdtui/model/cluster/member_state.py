@@ -5,17 +5,17 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from etcdtui.model.cluster.measurements.latency import LatencySeries, percentile
+from etcdtui.model.cluster.measurements.latency import LatencySeries, compute_percentile
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
-from etcdtui.model.members import EndpointStatus, Member
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.text import age
+from etcdtui.model.membership.members import EndpointStatus, Member
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.text import format_duration
 
-SLOW_READ = 0.1  # etcd logs "apply request took too long" from 100 ms
-LAGGING = 1000  # a member further behind the leader has not caught up
-RECENT, FEWEST = 5, 3
-CALM = 10  # this many fast samples in a row end any slow period
+SLOW_READ_SECONDS = 0.1  # etcd logs "apply request took too long" from 100 ms
+MAX_LAG_ENTRIES = 1000  # a member further behind the leader has not caught up
+MEDIAN_WINDOW_SAMPLES, MIN_MEDIAN_SAMPLES = 5, 3
+RECOVERY_SAMPLES = 10  # this many fast samples in a row end any slow period
 
 
 class MemberState(StrEnum):
@@ -28,16 +28,16 @@ class MemberState(StrEnum):
     NO_LEADER = "no leader"
     ISOLATED = "no quorum"  # responds, but cannot confirm reads with the others
     DOWN = "down"  # nothing is listening
-    SILENT = "no answer"
-    TLS = "TLS error"
+    UNRESPONSIVE = "no answer"
+    TLS_ERROR = "TLS error"
     FOREIGN = "other cluster"  # the responding process is not the listed member
     UNSTARTED = "unstarted"
     UNKNOWN = "unknown"
 
 
-WELL = frozenset({MemberState.HEALTHY, MemberState.SLOW})
-VOTING = WELL | {MemberState.ALARM}  # an alarm blocks writes, but not votes
-DENYING = frozenset({MemberState.NO_LEADER, MemberState.ISOLATED})
+HEALTHY_STATES = frozenset({MemberState.HEALTHY, MemberState.SLOW})
+VOTING_STATES = HEALTHY_STATES | {MemberState.ALARM}  # an alarm blocks writes, but not votes
+NO_QUORUM_STATES = frozenset({MemberState.NO_LEADER, MemberState.ISOLATED})
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,33 +55,33 @@ class MemberHealth:
     since: float | None = None
     status: EndpointStatus | None = None  # last known status, see ``age``
     age: float | None = None
-    current: bool = False  # whether ``status`` is up to date
+    is_current: bool = False  # whether ``status`` is up to date
     lag: int | None = None
     endpoint: EndpointView | None = None
     host: HostView | None = None
     pod: PodFacts | None = None
-    found_so: bool = False
+    predates_monitoring: bool = False
 
-    def lasted(self, now: float) -> str:
+    def format_problem_duration(self, now: float) -> str:
         """Return how long the problem has lasted, such as "at least 5m", or "" if there is no problem."""
         if self.problem is None or self.since is None:
             return ""
-        prefix = "at least " if self.found_so else ""
-        return f"{prefix}{age(now - self.since)}"
+        prefix = "at least " if self.predates_monitoring else ""
+        return f"{prefix}{format_duration(now - self.since)}"
 
     @property
-    def well(self) -> bool:
-        return self.state in WELL
+    def is_healthy(self) -> bool:
+        return self.state in HEALTHY_STATES
 
     @property
-    def votes(self) -> bool:
+    def is_voting(self) -> bool:
         """Whether the member recently confirmed a read with the quorum."""
-        return self.state in VOTING
+        return self.state in VOTING_STATES
 
     @property
-    def runs(self) -> bool:
+    def is_running(self) -> bool:
         """Whether the member is responding now, with or without quorum."""
-        return self.current and self.state is not MemberState.FOREIGN
+        return self.is_current and self.state is not MemberState.FOREIGN
 
     @property
     def quota(self) -> int | None:
@@ -94,36 +94,38 @@ class MemberHealth:
         """The member's role: "leader", "follower" or "learner", or empty if it is unknown."""
         if self.member.learner:
             return "learner"
-        if not self.current or self.status is None or not self.status.leader_id:
+        if not self.is_current or self.status is None or not self.status.leader_id:
             return ""
         return "leader" if self.status.is_leader else "follower"
 
 
-def member_rows(view: ClusterView) -> tuple[MemberHealth, ...]:
+def build_member_rows(view: ClusterView) -> tuple[MemberHealth, ...]:
     """Return a row for every listed member: voters first, sorted by name, then learners."""
-    listed = view.members.value.members if view.members.value else ()
-    leader = _leader(view)
-    rows = _dated(view, [_row(view, member, leader) for member in listed])
-    return tuple(sorted(rows, key=lambda r: (r.member.learner, r.member.name or "~", r.member.id)))
+    members = view.members.value.members if view.members.value else ()
+    leader = _find_leader_endpoint(view)
+    rows = _backdate_failure_from_operator(
+        view, [_build_member_row(view, member, leader) for member in members]
+    )
+    return tuple(sorted(rows, key=lambda row: (row.member.learner, row.member.name or "~", row.member.id)))
 
 
-def _dated(view: ClusterView, rows: list[MemberHealth]) -> list[MemberHealth]:
+def _backdate_failure_from_operator(view: ClusterView, rows: list[MemberHealth]) -> list[MemberHealth]:
     """Take the start time of a failure that predates the first reading from the etcd operator.
 
     This applies only if exactly one member has failed, and not if the operator noticed the failure later than
     we did.
     """
-    degraded = view.api.value.condition("EtcdMembersDegraded") if view.api.value else None
-    failed = [row for row in rows if not row.votes and not row.member.learner]
-    if degraded is None or degraded.status != "True" or not degraded.changed or len(failed) != 1:
+    degraded = view.api.value.find_condition("EtcdMembersDegraded") if view.api.value else None
+    failed = [row for row in rows if not row.is_voting and not row.member.learner]
+    if degraded is None or degraded.status != "True" or not degraded.changed_at or len(failed) != 1:
         return rows
-    if failed[0].since is not None and failed[0].since <= degraded.changed:
+    if failed[0].since is not None and failed[0].since <= degraded.changed_at:
         return rows
-    known = replace(failed[0], since=degraded.changed, found_so=False)
-    return [known if row is failed[0] and row.found_so else row for row in rows]
+    backdated = replace(failed[0], since=degraded.changed_at, predates_monitoring=False)
+    return [backdated if row is failed[0] and row.predates_monitoring else row for row in rows]
 
 
-def is_slow(series: LatencySeries) -> bool:
+def is_latency_slow(series: LatencySeries) -> bool:
     """Return whether the series ends in a slow period.
 
     A slow period starts when the median of the recent samples exceeds the threshold. It ends after as many
@@ -131,45 +133,50 @@ def is_slow(series: LatencySeries) -> bool:
     time.
     """
     samples = series.samples
-    if not any(one is not None and one > SLOW_READ for one in samples[-CALM:]):
+    if not any(
+        latency is not None and latency > SLOW_READ_SECONDS for latency in samples[-RECOVERY_SAMPLES:]
+    ):
         return False
-    slow = quick = 0
+    slow_count = fast_count = 0
     for end, sample in enumerate(samples, 1):
-        if sample is None or sample <= SLOW_READ:
-            quick += 1
-            if quick >= min(slow, CALM):
-                slow = 0
-        elif slow:
-            slow, quick = slow + 1, 0
-        elif _is_mostly_slow(samples[:end][-RECENT:]):
-            slow, quick = FEWEST, 0
-    return slow > 0
+        if sample is None or sample <= SLOW_READ_SECONDS:
+            fast_count += 1
+            if fast_count >= min(slow_count, RECOVERY_SAMPLES):
+                slow_count = 0
+        elif slow_count:
+            slow_count, fast_count = slow_count + 1, 0
+        elif _is_mostly_slow(samples[:end][-MEDIAN_WINDOW_SAMPLES:]):
+            slow_count, fast_count = MIN_MEDIAN_SAMPLES, 0
+    return slow_count > 0
 
 
 def _is_mostly_slow(samples: tuple[float | None, ...]) -> bool:
-    answered = [one for one in samples if one is not None]
-    return len(answered) >= FEWEST and (percentile(answered, 0.5) or 0.0) > SLOW_READ
+    successful = [latency for latency in samples if latency is not None]
+    return (
+        len(successful) >= MIN_MEDIAN_SAMPLES
+        and (compute_percentile(successful, 0.5) or 0.0) > SLOW_READ_SECONDS
+    )
 
 
-def _leader(view: ClusterView) -> EndpointView | None:
+def _find_leader_endpoint(view: ClusterView) -> EndpointView | None:
     for endpoint in view.endpoints:
-        status = endpoint.status.current(view.now, endpoint.fresh)
+        status = endpoint.status.get_if_fresh(view.now, endpoint.max_age)
         if status is not None and status.is_leader:
             return endpoint
     return None
 
 
-def _row(view: ClusterView, member: Member, leader: EndpointView | None) -> MemberHealth:
-    endpoint = view.endpoint_of(member)
-    host = view.host_of(member)
+def _build_member_row(view: ClusterView, member: Member, leader: EndpointView | None) -> MemberHealth:
+    endpoint = view.find_endpoint(member)
+    host = view.find_member_host(member)
     api = view.api.value
-    pod = api.pod_on(member.name) if api and member.name and view.holds_name(member) else None
+    pod = api.find_pod_on_node(member.name) if api and member.name and view.is_name_owner(member) else None
     if endpoint is None:
         state = MemberState.UNKNOWN if member.started else MemberState.UNSTARTED
         return MemberHealth(member, state, host=host, pod=pod)
     status = endpoint.status.value
-    current = endpoint.status.current(view.now, endpoint.fresh) is not None
-    state, problem, since = _state(view, member, endpoint)
+    is_current = endpoint.status.get_if_fresh(view.now, endpoint.max_age) is not None
+    state, problem, since = _determine_state(view, member, endpoint)
     return MemberHealth(
         member,
         state,
@@ -177,78 +184,78 @@ def _row(view: ClusterView, member: Member, leader: EndpointView | None) -> Memb
         since,
         status,
         endpoint.status.age(view.now),
-        current,
-        _lag(endpoint, leader) if current else None,
+        is_current,
+        _compute_lag(endpoint, leader) if is_current else None,
         endpoint,
         host,
         pod,
-        problem is not None and endpoint.status.at is None,
+        problem is not None and endpoint.status.read_at is None,
     )
 
 
-def _lag(endpoint: EndpointView, leader: EndpointView | None) -> int | None:
+def _compute_lag(endpoint: EndpointView, leader: EndpointView | None) -> int | None:
     """Return how many raft entries the member was behind the leader when it was queried.
 
     Comparing with a newer sample of the leader would measure the load on the cluster instead of the member's
     lag.
     """
-    if leader is None or endpoint.status.value is None or endpoint.status.at is None:
+    if leader is None or endpoint.status.value is None or endpoint.status.read_at is None:
         return None
-    indexes = leader.indexes
+    indexes = leader.raft_index_history
     if not indexes and leader.status.value is not None:
-        indexes = ((endpoint.status.at, leader.status.value.raft_index),)
-    before = [index for at, index in indexes if at <= endpoint.status.at]
-    if not before:
-        before = [index for _, index in indexes[:1]]
-    return max(0, before[-1] - endpoint.status.value.raft_applied) if before else None
+        indexes = ((endpoint.status.read_at, leader.status.value.raft_index),)
+    leader_indexes = [index for timestamp, index in indexes if timestamp <= endpoint.status.read_at]
+    if not leader_indexes:
+        leader_indexes = [index for _, index in indexes[:1]]
+    return max(0, leader_indexes[-1] - endpoint.status.value.raft_applied) if leader_indexes else None
 
 
-def _state(
+def _determine_state(
     view: ClusterView, member: Member, endpoint: EndpointView
 ) -> tuple[MemberState, Problem | None, float | None]:
-    status = endpoint.status.current(view.now, endpoint.fresh)
+    status = endpoint.status.get_if_fresh(view.now, endpoint.max_age)
     if status is None:
         problem = endpoint.status.problem
         if problem is None:
             return MemberState.UNKNOWN, None, None
-        return _STATE_OF.get(problem.fault, MemberState.UNKNOWN), problem, endpoint.status.since
-    stranger = _stranger(view, member, status)
-    if stranger is not None:
-        return MemberState.FOREIGN, stranger, None
+        return _STATE_BY_FAULT.get(problem.fault, MemberState.UNKNOWN), problem, endpoint.status.failing_since
+    identity_problem = _check_member_identity(view, member, status)
+    if identity_problem is not None:
+        return MemberState.FOREIGN, identity_problem, None
     if not status.leader_id:
         problem = Problem(Fault.NO_LEADER, f"{member.label} is responding, but has no leader.")
-        return MemberState.NO_LEADER, problem, endpoint.reads.since
+        return MemberState.NO_LEADER, problem, endpoint.reads.failing_since
     if member.learner or status.learner:
         return MemberState.LEARNER, None, None
-    reads = endpoint.reads.current(view.now, endpoint.fresh)
+    reads = endpoint.reads.get_if_fresh(view.now, endpoint.max_age)
     if reads is None or reads.linearizable is None:
-        if endpoint.reads.problem is None and endpoint.reads.at is None:
+        if endpoint.reads.problem is None and endpoint.reads.read_at is None:
             return MemberState.UNKNOWN, None, None
         problem = endpoint.reads.problem or Problem(
             Fault.NO_QUORUM_READ, f"{member.label} has not completed a quorum read recently."
         )
-        return MemberState.ISOLATED, problem, endpoint.reads.since
+        return MemberState.ISOLATED, problem, endpoint.reads.failing_since
     if status.own_alarms:
         return MemberState.ALARM, None, None
     # Use serializable reads, because a slow leader delays the linearizable reads of all members.
-    return (MemberState.SLOW if is_slow(endpoint.serializable) else MemberState.HEALTHY), None, None
+    return (MemberState.SLOW if is_latency_slow(endpoint.serializable) else MemberState.HEALTHY), None, None
 
 
-def _stranger(view: ClusterView, member: Member, status: EndpointStatus) -> Problem | None:
+def _check_member_identity(view: ClusterView, member: Member, status: EndpointStatus) -> Problem | None:
     """Return a problem if a different member responds at this member's address, and None otherwise."""
-    listed = view.members.value
-    if listed is None or not member.listed:
+    member_list = view.members.value
+    if member_list is None or not member.listed:
         return None
-    if listed.cluster_id and status.cluster_id and status.cluster_id != listed.cluster_id:
+    if member_list.cluster_id and status.cluster_id and status.cluster_id != member_list.cluster_id:
         return Problem(
-            Fault.ODD,
+            Fault.UNEXPECTED_RESPONSE,
             f"{member.label} is not at its address: the etcd responding there belongs to cluster "
-            f"{status.cluster_id:x}, not {listed.cluster_id:x}.",
+            f"{status.cluster_id:x}, not {member_list.cluster_id:x}.",
             "It was restored or bootstrapped on its own. Stop it before clients write to both clusters.",
         )
     if status.member_id and status.member_id != member.id:
         return Problem(
-            Fault.ODD,
+            Fault.UNEXPECTED_RESPONSE,
             f"{member.label} is not at its address: the member responding there is {status.member_id:x}, "
             f"not {member.hex_id}.",
             "Compare the member list with the hosts before you change anything.",
@@ -256,11 +263,11 @@ def _stranger(view: ClusterView, member: Member, status: EndpointStatus) -> Prob
     return None
 
 
-_STATE_OF = {
+_STATE_BY_FAULT = {
     Fault.REFUSED: MemberState.DOWN,
     Fault.UNREACHABLE: MemberState.DOWN,
     Fault.DROPPED: MemberState.DOWN,
-    Fault.SILENT: MemberState.SILENT,
-    Fault.TLS: MemberState.TLS,
+    Fault.SILENT: MemberState.UNRESPONSIVE,
+    Fault.TLS: MemberState.TLS_ERROR,
     Fault.NO_LEADER: MemberState.NO_LEADER,
 }

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.platform import OperatorWord
+from etcdtui.model.cluster.platform import OperatorMemberReport
 
 
-def difference_to_etcd(word: OperatorWord, health: ClusterHealth) -> int:
+def count_operator_discrepancy(report: OperatorMemberReport, health: ClusterHealth) -> int:
     """Return the number of members that the operator reports as available minus the number of healthy voters.
 
     Return 0 if the two agree. Learners do not vote, but the operator may count them.
     """
-    well = health.quorum.healthy
-    learners = sum(1 for row in health.members if row.member.learner)
-    return 0 if well <= word.available <= well + learners else word.available - well
+    healthy_voters = health.quorum.healthy
+    learner_count = sum(1 for row in health.members if row.member.learner)
+    return (
+        0
+        if healthy_voters <= report.available <= healthy_voters + learner_count
+        else report.available - healthy_voters
+    )

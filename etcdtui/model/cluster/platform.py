@@ -7,13 +7,15 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final, Literal
 
-from etcdtui.model.backups.host_files import FoundFile
-from etcdtui.model.backups.time_taken import ASTRAY, HostClock
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.backups.time_taken import MTIME_TOLERANCE_SECONDS, HostClock
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.restore_pod import RestorePod
 
-GUARD_OVERRIDE: Final = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"  # turns the quorum guard off
-FULL: Final = 0.98  # writes may fail from this usage on
+QUORUM_GUARD_OVERRIDE: Final = (
+    "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"  # turns the quorum guard off
+)
+DISK_FULL_FRACTION: Final = 0.98  # writes may fail from this usage on
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,13 +28,13 @@ class DiskSpace:
     inodes_free: int | None = None
 
     @property
-    def used_share(self) -> float:
+    def used_fraction(self) -> float:
         return 1 - self.free / self.total if self.total else 1.0
 
     @property
-    def full(self) -> bool:
+    def is_full(self) -> bool:
         """Whether the disk is so full that writes may fail."""
-        return (bool(self.total) and self.used_share >= FULL) or self.inodes_free == 0
+        return (bool(self.total) and self.used_fraction >= DISK_FULL_FRACTION) or self.inodes_free == 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,24 +49,30 @@ class Certificate:
     not_after: float
 
     @property
-    def bundle(self) -> bool:
+    def is_ca_bundle(self) -> bool:
         return "/configmaps/" in self.path
 
     @property
-    def signer(self) -> str:
+    def signer_secret(self) -> str:
         """The name of the secret that holds the certificate's signer."""
-        metrics = re.search(r"metrics-ca-bundle\.crt$|metrics-proxy-|/etcd-serving-metrics-", self.path)
-        return "etcd-metric-signer" if metrics else "etcd-signer"
+        is_metrics_certificate = re.search(
+            r"metrics-ca-bundle\.crt$|metrics-proxy-|/etcd-serving-metrics-", self.path
+        )
+        return "etcd-metric-signer" if is_metrics_certificate else "etcd-signer"
 
     def is_capped_by(self, bundle: Certificate) -> bool:
         """Return whether ``bundle`` holds this certificate's signer and expires no later, so renewing gains
         nothing.
         """
-        return bundle.bundle and bundle.signer == self.signer and bundle.not_after < self.not_after + 60
+        return (
+            bundle.is_ca_bundle
+            and bundle.signer_secret == self.signer_secret
+            and bundle.not_after < self.not_after + 60
+        )
 
 
-CLOCK_LIMIT: Final = 1.0  # etcd warns about a peer's clock from this difference on.
-UNHEARD: Final = 3 * 3600.0
+MAX_CLOCK_SKEW_SECONDS: Final = 1.0  # etcd warns about a peer's clock from this difference on.
+TIME_SERVER_LOST_SECONDS: Final = 3 * 3600.0
 """A time server counts as lost after this long without a measurement. chrony polls every 17 minutes."""
 
 
@@ -78,20 +86,24 @@ class TimeSource:
 
     server: str = ""
     offset: float | None = None
-    silent: float | None = None
+    seconds_since_sync: float | None = None
     # "local" is the host's own clock, which it serves to the others.
-    instead: Literal["", "PTP", "local"] = ""
+    alternative_source: Literal["", "PTP", "local"] = ""
     disabled: bool = False
 
     @property
-    def lost(self) -> bool:
+    def is_unsynchronized(self) -> bool:
         """Whether the clock is running free. It then drifts, typically by a second within a day or two."""
-        return (self.silent or 0) > UNHEARD if self.server else not self.instead
+        return (
+            (self.seconds_since_sync or 0) > TIME_SERVER_LOST_SECONDS
+            if self.server
+            else not self.alternative_source
+        )
 
     @property
-    def without_chrony(self) -> bool:
+    def must_not_run_chrony(self) -> bool:
         """Whether the host is configured to work without chrony, so that chrony must not be started on it."""
-        return self.instead == "PTP" or (self.disabled and not self.server)
+        return self.alternative_source == "PTP" or (self.disabled and not self.server)
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,42 +116,42 @@ class HostFacts:
     data_disk: DiskSpace | None = None
     data_directory: str = ""  # etcd's data directory
     # If etcd's data directory is a mount point, moving data out of it requires a copy.
-    data_mounted: bool = False
-    pacemaker: bool = False  # whether pacemaker is configured on this host
+    data_is_mount_point: bool = False
+    has_pacemaker: bool = False  # whether pacemaker is configured on this host
     # Files in the data directory that are not etcd's. A restore needs the directory to be empty.
-    leftovers: tuple[str, ...] = ()
+    leftover_files: tuple[str, ...] = ()
     backup_disk: DiskSpace | None = None
     manifests: tuple[str, ...] = ()
     certificates: tuple[Certificate, ...] = ()  # the member's own and the two CA bundles
     backup_directory: str = ""
-    searched: tuple[str, ...] = ()  # where backups were looked for
-    backups: tuple[FoundFile, ...] = ()
+    searched_directories: tuple[str, ...] = ()  # where backups were looked for
+    backups: tuple[ListedFile, ...] = ()
     # The number of files left out of ``backups`` because there are too many.
-    backups_cut: int = 0
-    backup_script: bool = False
+    omitted_backup_files: int = 0
+    has_backup_script: bool = False
     etcdctl: str = ""  # "path", "container", or "" if missing
     openssl: bool = False
     running_jobs: tuple[str, ...] = ()
     # When the oldest running backup job started, by the host's clock. None if no job is running.
     writing_since: float | None = None
     # If False, only the etcd pod was accessible, so backups, jobs and locks are unknown.
-    whole: bool = True
+    has_host_access: bool = True
     lock: Lock | None = None  # held by a procedure that changes this host or all hosts
     # A digest of the file names and times in the searched directories. It changes only when they do.
-    changes: str = ""
+    listing_digest: str = ""
     time_source: TimeSource | None = None  # None without chrony
     clock_error: float = 0.0  # possible error of ``clock_offset`` after a slow response
     restore_pod: RestorePod | None = None  # set if etcd's manifest is that of a restore pod
 
-    def shows_time(self, offset: float, error: float, limit: float = CLOCK_LIMIT) -> bool:
+    def clock_agrees_with(self, offset: float, error: float, limit: float = MAX_CLOCK_SKEW_SECONDS) -> bool:
         """Return whether the host's clock may agree with one that is ``offset`` seconds off, give or take
         ``error``.
         """
-        own = self.clock_offset
-        return own is not None and abs(own - offset) <= limit + error + self.clock_error
+        own_offset = self.clock_offset
+        return own_offset is not None and abs(own_offset - offset) <= limit + error + self.clock_error
 
     @property
-    def arbiter(self) -> bool:
+    def is_arbiter(self) -> bool:
         """Whether etcd runs here without an API server, as on the arbiter next to two control plane nodes."""
         return "etcd-pod.yaml" in self.manifests and "kube-apiserver-pod.yaml" not in self.manifests
 
@@ -150,18 +162,18 @@ class HostFacts:
         Its offset is rounded to whole seconds, because the measurement is no more precise than that.
         """
         offset = self.clock_offset or 0.0
-        return HostClock(self.utc_offset, round(offset) if abs(offset) > ASTRAY else 0)
+        return HostClock(self.utc_offset, round(offset) if abs(offset) > MTIME_TOLERANCE_SECONDS else 0)
 
 
 @dataclass(frozen=True, slots=True)
-class Condition:
+class OperatorCondition:
     """A condition in an operator's status. ``changed_at`` is its lastTransitionTime in epoch seconds."""
 
     type: str
     status: str
     reason: str = ""
     message: str = ""
-    changed: float | None = None
+    changed_at: float | None = None
 
 
 class NodeUpdate(StrEnum):
@@ -217,7 +229,7 @@ class PodFacts:
     restore_pod: RestorePod | None = None
 
 
-OPERATORS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+CONTROL_PLANE_OPERATORS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 """The operators that roll out the control plane's static pods."""
 
 
@@ -233,13 +245,13 @@ class OperatorFacts:
 
 
 @dataclass(frozen=True, slots=True)
-class OperatorWord:
+class OperatorMemberReport:
     """The operator's condition EtcdMembersAvailable: "2 of 3 members are available, NAME is unhealthy"."""
 
     available: int
     members: int
     message: str
-    changed: float | None = None  # epoch seconds
+    changed_at: float | None = None  # epoch seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,17 +262,17 @@ class ApiFacts:
     cluster_id: str = ""
     updating: bool = False  # the update to ``version`` is not complete
     installed: float | None = None  # end of the installation in epoch seconds
-    conditions: tuple[Condition, ...] = ()
+    conditions: tuple[OperatorCondition, ...] = ()
     nodes: tuple[NodeFacts, ...] = ()
     other_nodes: tuple[NodeFacts, ...] = ()  # without a control plane role
     pods: tuple[PodFacts, ...] = ()
     operators: tuple[OperatorFacts, ...] = ()
     pools: tuple[PoolFacts, ...] | None = ()  # of the control plane; None if unreadable
-    word: OperatorWord | None = None
+    member_report: OperatorMemberReport | None = None
     # If set, the etcd operator rolls out changes even when the cluster cannot tolerate a failure.
-    guard_off: bool = False
+    quorum_guard_off: bool = False
     nodes_behind: tuple[str, ...] = ()  # not yet at the etcd operator's latest revision
-    installing: str = ""  # the node that the etcd operator is updating
+    installing_node: str = ""  # the node that the etcd operator is updating
     revision_voters: frozenset[int] | None = None  # member IDs in that revision; None if unknown
     # When the etcd operator last renewed its lease, in epoch seconds by its own clock.
     lease_renewed: float | None = None
@@ -270,10 +282,10 @@ class ApiFacts:
     pending_csrs: int = 0  # kubelet certificate requests awaiting approval
     authenticated: bool = True  # the server's TLS certificate was verified
     # A message for each part of the API that could not be read (missing permission or resource type).
-    missing: tuple[str, ...] = ()
+    unreadable_parts: tuple[str, ...] = ()
 
-    def condition(self, kind: str) -> Condition | None:
-        return next((c for c in self.conditions if c.type == kind), None)
+    def find_condition(self, kind: str) -> OperatorCondition | None:
+        return next((condition for condition in self.conditions if condition.type == kind), None)
 
     @property
     def release(self) -> tuple[int, ...]:
@@ -282,18 +294,20 @@ class ApiFacts:
         return tuple(map(int, match.groups())) if match else ()
 
     @property
-    def defragments(self) -> bool:
+    def has_auto_defrag(self) -> bool:
         """Whether the etcd operator defragments automatically by default."""
-        return self.etcd_operator and self.release >= (4, 9) and self.topology != "SingleReplica"
+        return self.has_etcd_operator and self.release >= (4, 9) and self.topology != "SingleReplica"
 
     @property
-    def etcd_operator(self) -> bool:
+    def has_etcd_operator(self) -> bool:
         """Whether OpenShift's operator manages etcd."""
-        return bool(self.conditions or self.word) or any(one.name == "etcd" for one in self.operators)
+        return bool(self.conditions or self.member_report) or any(
+            operator.name == "etcd" for operator in self.operators
+        )
 
-    def node(self, name: str) -> NodeFacts | None:
+    def find_node(self, name: str) -> NodeFacts | None:
         """Return the node with this name, whatever its role."""
-        return next((n for n in (*self.nodes, *self.other_nodes) if n.name == name), None)
+        return next((node for node in (*self.nodes, *self.other_nodes) if node.name == name), None)
 
-    def pod_on(self, node: str) -> PodFacts | None:
-        return next((p for p in self.pods if p.node == node), None)
+    def find_pod_on_node(self, node: str) -> PodFacts | None:
+        return next((pod for pod in self.pods if pod.node == node), None)

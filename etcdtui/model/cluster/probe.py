@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.model.cluster.platform import DiskSpace, TimeSource
-from etcdtui.model.problems import Problem
+from etcdtui.model.sources.problems import Problem
 
-KILLED = frozenset({0, 130, 137, 143})  # the process was asked to stop, or was killed
+KILLED_EXIT_CODES = frozenset({0, 130, 137, 143})  # the process was asked to stop, or was killed
 
 
 class Port(StrEnum):
@@ -19,7 +19,7 @@ class Port(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Shown:
+class ServerCertificate:
     """The certificate that a server presented.
 
     Dates are in epoch seconds. ``names`` are the host names and addresses that it is valid for.
@@ -33,7 +33,7 @@ class Shown:
 
 
 @dataclass(frozen=True, slots=True)
-class Page:
+class HealthResponse:
     """The HTTP response of a health endpoint."""
 
     status: int
@@ -41,7 +41,7 @@ class Page:
 
 
 @dataclass(frozen=True, slots=True)
-class Try:
+class ConnectionAttempt:
     """An attempt to connect from one host to one port, through TCP, TLS and HTTP.
 
     ``verify_code`` is openssl's error code, which is 0 for a valid certificate.
@@ -51,41 +51,41 @@ class Try:
     port: Port
     target: str  # address:port
     connected: bool = False
-    certificate: Shown | None = None
-    verified: int | None = None
-    verdict: str = ""  # openssl's message for ``verify_code``
-    health: Page | None = None
-    readyz: Page | None = None
+    certificate: ServerCertificate | None = None
+    verify_code: int | None = None
+    verify_message: str = ""  # openssl's message for ``verify_code``
+    health: HealthResponse | None = None
+    readyz: HealthResponse | None = None
     problem: Problem | None = None  # why the attempt failed
 
     @property
-    def trusted(self) -> bool:
-        return self.certificate is not None and self.verified == 0
+    def is_trusted(self) -> bool:
+        return self.certificate is not None and self.verify_code == 0
 
 
 @dataclass(frozen=True, slots=True)
-class Signature:
+class LogSignature:
     """A known message in etcd's log. ``weight`` is high if it is fatal, and ``at`` is in epoch seconds."""
 
     name: str
-    sentence: str
+    description: str
     line: str
     weight: int = 0
     at: float | None = None
     count: int = 1
 
 
-class Startup(StrEnum):
+class StartupPhase(StrEnum):
     """The phases that the container goes through before etcd serves requests."""
 
-    OVER = ""
-    MEMBERS = "it asks the other members for the member list"
-    PORTS = "it waits until its ports are free"
-    DATABASE = "it waits to open its database"
+    FINISHED = ""
+    FETCHING_MEMBERS = "it asks the other members for the member list"
+    WAITING_FOR_PORTS = "it waits until its ports are free"
+    OPENING_DATABASE = "it waits to open its database"
 
 
 @dataclass(frozen=True, slots=True)
-class ContainerSeen:
+class ContainerInfo:
     """An etcd container as reported by the container runtime."""
 
     id: str
@@ -93,77 +93,77 @@ class ContainerSeen:
     attempt: int = 0  # number of restarts by the kubelet
     exit_code: int | None = None
     started: float | None = None  # epoch seconds
-    ended: float | None = None
+    finished: float | None = None
     reason: str = ""
     # The kernel's process state: R and S are running, T is stopped, D is waiting for a disk, Z is a zombie.
-    process: str = ""
+    process_state: str = ""
     last_lines: tuple[str, ...] = ()
-    signatures: tuple[Signature, ...] = ()
-    startup: Startup = Startup.OVER  # the current phase, or the one in which it exited
+    signatures: tuple[LogSignature, ...] = ()
+    startup: StartupPhase = StartupPhase.FINISHED  # the current phase, or the one in which it exited
     peer_url: str = ""  # the member's peer URL; empty if unknown
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         return self.state == "running"
 
     @property
-    def killed(self) -> bool:
+    def was_killed(self) -> bool:
         """Whether the container was stopped from outside instead of exiting by itself."""
-        return not self.running and self.exit_code in KILLED
+        return not self.is_running and self.exit_code in KILLED_EXIT_CODES
 
     @property
-    def last_words(self) -> str:
+    def exit_message(self) -> str:
         """The reason why the container exited: its panic message, or else its last log line."""
         panics = [line for line in self.last_lines if line.startswith(("panic: ", "fatal error: "))]
         return (panics or list(self.last_lines) or ["nothing"])[-1]
 
 
 @dataclass(frozen=True, slots=True)
-class DataSeen:
+class DataDirectoryInfo:
     """etcd's data directory. Sizes are in bytes, and None stands for a missing part."""
 
     path: str
     present: bool = False
-    database: int | None = None
+    database_size: int | None = None
     wal_files: int | None = None
     # When a defragmentation last wrote to its new file, in epoch seconds.
-    rewritten: float | None = None
+    defrag_written_at: float | None = None
     # When that file was created, if the filesystem records it.
-    rewritten_since: float | None = None
+    defrag_started_at: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
-class HostSeen:
+class HostInspection:
     """The current state of the member's own host."""
 
     name: str
     hostname: str = ""
     clock_offset: float | None = None  # host clock minus local clock in seconds
     # Whether etcd's static pod manifest is in the kubelet's directory.
-    manifest: bool | None = None
+    has_manifest: bool | None = None
     manifest_path: str = ""
-    runtime: bool = False  # whether the container runtime responded
-    containers: tuple[ContainerSeen, ...] = ()  # newest first
+    runtime_responded: bool = False  # whether the container runtime responded
+    containers: tuple[ContainerInfo, ...] = ()  # newest first
     kubelet: str = ""  # state of the systemd unit: active, inactive, failed
-    data: DataSeen | None = None
+    data: DataDirectoryInfo | None = None
     disk: DiskSpace | None = None
     load: float | None = None  # runnable processes per CPU, averaged over a minute
     time_source: TimeSource | None = None  # None without chrony
     clock_error: float = 0.0  # possible error of ``clock_offset`` after a slow response
     # False if inspected from the etcd pod, which shows neither processes nor services.
-    whole: bool = True
+    has_host_access: bool = True
 
     @property
-    def container(self) -> ContainerSeen | None:
+    def latest_container(self) -> ContainerInfo | None:
         return self.containers[0] if self.containers else None
 
     @property
-    def signatures(self) -> tuple[Signature, ...]:
+    def signatures(self) -> tuple[LogSignature, ...]:
         """The known log messages of all containers, highest weight first."""
-        found: dict[str, Signature] = {}
-        for signature in (s for container in self.containers for s in container.signatures):
-            found.setdefault(signature.name, signature)
-        return tuple(sorted(found.values(), key=lambda s: -s.weight))
+        by_name: dict[str, LogSignature] = {}
+        for signature in (entry for container in self.containers for entry in container.signatures):
+            by_name.setdefault(signature.name, signature)
+        return tuple(sorted(by_name.values(), key=lambda entry: -entry.weight))
 
 
 # Instance states in lower case. "terminated" is final on AWS, but means a stopped machine on Google Cloud.
@@ -185,7 +185,7 @@ _AWS_KIND, _GCP_KIND = "AWSMachineProviderConfig", "GCPMachineProviderSpec"
 
 
 @dataclass(frozen=True, slots=True)
-class MachineSeen:
+class MachineInfo:
     """The Machine of the member's node. ``name`` is empty if the Machine API has no such Machine."""
 
     name: str = ""
@@ -196,7 +196,7 @@ class MachineSeen:
     provider_kind: str = ""  # the kind of its providerSpec
 
     @property
-    def away(self) -> bool:
+    def is_gone(self) -> bool:
         """Whether the machine can never be started again.
 
         A missing Machine is not evidence of that: the host may have been installed manually, and deleting a
@@ -207,30 +207,30 @@ class MachineSeen:
         return terminated or state in _GONE_STATES or self.phase in ("Failed", "Deleting")
 
     @property
-    def stopped(self) -> bool:
+    def is_stopped(self) -> bool:
         state = self.state.lower()
         return state in _STOPPED_STATES or (self.provider_kind == _GCP_KIND and state == "terminated")
 
 
 @dataclass(frozen=True, slots=True)
-class Probe:
+class MemberProbeResult:
     """The probe results received so far. ``skipped_hosts`` are the hosts that could not be used, with the
     reason.
     """
 
-    began: float = 0.0  # epoch seconds
-    tries: tuple[Try, ...] = ()
-    own: HostSeen | None = None
-    own_problem: Problem | None = None  # why its own host could not be read
-    unasked: tuple[tuple[str, Problem], ...] = ()
+    started_at: float = 0.0  # epoch seconds
+    attempts: tuple[ConnectionAttempt, ...] = ()
+    own_host: HostInspection | None = None
+    own_host_problem: Problem | None = None  # why its own host could not be read
+    skipped_hosts: tuple[tuple[str, Problem], ...] = ()
     pending: tuple[str, ...] = ()  # descriptions of the outstanding results
-    took: float | None = None  # seconds; None while results are outstanding
+    duration: float | None = None  # seconds; None while results are outstanding
     # None if not queried, or if the cluster has no Machines.
-    machine: MachineSeen | None = None
+    machine: MachineInfo | None = None
 
     @property
-    def complete(self) -> bool:
-        return self.took is not None
+    def is_complete(self) -> bool:
+        return self.duration is not None
 
-    def of(self, port: Port) -> tuple[Try, ...]:
-        return tuple(t for t in self.tries if t.port is port)
+    def get_attempts(self, port: Port) -> tuple[ConnectionAttempt, ...]:
+        return tuple(attempt for attempt in self.attempts if attempt.port is port)

@@ -10,8 +10,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from etcdtui.model.members import Member
-from etcdtui.refusals import Refusal
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.membership.members import Member
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,16 +27,16 @@ class Quorum:
         return self.voters // 2 + 1
 
     @property
-    def after_removal(self) -> int:
+    def needed_after_removal(self) -> int:
         """The majority that is required once a voter has been removed."""
         return (self.voters - 1) // 2 + 1
 
     @property
-    def present(self) -> bool:
+    def has_majority(self) -> bool:
         return self.voters > 0 and self.healthy >= self.needed
 
     @property
-    def tolerance(self) -> int:
+    def fault_tolerance(self) -> int:
         """How many more members can fail without losing quorum. It is 0 if quorum is already lost."""
         return max(0, self.healthy - self.needed) if self.voters else 0
 
@@ -54,51 +54,59 @@ class CheckResult:
     code: Refusal = Refusal.UNSPECIFIED  # set when the action is refused
 
 
-def quorum_of(members: Collection[Member], healthy: Collection[int]) -> Quorum:
+def compute_quorum(members: Collection[Member], healthy_ids: Collection[int]) -> Quorum:
     """Return the quorum of ``members``, given the IDs of the healthy ones."""
-    voters = [m for m in members if not m.learner]
-    return Quorum(len(voters), sum(1 for m in voters if m.id in healthy))
+    voters = [member for member in members if not member.learner]
+    return Quorum(len(voters), sum(1 for member in voters if member.id in healthy_ids))
 
 
-def without(members: Collection[Member], healthy: Collection[int], target: int) -> str:
+def describe_quorum_after_removal(
+    members: Collection[Member], healthy_ids: Collection[int], target_id: int
+) -> str:
     """Describe how a removal affects quorum, such as "2 of 2 healthy afterwards, 2 needed; now 2 of 3"."""
-    now = quorum_of(members, healthy)
-    after = quorum_of([m for m in members if m.id != target], healthy)
+    before = compute_quorum(members, healthy_ids)
+    after = compute_quorum([member for member in members if member.id != target_id], healthy_ids)
     if not after.voters:
         return "no voting member is left"
-    after_it = f"{after.healthy} of {after.voters} healthy afterwards, {after.needed} needed"
-    return f"{after_it}; now {now.healthy} of {now.voters}"
+    after_counts = f"{after.healthy} of {after.voters} healthy afterwards, {after.needed} needed"
+    return f"{after_counts}; now {before.healthy} of {before.voters}"
 
 
-def may_remove(members: Collection[Member], healthy: Collection[int], target: int) -> CheckResult:
+def check_member_removal(
+    members: Collection[Member], healthy_ids: Collection[int], target_id: int
+) -> CheckResult:
     """Check that the healthy members would still have quorum without the target.
 
     This is stricter than etcd's own check, which allows a healthy leader to be removed while another voter
     has never started.
     """
-    member = next((m for m in members if m.id == target), None)
-    if member is None:
+    target = next((member for member in members if member.id == target_id), None)
+    if target is None:
         return CheckResult(
-            False, f"There is no member {target:x} in the member list.", code=Refusal.STATE_CHANGED
+            False, f"There is no member {target_id:x} in the member list.", code=Refusal.STATE_CHANGED
         )
-    now = quorum_of(members, healthy)
-    sums = without(members, healthy, target)
-    rest = [m for m in members if m.id != target]
-    after = quorum_of(rest, healthy)
+    before = compute_quorum(members, healthy_ids)
+    quorum_counts = describe_quorum_after_removal(members, healthy_ids, target_id)
+    remaining = [member for member in members if member.id != target_id]
+    after = compute_quorum(remaining, healthy_ids)
 
-    def no(why: str) -> CheckResult:
+    def refuse(reason: str) -> CheckResult:
         return CheckResult(
-            False, f"Cannot remove {member.label}: {why}. Members: {sums}.", code=Refusal.QUORUM_AT_RISK
+            False,
+            f"Cannot remove {target.label}: {reason}. Members: {quorum_counts}.",
+            code=Refusal.QUORUM_AT_RISK,
         )
 
     if not after.voters:
-        return no("it is the last voting member")
-    if not now.present:
-        return no("the cluster has no quorum")
-    failed = [m.label for m in rest if not m.learner and m.id not in healthy]
-    if not member.learner and not after.present:
-        return no("quorum would be lost")
-    if not member.learner and target in healthy and failed:
-        return no(f"it is healthy. Replace {', '.join(failed)} instead")
-    why = "it is a learner and does not vote" if member.learner else "quorum holds"
-    return CheckResult(True, f"Safe to remove {member.label}: {why}. Members: {sums}.")
+        return refuse("it is the last voting member")
+    if not before.has_majority:
+        return refuse("the cluster has no quorum")
+    failed_labels = [
+        member.label for member in remaining if not member.learner and member.id not in healthy_ids
+    ]
+    if not target.learner and not after.has_majority:
+        return refuse("quorum would be lost")
+    if not target.learner and target_id in healthy_ids and failed_labels:
+        return refuse(f"it is healthy. Replace {', '.join(failed_labels)} instead")
+    reason = "it is a learner and does not vote" if target.learner else "quorum holds"
+    return CheckResult(True, f"Safe to remove {target.label}: {reason}. Members: {quorum_counts}.")

@@ -6,49 +6,53 @@ Such a member is removed without a replacement.
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.members import Member
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.membership.members import Member
 
-BOOTSTRAP = "etcd-bootstrap"  # the installer's member, on a machine that is not a node
+BOOTSTRAP_MEMBER_NAME = "etcd-bootstrap"  # the installer's member, on a machine that is not a node
 
 
-def surplus(view: ClusterView, member: Member) -> bool:
+def is_surplus_member(view: ClusterView, member: Member) -> bool:
     """Return whether the member is not voting and every control plane node has another member."""
-    rows = [row for row in judge(view).members if row.member.listed]
-    if any(row.member.id == member.id and row.votes for row in rows):
+    rows = [row for row in assess_cluster_health(view).members if row.member.listed]
+    if any(row.member.id == member.id and row.is_voting for row in rows):
         return False
-    others = [row for row in rows if row.member.id != member.id]
-    voting = {row.member.name for row in others if row.votes}
-    nodes = _nodes(view)
-    beside = sum(1 for row in others if row.member.name != BOOTSTRAP)
-    if not voting or not voting <= nodes or not _complete(view, len(nodes), beside):
+    other_rows = [row for row in rows if row.member.id != member.id]
+    voter_names = {row.member.name for row in other_rows if row.is_voting}
+    node_names = _get_node_names(view)
+    other_member_count = sum(1 for row in other_rows if row.member.name != BOOTSTRAP_MEMBER_NAME)
+    if (
+        not voter_names
+        or not voter_names <= node_names
+        or not _is_control_plane_complete(view, len(node_names), other_member_count)
+    ):
         return False  # some nodes are unknown or missing
     if not member.started:
         # Otherwise it may be the new member of a node that has none yet.
-        return nodes <= voting
-    return nodes <= {row.member.name for row in others} and (
-        member.name not in nodes or member.name in voting
+        return node_names <= voter_names
+    return node_names <= {row.member.name for row in other_rows} and (
+        member.name not in node_names or member.name in voter_names
     )
 
 
-def _nodes(view: ClusterView) -> set[str]:
+def _get_node_names(view: ClusterView) -> set[str]:
     """Return the names of the control plane nodes, or of the configured hosts if no API is configured."""
     if view.api_configured:
-        facts = view.api.current(view.now, FRESH_API)
+        facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
         return {node.name for node in facts.nodes} if facts else set()
     return {host.node or host.name for host in view.hosts}
 
 
-def _complete(view: ClusterView, nodes: int, others: int) -> bool:
+def _is_control_plane_complete(view: ClusterView, node_count: int, other_member_count: int) -> bool:
     """Return whether all expected control plane nodes exist.
 
     If the expected number is unknown, the node count must be odd and at least the number of other members.
     Two nodes always mean that a third is missing.
     """
-    wanted = view.api.value.replicas if view.api.value else 0
-    if nodes == 2:
+    expected_nodes = view.api.value.replicas if view.api.value else 0
+    if node_count == 2:
         return False
-    if wanted:
-        return nodes >= wanted
-    return nodes % 2 == 1 and nodes >= others
+    if expected_nodes:
+        return node_count >= expected_nodes
+    return node_count % 2 == 1 and node_count >= other_member_count

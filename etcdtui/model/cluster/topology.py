@@ -6,11 +6,11 @@ from dataclasses import dataclass
 
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.text import counted
+from etcdtui.text import format_count
 
 
 @dataclass(frozen=True, slots=True)
-class Keeper:
+class ExternalManager:
     """Something other than the etcd operator that manages etcd.
 
     ``reason`` is a clause for use in messages, and ``hint`` says what to do instead. ``is_hosted`` means that
@@ -18,42 +18,42 @@ class Keeper:
     ``failure_handling`` describes it and ``recovery_hint`` gives the next step.
     """
 
-    why: str
+    reason: str
     hint: str
-    hosted: bool = False
-    failure: str = ""
-    recovery: str = ""
+    is_hosted: bool = False
+    failure_handling: str = ""
+    recovery_hint: str = ""
 
 
-PACEMAKER = Keeper(
+PACEMAKER = ExternalManager(
     "pacemaker runs etcd on these two nodes and fences a node that fails",
     "Follow OpenShift's documentation on two-node clusters with fencing; pcs status shows their state.",
-    failure="fencing handles a failure",
-    recovery="Let pacemaker start etcd. Check it with: sudo pcs status",
+    failure_handling="fencing handles a failure",
+    recovery_hint="Let pacemaker start etcd. Check it with: sudo pcs status",
 )
-_KEEPERS = {
+_MANAGER_BY_TOPOLOGY = {
     "DualReplica": PACEMAKER,
-    "External": Keeper(
+    "External": ExternalManager(
         "this control plane is hosted, so its etcd runs in another cluster",
         "Manage its etcd from the management cluster.",
-        hosted=True,
+        is_hosted=True,
     ),
 }
 
 
-def keeper(view: ClusterView) -> Keeper | None:
+def find_external_manager(view: ClusterView) -> ExternalManager | None:
     """Return what manages etcd instead of the etcd operator, or None.
 
     Pacemaker is detected on the hosts, so it is found even while the API is down.
     """
-    if any(host.facts.value and host.facts.value.pacemaker for host in view.hosts):
+    if any(host.facts.value and host.facts.value.has_pacemaker for host in view.hosts):
         return PACEMAKER
-    return _KEEPERS.get(view.api.value.topology) if view.api.value else None
+    return _MANAGER_BY_TOPOLOGY.get(view.api.value.topology) if view.api.value else None
 
 
-def tolerance(view: ClusterView, quorum: Quorum) -> str:
+def describe_fault_tolerance(view: ClusterView, quorum: Quorum) -> str:
     """Return a phrase such as "tolerates 1 failure"."""
-    other = keeper(view)
-    if other is not None and other.failure and quorum.healthy >= quorum.needed:
-        return other.failure
-    return f"tolerates {counted(quorum.tolerance, 'failure')}"
+    manager = find_external_manager(view)
+    if manager is not None and manager.failure_handling and quorum.healthy >= quorum.needed:
+        return manager.failure_handling
+    return f"tolerates {format_count(quorum.fault_tolerance, 'failure')}"

@@ -7,32 +7,32 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import lru_cache
 
-from etcdtui.model.backups.grouping import join_places
-from etcdtui.model.backups.host_files import BackupSet, FoundFile, join, stamp_of
-from etcdtui.model.backups.listing import ARRIVING
+from etcdtui.model.backups.grouping import group_copies_into_backups
+from etcdtui.model.backups.host_files import BackupSet, ListedFile, group_files_into_sets, parse_stamp
+from etcdtui.model.backups.listing import WRITE_IDLE_SECONDS
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.time_taken import HostClock
-from etcdtui.model.cluster.measurements.history import History
-from etcdtui.model.cluster.measurements.latency import SLOW_FLUSH, LatencySeries, ReadTimes
-from etcdtui.model.cluster.measurements.profile import Audit, Profile
-from etcdtui.model.cluster.measurements.recorded import Recorded
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.measurements.history import MetricHistory
+from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
+from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
-from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.identity_key import IdentityKey
-from etcdtui.model.members import DiskMetrics, EndpointStatus, Member, MemberList
-from etcdtui.model.readings import Reading
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
+from etcdtui.model.sources.readings import Reading
 
-FRESH = 3.5  # how long a reading from a 1 Hz source stays current
-FRESH_ETCDCTL = 16.0  # the same for endpoints that etcdctl queries every 5 s
-FRESH_API = 35.0
-FRESH_METRICS = 35.0
-FRESH_HOST = 50.0
-BACKUP_AGE = 24 * 3600.0  # After this long, the latest verified backup is too old.
+READING_MAX_AGE_SECONDS = 3.5  # how long a reading from a 1 Hz source stays current
+ETCDCTL_MAX_AGE_SECONDS = 16.0  # the same for endpoints that etcdctl queries every 5 s
+API_MAX_AGE_SECONDS = 35.0
+METRICS_MAX_AGE_SECONDS = 35.0
+HOST_MAX_AGE_SECONDS = 50.0
+DEFAULT_MAX_BACKUP_AGE_SECONDS = 24 * 3600.0  # After this long, the latest verified backup is too old.
 
 
-class Transport(StrEnum):
+class EndpointTransport(StrEnum):
     """How an endpoint is queried."""
 
     NONE = ""
@@ -52,30 +52,34 @@ class EndpointView:
     linearizable: LatencySeries = field(default_factory=LatencySeries)
     serializable: LatencySeries = field(default_factory=LatencySeries)
     metrics: Reading[DiskMetrics] = field(default_factory=Reading)
-    way: Transport = Transport.NONE
+    transport: EndpointTransport = EndpointTransport.NONE
     port: int | None = None  # port of its HTTP gateway, if that is used
-    asked_through: str = ""  # where its latest response or failure came from
+    query_host: str = ""  # where its latest response or failure came from
     # Recent raft indexes with their times, oldest first.
-    indexes: tuple[tuple[float, int], ...] = ()
+    raft_index_history: tuple[tuple[float, int], ...] = ()
     # measured only while the member seems slow
     diskless: LatencySeries = field(default_factory=LatencySeries)
     # The process's leader changes and the database sizes with their times, oldest first. Includes earlier
     # runs.
-    change_history: tuple[tuple[float, int], ...] = ()
+    leader_change_history: tuple[tuple[float, int], ...] = ()
     size_history: tuple[tuple[float, int], ...] = ()
 
     @property
-    def fresh(self) -> float:
+    def max_age(self) -> float:
         """The number of seconds for which the endpoint's last response stays current."""
-        return FRESH_ETCDCTL if self.way is Transport.ETCDCTL else FRESH
+        return (
+            ETCDCTL_MAX_AGE_SECONDS
+            if self.transport is EndpointTransport.ETCDCTL
+            else READING_MAX_AGE_SECONDS
+        )
 
     @property
-    def took(self) -> float | None:
+    def health_check_duration(self) -> float | None:
         """How long etcdctl's last health check took, in seconds. It includes TCP and TLS setup, so it is not
         a latency.
         """
         reads = self.reads.value
-        return reads.linearizable if self.way is Transport.ETCDCTL and reads else None
+        return reads.linearizable if self.transport is EndpointTransport.ETCDCTL and reads else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,8 +92,8 @@ class HostView:
     link: Reading[float] = field(default_factory=Reading)
     facts: Reading[HostFacts] = field(default_factory=Reading)
     # A message for each tool that this host lacks for querying etcd.
-    missing: tuple[str, ...] = ()
-    reach: Reach = Reach.SSH
+    missing_tools: tuple[str, ...] = ()
+    access_method: AccessMethod = AccessMethod.SSH
     awaits_ssh: bool = False  # reached through the API while an SSH attempt is in progress
     # The used bytes of the data disk with their times, oldest first.
     disk_history: tuple[tuple[float, int], ...] = ()
@@ -106,21 +110,23 @@ class ClusterView:
     hosts: tuple[HostView, ...] = ()
     api: Reading[ApiFacts] = field(default_factory=Reading)
     api_configured: bool = False
-    speaking: str = ""
-    voices: int = 0  # number of usable query hosts
-    seen_from: tuple[str, ...] = ()  # The hosts from which the current problem was checked.
+    query_host: str = ""
+    query_host_count: int = 0  # number of usable query hosts
+    checked_from: tuple[str, ...] = ()  # The hosts from which the current problem was checked.
     started: float = 0.0
     read_only: bool = False
-    writing: frozenset[tuple[str, str]] = frozenset()  # (host, stamp) pairs
+    backups_in_progress: frozenset[tuple[str, str]] = frozenset()  # (host, stamp) pairs
     # This machine and the stores. For hosts, it holds only the backups that have a manifest.
-    places: tuple[LocationView, ...] = ()
-    max_backup_age: float = BACKUP_AGE
+    locations: tuple[LocationView, ...] = ()
+    max_backup_age: float = DEFAULT_MAX_BACKUP_AGE_SECONDS
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
-    probes: Mapping[int, Probe] = field(default_factory=dict, hash=False)  # of unhealthy members, by ID
+    probes: Mapping[int, MemberProbeResult] = field(
+        default_factory=dict, hash=False
+    )  # of unhealthy members, by ID
     profile: Profile | None = None  # the latest profile, however old
-    audit: Audit | None = None  # fetched only on request
-    history: History = field(default_factory=History, hash=False, repr=False)
-    recorded: Recorded = field(default_factory=Recorded, hash=False, repr=False)
+    audit: AuditSample | None = None  # fetched only on request
+    history: MetricHistory = field(default_factory=MetricHistory, hash=False, repr=False)
+    prometheus: PrometheusData = field(default_factory=PrometheusData, hash=False, repr=False)
 
     @property
     def openshift(self) -> ClusterVersion:
@@ -133,7 +139,7 @@ class ClusterView:
         return ClusterVersion(facts.cluster_id or stored.cluster_id, facts.version or stored.version)
 
     @property
-    def openshift_remembered(self) -> bool:
+    def is_cluster_id_cached(self) -> bool:
         """Whether the cluster ID comes from an earlier run, so that the cluster may have been reinstalled
         since.
 
@@ -141,12 +147,14 @@ class ClusterView:
         """
         return bool(self.openshift.cluster_id) and not self.openshift.version
 
-    def endpoint_of(self, member: Member) -> EndpointView | None:
+    def find_endpoint(self, member: Member) -> EndpointView | None:
         """Return the member's endpoint, matched by member ID if that is known, and otherwise by URL."""
-        by_id = next((e for e in self.endpoints if e.member_id == member.id), None)
-        return by_id or next((e for e in self.endpoints if e.url in member.client_urls), None)
+        by_id = next((endpoint for endpoint in self.endpoints if endpoint.member_id == member.id), None)
+        return by_id or next(
+            (endpoint for endpoint in self.endpoints if endpoint.url in member.client_urls), None
+        )
 
-    def best_endpoint(self) -> EndpointView | None:
+    def choose_best_endpoint(self) -> EndpointView | None:
         """Return the best endpoint to read a member's local data from, or None if none responds.
 
         In order of importance, prefer a voter to a learner, a fast disk to a slow one, a follower to the
@@ -156,25 +164,29 @@ class ClusterView:
         def rank(endpoint: EndpointView) -> tuple[bool, bool, bool, int]:
             status, metrics = endpoint.status.value, endpoint.metrics.value
             assert status is not None
-            slow = metrics is not None and metrics.fsync.median > SLOW_FLUSH
-            return status.learner, slow, status.is_leader, -status.raft_applied
+            has_slow_disk = metrics is not None and metrics.fsync.median > SLOW_FSYNC_SECONDS
+            return status.learner, has_slow_disk, status.is_leader, -status.raft_applied
 
-        answering = (e for e in self.endpoints if e.status.current(self.now, e.fresh) is not None)
-        return min(answering, key=rank, default=None)
+        responding = (
+            endpoint
+            for endpoint in self.endpoints
+            if endpoint.status.get_if_fresh(self.now, endpoint.max_age) is not None
+        )
+        return min(responding, key=rank, default=None)
 
-    def host_of(self, member: Member) -> HostView | None:
+    def find_member_host(self, member: Member) -> HostView | None:
         """Return the member's host, matched by name because OpenShift names members after their nodes.
 
         A former member whose name has been reused has no host.
         """
-        return self._host_called(member.name) if self.holds_name(member) else None
+        return self._find_host_by_name(member.name) if self.is_name_owner(member) else None
 
-    def holds_name(self, member: Member) -> bool:
+    def is_name_owner(self, member: Member) -> bool:
         """Return whether the host, node and pod with the member's name belong to this member."""
-        holder = self.holder_of_name(member)
-        return holder is not None and holder.id == member.id
+        owner = self.find_name_owner(member)
+        return owner is not None and owner.id == member.id
 
-    def holder_of_name(self, member: Member) -> Member | None:
+    def find_name_owner(self, member: Member) -> Member | None:
         """Return the member that owns the host, node and pod with this name, which is usually ``member``
         itself.
 
@@ -182,47 +194,53 @@ class ClusterView:
         the member with the node's address, or else the one that responded last. Return None if neither
         settles it.
         """
-        listed = self.members.value.members if self.members.value else ()
-        alike = [m for m in listed if m.name and m.name == member.name]
-        if len(alike) < 2:
+        members = self.members.value.members if self.members.value else ()
+        namesakes = [candidate for candidate in members if candidate.name and candidate.name == member.name]
+        if len(namesakes) < 2:
             return member
         nodes = self.api.value.nodes if self.api.value else ()
-        host = self._host_called(member.name)
-        places = [node.address for node in nodes if node.name == member.name]
-        if not places:
-            places = [host.address if host else ""]
-        there = [m for m in alike if m.host_address in places]
-        if len(there) == 1:
-            return there[0]
-        last = max(alike, key=self._last_answer)
-        return last if self._last_answer(last) else None
+        host = self._find_host_by_name(member.name)
+        node_addresses = [node.address for node in nodes if node.name == member.name]
+        if not node_addresses:
+            node_addresses = [host.address if host else ""]
+        at_node_address = [candidate for candidate in namesakes if candidate.host_address in node_addresses]
+        if len(at_node_address) == 1:
+            return at_node_address[0]
+        last_to_respond = max(namesakes, key=self._get_last_response_time)
+        return last_to_respond if self._get_last_response_time(last_to_respond) else None
 
-    def _host_called(self, name: str) -> HostView | None:
-        return next((h for h in self.hosts if name and name in (h.node, h.name)), None)
+    def _find_host_by_name(self, name: str) -> HostView | None:
+        return next((host for host in self.hosts if name and name in (host.node, host.name)), None)
 
-    def _last_answer(self, member: Member) -> float:
-        endpoint = self.endpoint_of(member)
+    def _get_last_response_time(self, member: Member) -> float:
+        endpoint = self.find_endpoint(member)
         status = endpoint.status if endpoint is not None else None
         if status is None or status.value is None or status.value.member_id != member.id:
             return 0.0
-        return status.at or 0.0
+        return status.read_at or 0.0
 
     @property
     def backups(self) -> tuple[BackupSet, ...]:
         """The backups on all hosts, newest first, including hosts that have stopped responding."""
-        files = tuple(IdentityKey(h.facts.value.backups) for h in self.hosts if h.facts.value)
-        clocks = tuple((h.name, h.facts.value.clock) for h in self.hosts if h.facts.value)
-        return _joined(files, self.writing | frozenset(self._being_written()), clocks)
+        files = tuple(IdentityKey(host.facts.value.backups) for host in self.hosts if host.facts.value)
+        clocks = tuple((host.name, host.facts.value.clock) for host in self.hosts if host.facts.value)
+        return _group_host_files(
+            files, self.backups_in_progress | frozenset(self._find_backups_being_written()), clocks
+        )
 
     @property
     def known_backups(self) -> tuple[Backup, ...]:
         """The backups in all locations, newest first, including locations that cannot be listed right now."""
-        placed = tuple(IdentityKey(p.sets.value) for p in self.places if p.sets.value is not None)
-        zones = {h.facts.value.utc_offset for h in self.hosts if h.facts.value}
-        clock = HostClock(zones.pop() if len(zones) == 1 else None)
-        return _known(IdentityKey(self.backups), placed, clock)
+        copies_by_location = tuple(
+            IdentityKey(location.copies.value)
+            for location in self.locations
+            if location.copies.value is not None
+        )
+        utc_offsets = {host.facts.value.utc_offset for host in self.hosts if host.facts.value}
+        clock = HostClock(utc_offsets.pop() if len(utc_offsets) == 1 else None)
+        return _merge_backup_locations(IdentityKey(self.backups), copies_by_location, clock)
 
-    def _being_written(self) -> Iterator[tuple[str, str]]:
+    def _find_backups_being_written(self) -> Iterator[tuple[str, str]]:
         """Yield (host, stamp) for each backup that is being copied to a host or written by a running job.
 
         Files that are newer than the start of a running job are attributed to that job.
@@ -231,59 +249,67 @@ class ClusterView:
             facts = host.facts.value
             if facts is None:
                 continue
-            for part in _partial(IdentityKey(facts.backups)):
-                if abs(self.now + facts.clock.ahead - part.modified) < ARRIVING:
-                    yield part.host, stamp_of(part.name)
+            for partial_file in _filter_partial_files(IdentityKey(facts.backups)):
+                if abs(self.now + facts.clock.seconds_ahead - partial_file.modified) < WRITE_IDLE_SECONDS:
+                    yield partial_file.host, parse_stamp(partial_file.name)
             if facts.writing_since is None:
                 continue
-            for found in facts.backups:
-                if found.modified >= facts.writing_since - 1:
-                    yield found.host, stamp_of(found.name)
+            for file in facts.backups:
+                if file.modified >= facts.writing_since - 1:
+                    yield file.host, parse_stamp(file.name)
 
 
 # Every redraw needs the backups, of which there may be thousands, so they are grouped only once per listing.
 
 
 @lru_cache(maxsize=16)
-def _partial(files: IdentityKey[tuple[FoundFile, ...]]) -> tuple[FoundFile, ...]:
+def _filter_partial_files(files: IdentityKey[tuple[ListedFile, ...]]) -> tuple[ListedFile, ...]:
     return tuple(file for file in files.value if file.name.endswith(".part"))
 
 
 @lru_cache(maxsize=16)
-def _joined(
-    files: tuple[IdentityKey[tuple[FoundFile, ...]], ...],
-    writing: frozenset[tuple[str, str]],
+def _group_host_files(
+    files: tuple[IdentityKey[tuple[ListedFile, ...]], ...],
+    in_progress: frozenset[tuple[str, str]],
     clocks: tuple[tuple[str, HostClock], ...],
 ) -> tuple[BackupSet, ...]:
-    return join((file for listed in files for file in listed.value), writing=writing, clocks=dict(clocks))
+    return group_files_into_sets(
+        (file for host_files in files for file in host_files.value), writing=in_progress, clocks=dict(clocks)
+    )
 
 
 @lru_cache(maxsize=16)
-def _known(
-    on_hosts: IdentityKey[tuple[BackupSet, ...]],
-    placed: tuple[IdentityKey[tuple[BackupCopy, ...]], ...],
+def _merge_backup_locations(
+    host_backups: IdentityKey[tuple[BackupSet, ...]],
+    copies_by_location: tuple[IdentityKey[tuple[BackupCopy, ...]], ...],
     clock: HostClock,
 ) -> tuple[Backup, ...]:
     """Merge the backups on the hosts with the copies in all other locations.
 
     ``clock`` carries the hosts' time zone if they all share one.
     """
-    everywhere = [one for sets in placed for one in sets.value]
-    off_hosts = [
-        one if one.manifest else replace(one, set=replace(one.set, clock=clock))
-        for one in everywhere
-        if not one.place.is_host and one.set.files
+    all_copies = [listed_copy for copies in copies_by_location for listed_copy in copies.value]
+    other_copies = [
+        listed_copy
+        if listed_copy.manifest
+        else replace(listed_copy, file_set=replace(listed_copy.file_set, clock=clock))
+        for listed_copy in all_copies
+        if not listed_copy.location.is_host and listed_copy.file_set.files
     ]
-    listed_copies = {_at(one.set): one for one in everywhere if one.place.is_host}
-    wrapped = []
-    for backup in on_hosts.value:
-        copy = listed_copies.get(_at(backup))
-        if copy is not None and copy.set.files == backup.files:
-            wrapped.append(replace(copy, set=backup))
+    listed_copies = {
+        _make_backup_key(listed_copy.file_set): listed_copy
+        for listed_copy in all_copies
+        if listed_copy.location.is_host
+    }
+    host_copies = []
+    for backup in host_backups.value:
+        copy = listed_copies.get(_make_backup_key(backup))
+        if copy is not None and copy.file_set.files == backup.files:
+            host_copies.append(replace(copy, file_set=backup))
         else:  # the files have changed since the manifest was read
-            wrapped.append(BackupCopy(Location(LocationKind.HOST, backup.host), backup))
-    return join_places([*wrapped, *off_hosts])
+            host_copies.append(BackupCopy(Location(LocationKind.HOST, backup.host), backup))
+    return group_copies_into_backups([*host_copies, *other_copies])
 
 
-def _at(backup: BackupSet) -> tuple[str, str, str, bool]:
+def _make_backup_key(backup: BackupSet) -> tuple[str, str, str, bool]:
     return backup.host, backup.directory, backup.stamp, backup.dirty

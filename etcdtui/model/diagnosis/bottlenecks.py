@@ -10,35 +10,52 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from etcdtui.model.cluster.measurements.latency import RTT_ADVICE, SLOW_FLUSH
-from etcdtui.model.cluster.measurements.profile import FRESH_PROFILE, HostLoad, MemberProfile, ProcessLoad
-from etcdtui.model.cluster.measurements.slowness import MILD_FLUSH, get_metrics, is_starved, time_quorum
-from etcdtui.model.cluster.member_state import DENYING, MemberHealth, member_rows
+from etcdtui.model.cluster.measurements.latency import RTT_RECOMMENDED_SECONDS, SLOW_FSYNC_SECONDS
+from etcdtui.model.cluster.measurements.profile import (
+    PROFILE_MAX_AGE_SECONDS,
+    HostLoad,
+    MemberProfile,
+    ProcessLoad,
+)
+from etcdtui.model.cluster.measurements.slowness import (
+    ELEVATED_FSYNC_SECONDS,
+    get_quorum_read_latency,
+    get_recent_metrics,
+    is_cpu_starved,
+)
+from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberHealth, build_member_rows
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis import client_rules
-from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN, Cause, Culprit, CulpritKind, Diagnosis, Sure
-from etcdtui.model.diagnosis.link_rules import blame_link
-from etcdtui.model.members import Timing
-from etcdtui.text import milliseconds, size
+from etcdtui.model.diagnosis.causes import (
+    DIAGNOSE_AGAIN_STEP,
+    Cause,
+    Confidence,
+    Culprit,
+    CulpritKind,
+    Diagnosis,
+)
+from etcdtui.model.diagnosis.link_rules import diagnose_slow_link
+from etcdtui.model.membership.members import Timing
+from etcdtui.text import format_milliseconds, format_size
 
-LATE = 0.01  # The mean time of a response that needs only 0.1 ms of CPU.
+SLOW_RESPONSE_SECONDS = 0.01  # The mean time of a response that needs only 0.1 ms of CPU.
 # Seconds per second that all threads together wait for a CPU. A healthy etcd on a busy host waits a third of
 # this.
-WAITING = 1.0
-THROTTLED, STOLEN = 0.5, 0.1
-FAULTS, MEMORY_LEFT = 20.0, 0.1
-STALL = 0.5
-COMPACTING = 0.3  # of the elapsed time
-FLOODED = 2 << 20  # When etcd itself writes this much, even a good disk may be slow.
-IDLE_DEVICE = 0.2  # of the time with a request in flight
-HOG, WRITER = 0.25, 512 << 10
+HIGH_CPU_WAIT_RATIO = 1.0
+HIGH_THROTTLED_FRACTION, HIGH_STEAL_FRACTION = 0.5, 0.1
+HIGH_PAGE_FAULTS_PER_SECOND, LOW_MEMORY_FRACTION = 20.0, 0.1
+FSYNC_STALL_SECONDS = 0.5
+HIGH_COMPACTION_FRACTION = 0.3  # of the elapsed time
+DISK_SATURATION_BYTES_PER_SECOND = 2 << 20  # When etcd itself writes this much, even a good disk may be slow.
+IDLE_DEVICE_FRACTION = 0.2  # of the time with a request in flight
+HEAVY_PROCESS_CORES, HEAVY_WRITER_BYTES_PER_SECOND = 0.25, 512 << 10
 
 
 @dataclass(frozen=True, slots=True)
-class _Member:
+class _ProfiledMember:
     view: ClusterView
     row: MemberHealth
-    seen: MemberProfile
+    profile: MemberProfile
 
     @property
     def name(self) -> str:
@@ -46,32 +63,42 @@ class _Member:
 
     @property
     def host(self) -> HostLoad:
-        return self.seen.host or HostLoad()
+        return self.profile.host or HostLoad()
 
     @property
-    def late(self) -> bool:
-        return (self.seen.lateness or 0.0) >= LATE or is_starved(self.row) or self.seen.metrics is None
+    def responds_slowly(self) -> bool:
+        return (
+            (self.profile.response_delay or 0.0) >= SLOW_RESPONSE_SECONDS
+            or is_cpu_starved(self.row)
+            or self.profile.metrics is None
+        )
 
     @property
-    def flushes(self) -> Timing:
+    def fsync_timing(self) -> Timing:
         """The fsync timing from the profile or, if the profile saw no fsyncs, from the last 30 seconds."""
-        if self.seen.metrics is not None and self.seen.metrics.fsync.count:
-            return self.seen.metrics.fsync
-        earlier = get_metrics(self.view, self.row)
-        return earlier.fsync if earlier else Timing()
+        if self.profile.metrics is not None and self.profile.metrics.fsync.count:
+            return self.profile.metrics.fsync
+        recent_metrics = get_recent_metrics(self.view, self.row)
+        return recent_metrics.fsync if recent_metrics else Timing()
 
     @property
-    def flushes_slowly(self) -> bool:
+    def has_slow_fsyncs(self) -> bool:
         """Whether fsyncs are slow. With only one or two samples, only a stall counts."""
-        return self.flushes.mean >= (MILD_FLUSH if self.flushes.count >= 3 else STALL)
+        return self.fsync_timing.mean >= (
+            ELEVATED_FSYNC_SECONDS if self.fsync_timing.count >= 3 else FSYNC_STALL_SECONDS
+        )
 
-    def find_top(self, measure: Callable[[ProcessLoad], float], least: float) -> ProcessLoad | None:
+    def find_top_process(self, measure: Callable[[ProcessLoad], float], minimum: float) -> ProcessLoad | None:
         """Return the process with the highest ``measure``, if that is at least ``minimum``.
 
         Other etcd processes, as in a lab, are ignored because they suffer from the same shortage.
         """
-        others = [one for one in self.host.others if one.name != "etcd" and measure(one) >= least]
-        return max(others, key=measure, default=None)
+        candidates = [
+            process
+            for process in self.host.other_processes
+            if process.name != "etcd" and measure(process) >= minimum
+        ]
+        return max(candidates, key=measure, default=None)
 
 
 def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
@@ -80,191 +107,270 @@ def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
     The result is empty if there is no recent profile.
     """
     profile = view.profile
-    if profile is None or view.now - profile.at > FRESH_PROFILE:
+    if profile is None or view.now - profile.at > PROFILE_MAX_AGE_SECONDS:
         return {}
-    rows = {row.member.id: row for row in member_rows(view)}
+    rows = {row.member.id: row for row in build_member_rows(view)}
     members = [
-        _Member(view, rows[member_profile.member_id], member_profile)
+        _ProfiledMember(view, rows[member_profile.member_id], member_profile)
         for member_profile in profile.members
         if member_profile.member_id in rows
     ]
-    found = dict(client_rules.blame_clients(view, profile, rows))
+    diagnoses = dict(client_rules.diagnose_client_load(view, profile, rows))
     for member in members:
-        own = next((one for rule in _RULES if (one := rule(member))), None)
-        link = blame_link(member.row, profile, rows)
-        client = found.get(member.row.member.id)
+        local_diagnosis = next((candidate for rule in _RULES if (candidate := rule(member))), None)
+        link_diagnosis = diagnose_slow_link(member.row, profile, rows)
+        client_diagnosis = diagnoses.get(member.row.member.id)
         # Client load explains more than a local cause, unless the disk is very slow in its own right.
-        severe = own if client is None or member.flushes.mean >= SLOW_FLUSH else None
-        firm = [one for one in (severe, link) if one is not None and one.sure is Sure.CERTAIN]
-        rest = [one for one in (client, own, link) if one is not None and one not in firm]
-        ranked = (*firm, *rest)
-        first = ranked[0] if ranked else _list_rivals(member)
-        if first:
-            also = (f"also: {one.what}" for one in ranked[1:])
-            found[member.row.member.id] = replace(first, because=(*first.because, *also))
-    return _mark_victims(found, rows)
+        overriding = (
+            local_diagnosis
+            if client_diagnosis is None or member.fsync_timing.mean >= SLOW_FSYNC_SECONDS
+            else None
+        )
+        certain = [
+            candidate
+            for candidate in (overriding, link_diagnosis)
+            if candidate is not None and candidate.confidence is Confidence.CERTAIN
+        ]
+        uncertain = [
+            candidate
+            for candidate in (client_diagnosis, local_diagnosis, link_diagnosis)
+            if candidate is not None and candidate not in certain
+        ]
+        ranked = (*certain, *uncertain)
+        primary = ranked[0] if ranked else _diagnose_unexplained_slow_fsyncs(member)
+        if primary:
+            other_causes = (f"also: {candidate.summary}" for candidate in ranked[1:])
+            diagnoses[member.row.member.id] = replace(primary, reasons=(*primary.reasons, *other_causes))
+    return _mark_indirectly_slowed(diagnoses, rows)
 
 
-def _mark_victims(found: Mapping[int, Diagnosis], rows: Mapping[int, MemberHealth]) -> dict[int, Diagnosis]:
+def _mark_indirectly_slowed(
+    diagnoses: Mapping[int, Diagnosis], rows: Mapping[int, MemberHealth]
+) -> dict[int, Diagnosis]:
     """Mark the members that are slow only because of another member.
 
     Every member stores what clients write, and every quorum read waits for the leader.
     """
-    marked = dict(found)
-    writer = next((one for one in found if found[one].cause is Cause.WRITE_LOAD), None)
-    leader = next((one for one in found if rows[one].role == "leader"), None)
+    updated = dict(diagnoses)
+    writer_id = next(
+        (diagnosed_id for diagnosed_id in diagnoses if diagnoses[diagnosed_id].cause is Cause.WRITE_LOAD),
+        None,
+    )
+    leader_id = next(
+        (diagnosed_id for diagnosed_id in diagnoses if rows[diagnosed_id].role == "leader"), None
+    )
     for member_id, row in rows.items():
-        own = found.get(member_id)
-        if writer is not None and own is not None and own.cause in _STRAINED and not _stands_alone(own):
-            writer_name = rows[writer].member.label
-            what = f"{row.member.label} is slowed down by the writes sent to {writer_name}"
-            marked[member_id] = _wait_for(rows[writer], what, (own.what, *own.because))
-        elif own is None and leader is not None and (row.state in DENYING or time_quorum(row) > RTT_ADVICE):
-            leader_name = rows[leader].member.label
-            what = f"{row.member.label} is waiting for the slow leader {leader_name}"
-            marked[member_id] = _wait_for(rows[leader], what, (found[leader].what,))
-    return marked
+        diagnosis = diagnoses.get(member_id)
+        if (
+            writer_id is not None
+            and diagnosis is not None
+            and diagnosis.cause in _CAUSES_EXPLAINED_BY_WRITES
+            and not _is_independent_cause(diagnosis)
+        ):
+            writer_name = rows[writer_id].member.label
+            summary = f"{row.member.label} is slowed down by the writes sent to {writer_name}"
+            updated[member_id] = _make_waiting_diagnosis(
+                rows[writer_id], summary, (diagnosis.summary, *diagnosis.reasons)
+            )
+        elif (
+            diagnosis is None
+            and leader_id is not None
+            and (row.state in NO_QUORUM_STATES or get_quorum_read_latency(row) > RTT_RECOMMENDED_SECONDS)
+        ):
+            leader_name = rows[leader_id].member.label
+            summary = f"{row.member.label} is waiting for the slow leader {leader_name}"
+            updated[member_id] = _make_waiting_diagnosis(
+                rows[leader_id], summary, (diagnoses[leader_id].summary,)
+            )
+    return updated
 
 
-def _stands_alone(found: Diagnosis) -> bool:
-    return found.sure is Sure.CERTAIN or any(one.kind is CulpritKind.PROCESS for one in found.culprits)
+def _is_independent_cause(diagnosis: Diagnosis) -> bool:
+    return diagnosis.confidence is Confidence.CERTAIN or any(
+        culprit.kind is CulpritKind.PROCESS for culprit in diagnosis.culprits
+    )
 
 
-def _wait_for(other: MemberHealth, what: str, because: tuple[str, ...]) -> Diagnosis:
-    name = other.member.label
+def _make_waiting_diagnosis(slow_member: MemberHealth, summary: str, reasons: tuple[str, ...]) -> Diagnosis:
+    name = slow_member.member.label
     step = f"Diagnose {name}. Change nothing on this member"
-    return Diagnosis(Cause.WAITS, what, because, step=step, culprits=(Culprit(CulpritKind.MEMBER, name),))
+    return Diagnosis(
+        Cause.WAITING_FOR_MEMBER, summary, reasons, step=step, culprits=(Culprit(CulpritKind.MEMBER, name),)
+    )
 
 
-def _blame_maintenance(m: _Member) -> Diagnosis | None:
-    traffic = m.seen.metrics.traffic if m.seen.metrics else None
+def _diagnose_maintenance(member: _ProfiledMember) -> Diagnosis | None:
+    traffic = member.profile.metrics.traffic if member.profile.metrics else None
     if traffic is not None and traffic.defragmenting:
-        because = ("its metrics report a defragmentation",)
+        reasons = ("its metrics report a defragmentation",)
         return Diagnosis(
-            Cause.DEFRAGMENTING, f"etcd on {m.name} is being defragmented", because, Sure.CERTAIN
+            Cause.DEFRAGMENTING, f"etcd on {member.name} is being defragmented", reasons, Confidence.CERTAIN
         )
     # Each batch of a compaction is synced to disk, so a slow disk or CPU also makes it take long.
-    if traffic is not None and traffic.compacting >= COMPACTING and not (m.flushes_slowly or m.late):
+    if (
+        traffic is not None
+        and traffic.compacting >= HIGH_COMPACTION_FRACTION
+        and not (member.has_slow_fsyncs or member.responds_slowly)
+    ):
         locked_fraction = min(1, traffic.compacting)
-        because = (f"the compaction locks its database {locked_fraction:.0%} of the time",)
-        return Diagnosis(Cause.COMPACTING, f"etcd on {m.name} is running a large compaction", because)
+        reasons = (f"the compaction locks its database {locked_fraction:.0%} of the time",)
+        return Diagnosis(Cause.COMPACTING, f"etcd on {member.name} is running a large compaction", reasons)
     return None
 
 
-def _blame_memory(m: _Member) -> Diagnosis | None:
-    etcd = m.host.etcd
-    if etcd is None or etcd.faults < FAULTS or m.host.memory_free > MEMORY_LEFT:
+def _diagnose_memory_shortage(member: _ProfiledMember) -> Diagnosis | None:
+    etcd = member.host.etcd
+    if (
+        etcd is None
+        or etcd.faults < HIGH_PAGE_FAULTS_PER_SECOND
+        or member.host.memory_free > LOW_MEMORY_FRACTION
+    ):
         return None
-    because = (
+    reasons = (
         f"etcd reads {etcd.faults:.0f} pages per second back from disk",
-        f"{m.host.memory_free:.0%} of the memory is available",
+        f"{member.host.memory_free:.0%} of the memory is available",
     )
-    what = f"{m.name}'s host is short of memory"
-    found = Diagnosis(Cause.SHORT_OF_MEMORY, what, because, Sure.CERTAIN)
-    top = m.find_top(lambda one: one.memory, 1)
-    if top is None:
-        return found
-    return _accuse(found, top, f"{what}: {top.name} uses {size(top.memory)}")
+    summary = f"{member.name}'s host is short of memory"
+    diagnosis = Diagnosis(Cause.SHORT_OF_MEMORY, summary, reasons, Confidence.CERTAIN)
+    top_process = member.find_top_process(lambda process: process.memory, 1)
+    if top_process is None:
+        return diagnosis
+    return _attribute_to_process(
+        diagnosis, top_process, f"{summary}: {top_process.name} uses {format_size(top_process.memory)}"
+    )
 
 
-def _blame_cpu(m: _Member) -> Diagnosis | None:
-    etcd, what = m.host.etcd, f"{m.name} is short of CPU"
-    if not m.late:
+def _diagnose_cpu_shortage(member: _ProfiledMember) -> Diagnosis | None:
+    etcd, summary = member.host.etcd, f"{member.name} is short of CPU"
+    if not member.responds_slowly:
         return None
-    timed = f"a request that needs no disk takes {milliseconds(m.seen.lateness)} ms"
-    late = () if m.seen.lateness is None else (timed,)
-    if etcd is not None and etcd.throttled >= THROTTLED:
-        because = (f"its cgroup hits its CPU limit in {etcd.throttled:.0%} of scheduler periods", *late)
-        found = Diagnosis(Cause.SHORT_OF_CPU, what, because, Sure.CERTAIN)
-        return replace(found, what=f"{what}: it has a CPU limit", step="Remove etcd's CPU limit")
+    delay_reason = (
+        f"a request that needs no disk takes {format_milliseconds(member.profile.response_delay)} ms"
+    )
+    delay_reasons = () if member.profile.response_delay is None else (delay_reason,)
+    if etcd is not None and etcd.throttled >= HIGH_THROTTLED_FRACTION:
+        reasons = (
+            f"its cgroup hits its CPU limit in {etcd.throttled:.0%} of scheduler periods",
+            *delay_reasons,
+        )
+        diagnosis = Diagnosis(Cause.SHORT_OF_CPU, summary, reasons, Confidence.CERTAIN)
+        return replace(diagnosis, summary=f"{summary}: it has a CPU limit", step="Remove etcd's CPU limit")
     # Steal time delays responses, but does not explain getting none at all, as from a frozen process.
-    if m.host.steal >= STOLEN and (m.seen.lateness is not None or m.seen.metrics is not None):
-        what = f"{what}: the hypervisor takes {m.host.steal:.0%}"
+    if member.host.steal >= HIGH_STEAL_FRACTION and (
+        member.profile.response_delay is not None or member.profile.metrics is not None
+    ):
+        summary = f"{summary}: the hypervisor takes {member.host.steal:.0%}"
         step = "Reserve CPU for this virtual machine"
-        return Diagnosis(Cause.SHORT_OF_CPU, what, (f"steal time {m.host.steal:.0%}", *late), step=step)
-    if etcd is not None and etcd.waiting >= max(WAITING, 3 * etcd.running):
-        waits = (
+        return Diagnosis(
+            Cause.SHORT_OF_CPU, summary, (f"steal time {member.host.steal:.0%}", *delay_reasons), step=step
+        )
+    if etcd is not None and etcd.waiting >= max(HIGH_CPU_WAIT_RATIO, 3 * etcd.running):
+        wait_reason = (
             f"each second, etcd's threads wait {etcd.waiting:.2f} s for a CPU "
             f"and run for {etcd.running:.2f} s"
         )
-        found = Diagnosis(Cause.SHORT_OF_CPU, what, (waits, *late, f"the host is {m.host.idle:.0%} idle"))
-        top = m.find_top(lambda one: one.cpu, HOG)
-        if top is None:
-            return found
-        return _accuse(found, top, f"{what}: {top.name} uses {top.cpu:.1f} cores")
+        diagnosis = Diagnosis(
+            Cause.SHORT_OF_CPU,
+            summary,
+            (wait_reason, *delay_reasons, f"the host is {member.host.idle:.0%} idle"),
+        )
+        top_process = member.find_top_process(lambda process: process.cpu, HEAVY_PROCESS_CORES)
+        if top_process is None:
+            return diagnosis
+        return _attribute_to_process(
+            diagnosis, top_process, f"{summary}: {top_process.name} uses {top_process.cpu:.1f} cores"
+        )
     return None
 
 
-def _blame_disk(m: _Member) -> Diagnosis | None:
-    flushes, device, lateness = m.flushes, m.host.device, m.seen.lateness
-    if lateness is None or not m.flushes_slowly:
+def _diagnose_slow_disk(member: _ProfiledMember) -> Diagnosis | None:
+    fsyncs, device, response_delay = member.fsync_timing, member.host.device, member.profile.response_delay
+    if response_delay is None or not member.has_slow_fsyncs:
         return None
     # A process that is short of CPU counts its own delays as disk time. The kernel's timings do not.
-    confirmed = device is not None and device.write_time >= MILD_FLUSH / 2 and device.busy >= 0.5
-    if not confirmed and (flushes.mean < 4 * lateness or is_starved(m.row)):
+    confirmed_by_kernel = (
+        device is not None and device.write_time >= ELEVATED_FSYNC_SECONDS / 2 and device.busy >= 0.5
+    )
+    if not confirmed_by_kernel and (fsyncs.mean < 4 * response_delay or is_cpu_starved(member.row)):
         return None
-    because = [
-        f"{flushes.count} fsyncs took {milliseconds(flushes.mean)} ms each; "
-        f"a request that needs no disk takes {milliseconds(lateness)} ms"
+    reasons = [
+        f"{fsyncs.count} fsyncs took {format_milliseconds(fsyncs.mean)} ms each; "
+        f"a request that needs no disk takes {format_milliseconds(response_delay)} ms"
     ]
-    what = f"slow disk on {m.name}: fsync takes {milliseconds(flushes.mean)} ms"
+    summary = f"slow disk on {member.name}: fsync takes {format_milliseconds(fsyncs.mean)} ms"
     if device is None:
-        return Diagnosis(Cause.SLOW_DISK, what, tuple(because))
-    because.append(
-        f"{device.name} writes {size(device.written)}/s at {milliseconds(device.write_time)} ms per write, "
+        return Diagnosis(Cause.SLOW_DISK, summary, tuple(reasons))
+    reasons.append(
+        f"{device.name} writes {format_size(device.written)}/s at "
+        f"{format_milliseconds(device.write_time)} ms per write, "
         f"and is {device.busy:.0%} busy"
     )
-    flooded = (m.host.etcd.written if m.host.etcd else device.written) >= FLOODED
-    sure = Sure.CERTAIN if confirmed and not flooded else Sure.LIKELY
-    found = Diagnosis(
-        Cause.SLOW_DISK, what, tuple(because), sure, culprits=(Culprit(CulpritKind.DEVICE, device.name),)
+    saturated_by_etcd = (
+        member.host.etcd.written if member.host.etcd else device.written
+    ) >= DISK_SATURATION_BYTES_PER_SECOND
+    confidence = Confidence.CERTAIN if confirmed_by_kernel and not saturated_by_etcd else Confidence.LIKELY
+    diagnosis = Diagnosis(
+        Cause.SLOW_DISK,
+        summary,
+        tuple(reasons),
+        confidence,
+        culprits=(Culprit(CulpritKind.DEVICE, device.name),),
     )
-    if device.busy < IDLE_DEVICE:  # so no other writer is competing with etcd
-        return replace(found, step=f"Check the file system on {device.name}: the device itself is idle")
-    if m.host.etcd is None:
-        return replace(found, step=f"Find what else writes to {device.name}: diagnose it over SSH")
+    if device.busy < IDLE_DEVICE_FRACTION:  # so no other writer is competing with etcd
+        return replace(diagnosis, step=f"Check the file system on {device.name}: the device itself is idle")
+    if member.host.etcd is None:
+        return replace(diagnosis, step=f"Find what else writes to {device.name}: diagnose it over SSH")
     # The kernel totals a process's writes across all devices, and the filesystem journal doubles etcd's
     # writes.
-    foreign = device.written - 3 * m.host.etcd.written
-    top = None
-    if foreign >= WRITER:
-        top = m.find_top(lambda one: one.written, max(WRITER, foreign / 4))
-    if top is not None:
-        what = f"slow disk on {m.name}: {top.name} writes {size(top.written)}/s"
-        return _accuse(found, top, what)
-    quiet = "; little else writes to it" if foreign < WRITER else ""
-    return replace(found, step=f"Check the storage behind {device.name}{quiet}")
+    other_writes = device.written - 3 * member.host.etcd.written
+    top_process = None
+    if other_writes >= HEAVY_WRITER_BYTES_PER_SECOND:
+        top_process = member.find_top_process(
+            lambda process: process.written, max(HEAVY_WRITER_BYTES_PER_SECOND, other_writes / 4)
+        )
+    if top_process is not None:
+        summary = (
+            f"slow disk on {member.name}: {top_process.name} writes {format_size(top_process.written)}/s"
+        )
+        return _attribute_to_process(diagnosis, top_process, summary)
+    quiet_note = "; little else writes to it" if other_writes < HEAVY_WRITER_BYTES_PER_SECOND else ""
+    return replace(diagnosis, step=f"Check the storage behind {device.name}{quiet_note}")
 
 
-def _list_rivals(m: _Member) -> Diagnosis | None:
-    if not m.flushes_slowly:
+def _diagnose_unexplained_slow_fsyncs(member: _ProfiledMember) -> Diagnosis | None:
+    if not member.has_slow_fsyncs:
         return None
-    what = f"slow fsyncs on {m.name}: slow disk or too little CPU"
-    unseen = (m.seen.problem.message.rstrip("."),) if m.seen.problem else ()
-    mean = milliseconds(m.flushes.mean)
-    because = (f"{m.flushes.count} fsyncs took {mean} ms each", *unseen)
+    summary = f"slow fsyncs on {member.name}: slow disk or too little CPU"
+    problem_reasons = (member.profile.problem.message.rstrip("."),) if member.profile.problem else ()
+    mean = format_milliseconds(member.fsync_timing.mean)
+    reasons = (f"{member.fsync_timing.count} fsyncs took {mean} ms each", *problem_reasons)
     return Diagnosis(
-        Cause.SLOW, what, because, Sure.UNSURE, DIAGNOSE_AGAIN, rivals=(Cause.SLOW_DISK, Cause.SHORT_OF_CPU)
+        Cause.SLOW,
+        summary,
+        reasons,
+        Confidence.UNSURE,
+        DIAGNOSE_AGAIN_STEP,
+        alternative_causes=(Cause.SLOW_DISK, Cause.SHORT_OF_CPU),
     )
 
 
-def _accuse(found: Diagnosis, process: ProcessLoad, what: str) -> Diagnosis:
-    if process.vital:
+def _attribute_to_process(diagnosis: Diagnosis, process: ProcessLoad, summary: str) -> Diagnosis:
+    if process.is_platform_process:
         step = f"Find out what keeps {process.label} busy. Do not stop it"
     else:
         step = f"Stop or limit {process.label}"
     return replace(
-        found,
-        what=what,
+        diagnosis,
+        summary=summary,
         step=step,
-        culprits=(*found.culprits, Culprit(CulpritKind.PROCESS, process.label)),
+        culprits=(*diagnosis.culprits, Culprit(CulpritKind.PROCESS, process.label)),
     )
 
 
-_STRAINED = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.COMPACTING, Cause.SLOW)
-_RULES: tuple[Callable[[_Member], Diagnosis | None], ...] = (
-    _blame_memory,
-    _blame_maintenance,
-    _blame_disk,
-    _blame_cpu,
+_CAUSES_EXPLAINED_BY_WRITES = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.COMPACTING, Cause.SLOW)
+_RULES: tuple[Callable[[_ProfiledMember], Diagnosis | None], ...] = (
+    _diagnose_memory_shortage,
+    _diagnose_maintenance,
+    _diagnose_slow_disk,
+    _diagnose_cpu_shortage,
 )

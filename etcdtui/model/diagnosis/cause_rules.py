@@ -8,331 +8,424 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.model.cluster.certificate_expiry import advise_rotation
-from etcdtui.model.cluster.health import Level, MemberState, in_words
-from etcdtui.model.cluster.member_state import LAGGING
-from etcdtui.model.cluster.platform import CLOCK_LIMIT
-from etcdtui.model.cluster.probe import Port, Try
-from etcdtui.model.cluster.surplus_member import surplus
-from etcdtui.model.diagnosis import early_rules as early
-from etcdtui.model.diagnosis import slow_rules
-from etcdtui.model.diagnosis import unreachable_rules as silence
-from etcdtui.model.diagnosis.causes import START_WITHOUT_API, Advice, Cause, Diagnosis, Sure
-from etcdtui.model.diagnosis.evidence import NO_WAY, Evidence, hosts_of
-from etcdtui.model.diagnosis.unreachable_rules import seen_by
-from etcdtui.model.diagnosis.unread_host_rules import diagnose_unread_host
-from etcdtui.model.problems import Fault
-from etcdtui.text import age, listed
+from etcdtui.model.cluster.certificate_expiry import advise_signer_rotation
+from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
+from etcdtui.model.cluster.probe import ConnectionAttempt, Port
+from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.diagnosis import early_warning_rules, slow_rules, unreachable_rules
+from etcdtui.model.diagnosis.causes import (
+    START_KUBELET_WITHOUT_API_STEP,
+    Cause,
+    Confidence,
+    Diagnosis,
+    RecommendedAction,
+)
+from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
+from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_host
+from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
+from etcdtui.model.sources.problems import Fault
+from etcdtui.text import format_duration, join_with_and
 
 # openssl's error codes for invalid certificates
-_BY_CODE = {9: Cause.NOT_YET_VALID, 10: Cause.EXPIRED, 62: Cause.MISNAMED, 64: Cause.MISNAMED}
+_CAUSE_BY_VERIFY_CODE = {
+    9: Cause.CERTIFICATE_NOT_YET_VALID,
+    10: Cause.CERTIFICATE_EXPIRED,
+    62: Cause.CERTIFICATE_NAME_MISMATCH,
+    64: Cause.CERTIFICATE_NAME_MISMATCH,
+}
 
 
-def diagnose(e: Evidence) -> Diagnosis:
+def determine_cause(evidence: Evidence) -> Diagnosis:
     """Return the diagnosis that explains most of the evidence."""
     for rule in _RULES:
-        found = rule(e)
-        if found is not None:
-            return found
-    what = f"{e.name} {in_words(e.row.state)}: cause unknown"
-    return Diagnosis(Cause.UNKNOWN, what, sure=Sure.UNSURE, by_silence=True)
+        diagnosis = rule(evidence)
+        if diagnosis is not None:
+            return diagnosis
+    summary = f"{evidence.name} {describe_member_state(evidence.row.state)}: cause unknown"
+    return Diagnosis(Cause.UNKNOWN, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
 
 
-def _impostor(e: Evidence) -> Diagnosis | None:
+def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
     """Detect a different etcd at the member's address, which must be stopped before any removal."""
-    problem = e.row.problem
-    if e.row.state is not MemberState.FOREIGN or problem is None:
+    problem = evidence.row.problem
+    if evidence.row.state is not MemberState.FOREIGN or problem is None:
         return None
-    listed_now, status = e.view.members.value, e.row.status
-    other = bool(listed_now and status and status.cluster_id != listed_now.cluster_id)
-    mine = e.own_asked and e.running and e.said("alien") is not None
-    cause, sure = Cause.IMPOSTOR, _sure(e, 1)
-    cluster_note = ", from another cluster" if other else ""
-    what = f"another etcd responds at {e.name}'s address{cluster_note}"
-    if other and mine:
-        cause, sure = Cause.OTHER_CLUSTER, Sure.CERTAIN
-        what = f"etcd on {e.name} belongs to another cluster"
+    member_list, status = evidence.view.members.value, evidence.row.status
+    is_other_cluster = bool(member_list and status and status.cluster_id != member_list.cluster_id)
+    runs_on_own_host = (
+        evidence.host_was_inspected
+        and evidence.is_container_running
+        and evidence.find_signature("alien") is not None
+    )
+    cause, confidence = Cause.ADDRESS_REUSED, _rate_confidence(evidence, 1)
+    cluster_note = ", from another cluster" if is_other_cluster else ""
+    summary = f"another etcd responds at {evidence.name}'s address{cluster_note}"
+    if is_other_cluster and runs_on_own_host:
+        cause, confidence = Cause.OTHER_CLUSTER, Confidence.CERTAIN
+        summary = f"etcd on {evidence.name} belongs to another cluster"
     step = "Stop it before clients write to it. Then replace the member"
-    if not other:
+    if not is_other_cluster:
         step = "Compare the member list with the hosts before you change anything"
-    return Diagnosis(cause, what, (problem.message,), sure, step, advice=Advice.REPAIR)
+    return Diagnosis(cause, summary, (problem.message,), confidence, step, advice=RecommendedAction.REPAIR)
 
 
-def _former(e: Evidence) -> Diagnosis | None:
+def _diagnose_former_member(evidence: Evidence) -> Diagnosis | None:
     """Detect a member that stayed in the member list after its host was rebuilt with a new member."""
-    member, heir = e.row.member, e.namesake
-    if e.answers or (heir is None and not e.serves_another):
+    member, successor = evidence.row.member, evidence.same_name_member
+    if evidence.is_responding or (successor is None and not evidence.host_runs_other_member):
         return None
-    if not e.unreached:  # not enough evidence for a removal
-        reason = "another service responds there" if e.tries else "it could not be checked"
-        what = f"{e.name} has no host of its own: {reason}"
-        return Diagnosis(Cause.UNKNOWN, what, sure=Sure.UNSURE, by_silence=not e.tries)
-    if heir is not None:
-        what = f"{e.name} is a former member: its host was rebuilt"
-        first = f"the member at {heir.member.apart} is responding and owns the host; do not touch it"
+    if not evidence.all_attempts_failed:  # not enough evidence for a removal
+        reason = "another service responds there" if evidence.client_attempts else "it could not be checked"
+        summary = f"{evidence.name} has no host of its own: {reason}"
+        return Diagnosis(
+            Cause.UNKNOWN,
+            summary,
+            confidence=Confidence.UNSURE,
+            based_on_timeout=not evidence.client_attempts,
+        )
+    if successor is not None:
+        summary = f"{evidence.name} is a former member: its host was rebuilt"
+        main_reason = (
+            f"the member at {successor.member.apart} is responding and owns the host; do not touch it"
+        )
     else:
-        url = e.on_host.peer_url if e.on_host else ""
-        where = "" if member.apart else f" at {member.address}"
-        what = f"{e.name}{where} is a former member: its host has another address"
-        first = f"the etcd on its host is a different member: {url}"
-    step = "" if e.health.quorum.present else "Start the other members first, then remove it"
-    sure = Sure.CERTAIN if len({t.host for t in e.tries}) > 1 else Sure.LIKELY
-    late = not e.all_are(Fault.REFUSED, Fault.UNREACHABLE)
+        url = evidence.host_container.peer_url if evidence.host_container else ""
+        at_address = "" if member.apart else f" at {member.address}"
+        summary = f"{evidence.name}{at_address} is a former member: its host has another address"
+        main_reason = f"the etcd on its host is a different member: {url}"
+    step = "" if evidence.health.quorum.has_majority else "Start the other members first, then remove it"
+    confidence = (
+        Confidence.CERTAIN
+        if len({attempt.host for attempt in evidence.client_attempts}) > 1
+        else Confidence.LIKELY
+    )
+    timed_out = not evidence.all_attempts_failed_with(Fault.REFUSED, Fault.UNREACHABLE)
     return Diagnosis(
-        Cause.FORMER, what, (first, *seen_by(e)), sure, step, "" if step else None, by_silence=late
+        Cause.FORMER_MEMBER,
+        summary,
+        (main_reason, *describe_connection_errors(evidence)),
+        confidence,
+        step,
+        "" if step else None,
+        based_on_timeout=timed_out,
     )
 
 
-def _unneeded(e: Evidence) -> Diagnosis | None:
+def _diagnose_surplus_member(evidence: Evidence) -> Diagnosis | None:
     """Detect a member that is left over from the installation, or was added and never started."""
-    if e.answers or not surplus(e.view, e.row.member):
+    if evidence.is_responding or not is_surplus_member(evidence.view, evidence.row.member):
         return None
-    because = ("every control plane node already has another member", *seen_by(e))
-    return Diagnosis(Cause.FORMER, f"no control plane node needs {e.name}", because, Sure.CERTAIN)
+    reasons = ("every control plane node already has another member", *describe_connection_errors(evidence))
+    return Diagnosis(
+        Cause.FORMER_MEMBER, f"no control plane node needs {evidence.name}", reasons, Confidence.CERTAIN
+    )
 
 
-def _namesakes_down(e: Evidence) -> Diagnosis | None:
+def _diagnose_duplicate_names_down(evidence: Evidence) -> Diagnosis | None:
     """Detect two failed members with the same name. Neither may be removed, as either may own the host."""
-    name = e.row.member.name
-    if e.view.holder_of_name(e.row.member) is not None or not e.unreached:
+    name = evidence.row.member.name
+    if evidence.view.find_name_owner(evidence.row.member) is not None or not evidence.all_attempts_failed:
         return None
     return Diagnosis(
-        Cause.PROCESS_ENDED,
+        Cause.PROCESS_EXITED,
         f"two members are named {name}, and both are down",
-        seen_by(e),
-        Sure.LIKELY,
+        describe_connection_errors(evidence),
+        Confidence.LIKELY,
         f"Start etcd on {name}. Do not remove either until one of them responds",
     )
 
 
-def _another_machine(e: Evidence) -> Diagnosis | None:
+def _diagnose_changed_hostname(evidence: Evidence) -> Diagnosis | None:
     """Detect a different machine at the member's address. Its files and processes say nothing about the
     member.
     """
-    if not e.stranger or e.row.current:
+    if not evidence.unexpected_hostname or evidence.row.is_current:
         return None
-    address = e.row.host.address if e.row.host else "its address"
-    because = [f"the machine that responds over SSH at {address} is named {e.stranger}"]
-    away = e.node_gone or (e.node is not None and not e.node.ready)
-    if away:
-        because.append(f"its node is {'deleted' if e.node_gone else 'not Ready'}")
-    if e.unreached:
-        because.append(f"no etcd responds there, checked from {hosts_of(e.tries)}")
-    sure = Sure.CERTAIN if len(because) > 1 else Sure.LIKELY
-    what = f"another machine has {e.name}'s address: {e.stranger}"
-    return Diagnosis(Cause.IMPOSTOR, what, tuple(because), sure)
+    address = evidence.row.host.address if evidence.row.host else "its address"
+    reasons = [f"the machine that responds over SSH at {address} is named {evidence.unexpected_hostname}"]
+    node_is_down = evidence.is_node_deleted or (evidence.node is not None and not evidence.node.ready)
+    if node_is_down:
+        reasons.append(f"its node is {'deleted' if evidence.is_node_deleted else 'not Ready'}")
+    if evidence.all_attempts_failed:
+        reasons.append(
+            f"no etcd responds there, checked from {format_source_hosts(evidence.client_attempts)}"
+        )
+    confidence = Confidence.CERTAIN if len(reasons) > 1 else Confidence.LIKELY
+    summary = f"another machine has {evidence.name}'s address: {evidence.unexpected_hostname}"
+    return Diagnosis(Cause.ADDRESS_REUSED, summary, tuple(reasons), confidence)
 
 
-def _unstarted(e: Evidence) -> Diagnosis | None:
-    if e.row.member.started:
+def _diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
+    if evidence.row.member.started:
         return None
     return Diagnosis(
         Cause.UNSTARTED,
-        f"{e.name} was added, but never started",
+        f"{evidence.name} was added, but never started",
         ("the member list has no name for it",),
-        Sure.CERTAIN,
-        "Start it, or remove it if no node is joining. It does not vote" if e.row.member.learner else "",
+        Confidence.CERTAIN,
+        "Start it, or remove it if no node is joining. It does not vote"
+        if evidence.row.member.learner
+        else "",
     )
 
 
-def _certificate(e: Evidence) -> Diagnosis | None:
+def _diagnose_invalid_certificate(evidence: Evidence) -> Diagnosis | None:
     """Detect an invalid certificate. If only the client port is affected, the member can still work with its
     peers.
     """
-    bad = [t for t in (*e.tries, *e.peer_tries) if t.certificate is not None and t.verified]
-    if not bad:
-        return None
-    first = bad[0]
-    cause = _BY_CODE.get(first.verified or 0, Cause.UNTRUSTED)
-    good = [t for t in e.probe.tries if t.port is first.port and t.trusted]
-    because = [f"at {first.target}, seen from {hosts_of(bad)}: {first.verdict}"]
-    peers = [t for t in e.peer_tries if t.trusted]
-    kind = "serving" if first.port is Port.CLIENT else "peer"
-    if first.port is Port.CLIENT and peers:
-        because.append(f"its peer port works from {hosts_of(peers)}, so it is probably still voting")
-    if good:
-        because.append(f"it is accepted by {hosts_of(good)}; compare the hosts' clocks and CA bundles")
-        sure = Sure.UNSURE
-    elif len({t.host for t in bad}) > 1:
-        sure = Sure.CERTAIN
-    else:
-        sure = Sure.LIKELY
-    facts = e.row.host.facts.value if e.row.host else None
-    ends = [
-        one.not_after
-        for one in (facts.certificates if facts else ())
-        if one.bundle and one.signer == "etcd-signer"
+    rejected = [
+        attempt
+        for attempt in (*evidence.client_attempts, *evidence.peer_attempts)
+        if attempt.certificate is not None and attempt.verify_code
     ]
-    if cause is Cause.EXPIRED and ends and max(ends) < e.view.now:  # a renewal would gain nothing
-        expired_for = age(e.view.now - max(ends))
-        what = f"the signer of {e.name}'s certificates expired {expired_for} ago"
-        return Diagnosis(Cause.TLS, what, tuple(because), sure, advise_rotation(e.view.api.value))
-    error = _flaw(cause, first, e)
-    return Diagnosis(cause, f"{e.name}'s {kind} certificate {error}", tuple(because), sure)
+    if not rejected:
+        return None
+    first_rejected = rejected[0]
+    cause = _CAUSE_BY_VERIFY_CODE.get(first_rejected.verify_code or 0, Cause.CERTIFICATE_UNTRUSTED)
+    accepted = [
+        attempt
+        for attempt in evidence.probe.attempts
+        if attempt.port is first_rejected.port and attempt.is_trusted
+    ]
+    reasons = [
+        f"at {first_rejected.target}, seen from {format_source_hosts(rejected)}: "
+        f"{first_rejected.verify_message}"
+    ]
+    accepted_peer_attempts = [attempt for attempt in evidence.peer_attempts if attempt.is_trusted]
+    kind = "serving" if first_rejected.port is Port.CLIENT else "peer"
+    if first_rejected.port is Port.CLIENT and accepted_peer_attempts:
+        reasons.append(
+            f"its peer port works from {format_source_hosts(accepted_peer_attempts)}, "
+            "so it is probably still voting"
+        )
+    if accepted:
+        reasons.append(
+            f"it is accepted by {format_source_hosts(accepted)}; compare the hosts' clocks and CA bundles"
+        )
+        confidence = Confidence.UNSURE
+    elif len({attempt.host for attempt in rejected}) > 1:
+        confidence = Confidence.CERTAIN
+    else:
+        confidence = Confidence.LIKELY
+    facts = evidence.row.host.facts.value if evidence.row.host else None
+    signer_expiries = [
+        certificate.not_after
+        for certificate in (facts.certificates if facts else ())
+        if certificate.is_ca_bundle and certificate.signer_secret == "etcd-signer"
+    ]
+    if (
+        cause is Cause.CERTIFICATE_EXPIRED and signer_expiries and max(signer_expiries) < evidence.view.now
+    ):  # a renewal would gain nothing
+        expired_for = format_duration(evidence.view.now - max(signer_expiries))
+        summary = f"the signer of {evidence.name}'s certificates expired {expired_for} ago"
+        return Diagnosis(
+            Cause.TLS, summary, tuple(reasons), confidence, advise_signer_rotation(evidence.view.api.value)
+        )
+    error = _describe_certificate_error(cause, first_rejected, evidence)
+    return Diagnosis(cause, f"{evidence.name}'s {kind} certificate {error}", tuple(reasons), confidence)
 
 
-def _flaw(cause: Cause, tried: Try, e: Evidence) -> str:
-    shown = tried.certificate
-    assert shown is not None
-    if cause is Cause.EXPIRED and shown.not_after is not None and e.view.now > shown.not_after:
-        return f"expired {age(e.view.now - shown.not_after)} ago"
-    if cause is Cause.EXPIRED:
+def _describe_certificate_error(cause: Cause, attempt: ConnectionAttempt, evidence: Evidence) -> str:
+    certificate = attempt.certificate
+    assert certificate is not None
+    if (
+        cause is Cause.CERTIFICATE_EXPIRED
+        and certificate.not_after is not None
+        and evidence.view.now > certificate.not_after
+    ):
+        return f"expired {format_duration(evidence.view.now - certificate.not_after)} ago"
+    if cause is Cause.CERTIFICATE_EXPIRED:
         return "or its CA has expired"
-    if cause is Cause.NOT_YET_VALID:
+    if cause is Cause.CERTIFICATE_NOT_YET_VALID:
         return "is not valid yet"
-    if cause is Cause.MISNAMED:
-        valid_names = listed(shown.names[:4]) or "other names"
-        return f"is for {valid_names}, not for {tried.target.rpartition(':')[0]}"
-    return f"is signed by an unknown authority: {shown.issuer or 'no name'}"
+    if cause is Cause.CERTIFICATE_NAME_MISMATCH:
+        valid_names = join_with_and(certificate.names[:4]) or "other names"
+        return f"is for {valid_names}, not for {attempt.target.rpartition(':')[0]}"
+    return f"is signed by an unknown authority: {certificate.issuer or 'no name'}"
 
 
-def _tls(e: Evidence) -> Diagnosis | None:
-    refused = [t for t in e.tries if t.problem is not None and t.problem.fault is Fault.TLS]
-    if not refused or e.row.current:
+def _diagnose_tls_failure(evidence: Evidence) -> Diagnosis | None:
+    failed_handshakes = [
+        attempt
+        for attempt in evidence.client_attempts
+        if attempt.problem is not None and attempt.problem.fault is Fault.TLS
+    ]
+    if not failed_handshakes or evidence.row.is_current:
         return None
-    told = refused[0].problem.message if refused[0].problem else ""
-    because = [f"from {hosts_of(refused)}: {told}"]
-    words = e.said("client-expired", "untrusted", "misnamed", "tls")
-    if words is not None:
-        because.append(f"its log: {words.line}")
-    return Diagnosis(Cause.TLS, f"TLS handshake with {e.name} fails", tuple(because))
+    error = failed_handshakes[0].problem.message if failed_handshakes[0].problem else ""
+    reasons = [f"from {format_source_hosts(failed_handshakes)}: {error}"]
+    log_entry = evidence.find_signature("client-expired", "untrusted", "misnamed", "tls")
+    if log_entry is not None:
+        reasons.append(f"its log: {log_entry.line}")
+    return Diagnosis(Cause.TLS, f"TLS handshake with {evidence.name} fails", tuple(reasons))
 
 
-def _leaderless(e: Evidence) -> Diagnosis | None:
-    if e.row.state not in (MemberState.NO_LEADER, MemberState.ISOLATED):
+def _diagnose_missing_leader(evidence: Evidence) -> Diagnosis | None:
+    if evidence.row.state not in (MemberState.NO_LEADER, MemberState.ISOLATED):
         return None
-    quorum = e.health.quorum
-    if e.health.level is Level.NO_QUORUM or not any(r.votes for r in e.health.members):
-        others = [r for r in e.health.members if r is not e.row and not r.member.learner and not r.votes]
-        states = listed([f"{r.member.label} {in_words(r.state)}" for r in others])
-        because: tuple[str, ...] = (
+    quorum = evidence.health.quorum
+    if evidence.health.level is HealthLevel.NO_QUORUM or not any(
+        row.is_voting for row in evidence.health.members
+    ):
+        non_voting = [
+            row
+            for row in evidence.health.members
+            if row is not evidence.row and not row.member.learner and not row.is_voting
+        ]
+        states = join_with_and(
+            [f"{row.member.label} {describe_member_state(row.state)}" for row in non_voting]
+        )
+        reasons: tuple[str, ...] = (
             f"{quorum.healthy} of {quorum.voters} members healthy, {quorum.needed} needed",
             states,
         )
-        what = f"etcd on {e.name} is up, but the cluster has no quorum"
-        return Diagnosis(Cause.NO_QUORUM, what, because, Sure.CERTAIN)
-    stuck = [t for t in e.peer_tries if t.problem is not None and t.problem.fault in NO_WAY]
-    state = in_words(e.row.state)
-    because = (f"the other members have a leader, but {e.name} {state}",)
-    if stuck:
-        because += (f"its peer port cannot be reached from {hosts_of(stuck)}",)
-    what = f"etcd on {e.name} is up, but cut off from the other members"
-    return Diagnosis(Cause.CUT_OFF, what, because)
+        summary = f"etcd on {evidence.name} is up, but the cluster has no quorum"
+        return Diagnosis(Cause.NO_QUORUM, summary, reasons, Confidence.CERTAIN)
+    failed_peer_attempts = [
+        attempt
+        for attempt in evidence.peer_attempts
+        if attempt.problem is not None and attempt.problem.fault in NETWORK_FAULTS
+    ]
+    state = describe_member_state(evidence.row.state)
+    reasons = (f"the other members have a leader, but {evidence.name} {state}",)
+    if failed_peer_attempts:
+        reasons += (f"its peer port cannot be reached from {format_source_hosts(failed_peer_attempts)}",)
+    summary = f"etcd on {evidence.name} is up, but cut off from the other members"
+    return Diagnosis(Cause.CUT_OFF, summary, reasons)
 
 
-def _alarm(e: Evidence) -> Diagnosis | None:
-    if e.row.state is not MemberState.ALARM or e.row.status is None:
+def _diagnose_alarm(evidence: Evidence) -> Diagnosis | None:
+    if evidence.row.state is not MemberState.ALARM or evidence.row.status is None:
         return None
-    alarms = e.row.status.own_alarms
-    because = (f"alarm {listed(alarms)}",)
+    alarms = evidence.row.status.own_alarms
+    reasons = (f"alarm {join_with_and(alarms)}",)
     if "CORRUPT" in alarms:
-        if e.row.status.corrupt_members:
-            what = f"{e.name} holds different data than the other members"
-            return Diagnosis(Cause.DIVERGED, what, because, Sure.CERTAIN)
-        what = "members hold different data; etcd cannot tell which one is wrong"
-        return Diagnosis(Cause.DIVERGED, what, because, Sure.UNSURE)
-    what = f"{e.name}'s database is at its quota: etcd is rejecting writes"
-    return Diagnosis(Cause.QUOTA, what, because, Sure.CERTAIN)
+        if evidence.row.status.corrupt_members:
+            summary = f"{evidence.name} holds different data than the other members"
+            return Diagnosis(Cause.DIVERGED, summary, reasons, Confidence.CERTAIN)
+        summary = "members hold different data; etcd cannot tell which one is wrong"
+        return Diagnosis(Cause.DIVERGED, summary, reasons, Confidence.UNSURE)
+    summary = f"{evidence.name}'s database is at its quota: etcd is rejecting writes"
+    return Diagnosis(Cause.QUOTA, summary, reasons, Confidence.CERTAIN)
 
 
-def _diagnose_kubelet(e: Evidence) -> Diagnosis | None:
+def _diagnose_kubelet(evidence: Evidence) -> Diagnosis | None:
     """Detect a stopped kubelet on a healthy member. Its containers keep running, and the node stays Ready for
     40 s.
     """
-    if not e.kubelet_trouble or not e.row.well:
+    if not evidence.kubelet_problem or not evidence.row.is_healthy:
         return None
-    what = f"{e.name}'s kubelet {e.kubelet_trouble}; etcd is still up"
+    summary = f"{evidence.name}'s kubelet {evidence.kubelet_problem}; etcd is still up"
     risk = "nothing will restart etcd if it exits"
-    if e.probe.own_problem is None:
-        return Diagnosis(Cause.KUBELET_STOPPED, what, (risk,), Sure.CERTAIN)
-    because = (e.probe.own_problem.message.rstrip("."), risk)
-    return Diagnosis(Cause.KUBELET_STOPPED, what, because, step=START_WITHOUT_API)
+    if evidence.probe.own_host_problem is None:
+        return Diagnosis(Cause.KUBELET_STOPPED, summary, (risk,), Confidence.CERTAIN)
+    reasons = (evidence.probe.own_host_problem.message.rstrip("."), risk)
+    return Diagnosis(Cause.KUBELET_STOPPED, summary, reasons, step=START_KUBELET_WITHOUT_API_STEP)
 
 
-def clock(e: Evidence) -> Diagnosis | None:
-    offset, error = e.clock
-    if offset is None or abs(offset) <= CLOCK_LIMIT:
+def diagnose_clock_skew(evidence: Evidence) -> Diagnosis | None:
+    offset, error = evidence.clock_reading
+    if offset is None or abs(offset) <= MAX_CLOCK_SKEW_SECONDS:
         return None
-    seen = [h.facts.value for h in e.view.hosts if h is not e.row.host and h.facts.value is not None]
-    others = [facts.clock_offset for facts in seen if facts.clock_offset is not None]
-    if others and sum(facts.shows_time(offset, error) for facts in seen) == len(others):
+    other_host_facts = [
+        host.facts.value
+        for host in evidence.view.hosts
+        if host is not evidence.row.host and host.facts.value is not None
+    ]
+    other_offsets = [facts.clock_offset for facts in other_host_facts if facts.clock_offset is not None]
+    if other_offsets and sum(facts.clock_agrees_with(offset, error) for facts in other_host_facts) == len(
+        other_offsets
+    ):
         return None  # if all hosts agree, the local clock is wrong
-    way = "ahead" if offset > 0 else "behind"
+    direction = "ahead" if offset > 0 else "behind"
     margin = f", give or take {error:.1f} s" if error else ""
-    because = [f"{offset:+z.1f} s compared with this machine{margin}"]
-    if others:
-        formatted_offsets = [f"{other:+z.1f} s" for other in others]
-        because.append(f"the other hosts: {listed(formatted_offsets)}")
-    sure = Sure.CERTAIN if others else Sure.LIKELY
-    what = f"the clock on {e.name} is {abs(offset):.0f} s {way}"
-    return Diagnosis(Cause.CLOCK, what, tuple(because), sure)
+    reasons = [f"{offset:+z.1f} s compared with this machine{margin}"]
+    if other_offsets:
+        formatted_offsets = [f"{other_offset:+z.1f} s" for other_offset in other_offsets]
+        reasons.append(f"the other hosts: {join_with_and(formatted_offsets)}")
+    confidence = Confidence.CERTAIN if other_offsets else Confidence.LIKELY
+    summary = f"the clock on {evidence.name} is {abs(offset):.0f} s {direction}"
+    return Diagnosis(Cause.CLOCK_SKEW, summary, tuple(reasons), confidence)
 
 
-def _behind(e: Evidence) -> Diagnosis | None:
-    learner = e.row.state is MemberState.LEARNER
-    if not e.row.current or (not learner and (e.row.lag is None or e.row.lag <= LAGGING)):
+def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
+    is_learner = evidence.row.state is MemberState.LEARNER
+    if not evidence.row.is_current or (
+        not is_learner and (evidence.row.lag is None or evidence.row.lag <= MAX_LAG_ENTRIES)
+    ):
         return None
-    lag = f"{e.row.lag} entries" if e.row.lag is not None else "an unknown number of entries"
-    role = "a learner " if learner else ""
-    what = f"{e.name} is {role}catching up with the leader"
-    return Diagnosis(Cause.CATCHING_UP, what, (f"{lag} behind the leader",), Sure.CERTAIN)
+    lag = f"{evidence.row.lag} entries" if evidence.row.lag is not None else "an unknown number of entries"
+    role = "a learner " if is_learner else ""
+    summary = f"{evidence.name} is {role}catching up with the leader"
+    return Diagnosis(Cause.CATCHING_UP, summary, (f"{lag} behind the leader",), Confidence.CERTAIN)
 
 
-def _well(e: Evidence) -> Diagnosis | None:
-    if not e.row.well or not e.row.current:
+def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
+    if not evidence.row.is_healthy or not evidence.row.is_current:
         return None
-    good = [t for t in e.tries if t.problem is None]
-    seen = (f"it responds to {hosts_of(good)}",) if good else ()
-    own = e.probe.own
+    successful = [attempt for attempt in evidence.client_attempts if attempt.problem is None]
+    response_reasons = (f"it responds to {format_source_hosts(successful)}",) if successful else ()
+    own_host = evidence.probe.own_host
     # A slow response has no clock reading, and an earlier reading is outdated.
-    timeless = own is not None and own.clock_offset is None
-    unseen = "; its clock could not be read" if timeless else ""
-    if e.probe.own_problem is not None:
-        unseen = "; its host cannot be read through the API" if e.by_api else "; its host is unreachable"
+    clock_unknown = own_host is not None and own_host.clock_offset is None
+    caveat = "; its clock could not be read" if clock_unknown else ""
+    if evidence.probe.own_host_problem is not None:
+        caveat = (
+            "; its host cannot be read through the API"
+            if evidence.is_accessed_via_api
+            else "; its host is unreachable"
+        )
     return Diagnosis(
-        Cause.NOTHING,
-        f"{e.name} is healthy{unseen}",
-        (*seen, "it has just completed a quorum read"),
-        Sure.CERTAIN if good and not timeless else Sure.LIKELY,
+        Cause.HEALTHY,
+        f"{evidence.name} is healthy{caveat}",
+        (*response_reasons, "it has just completed a quorum read"),
+        Confidence.CERTAIN if successful and not clock_unknown else Confidence.LIKELY,
     )
 
 
-def _sure(e: Evidence, one: int) -> Sure:
+def _rate_confidence(evidence: Evidence, host_threshold: int) -> Confidence:
     """Return CERTAIN if more than ``host_threshold`` hosts, or the member's own host, confirm the view."""
-    return Sure.CERTAIN if len({t.host for t in e.tries}) > one or e.own_asked else Sure.LIKELY
+    return (
+        Confidence.CERTAIN
+        if len({attempt.host for attempt in evidence.client_attempts}) > host_threshold
+        or evidence.host_was_inspected
+        else Confidence.LIKELY
+    )
 
 
 _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
-    _impostor,
-    _former,
-    _unneeded,
-    _namesakes_down,
-    _another_machine,
-    _unstarted,
-    silence.other_machine,
-    silence.machine,
-    silence.fatal_words,
-    silence.joining,
-    silence.manifest,
-    silence.full_disk,
-    silence.ended,
-    silence.diagnose_defragmentation,
+    _diagnose_other_etcd_at_address,
+    _diagnose_former_member,
+    _diagnose_surplus_member,
+    _diagnose_duplicate_names_down,
+    _diagnose_changed_hostname,
+    _diagnose_unstarted_member,
+    unreachable_rules.diagnose_changed_host_key,
+    unreachable_rules.diagnose_machine_down,
+    unreachable_rules.diagnose_fatal_log_message,
+    unreachable_rules.diagnose_waiting_to_join,
+    unreachable_rules.diagnose_missing_manifest,
+    unreachable_rules.diagnose_full_disk,
+    unreachable_rules.diagnose_exited_process,
+    unreachable_rules.diagnose_defragmentation,
     slow_rules.diagnose_stalls,
-    silence.frozen,
-    _certificate,
-    _tls,
-    _leaderless,
-    silence.starting,
-    silence.network,
-    diagnose_unread_host,
-    silence.silent,
-    silence.unasked,
-    _alarm,
+    unreachable_rules.diagnose_frozen_process,
+    _diagnose_invalid_certificate,
+    _diagnose_tls_failure,
+    _diagnose_missing_leader,
+    unreachable_rules.diagnose_starting_container,
+    unreachable_rules.diagnose_partial_reachability,
+    diagnose_uninspected_host,
+    unreachable_rules.diagnose_no_response,
+    unreachable_rules.diagnose_failed_probe,
+    _diagnose_alarm,
     _diagnose_kubelet,
-    clock,
+    diagnose_clock_skew,
     slow_rules.diagnose_slowness,
-    _behind,
-    early.soon,
+    _diagnose_catching_up,
+    early_warning_rules.diagnose_upcoming_failure,
     slow_rules.get_bottleneck,
-    _well,
+    _diagnose_healthy_member,
 )

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.model.hints import ReadKey, name_key, pick
+from etcdtui.guidance.hints import ReadKey, choose_wording, format_key_hint
 
 
-class Sure(StrEnum):
+class Confidence(StrEnum):
     """How certain a diagnosis is."""
 
     CERTAIN = "certain"  # independent sources agree
@@ -16,7 +16,7 @@ class Sure(StrEnum):
     UNSURE = "unsure"  # too few responses, or sources disagree
 
 
-class Advice(StrEnum):
+class RecommendedAction(StrEnum):
     """The action that is recommended for a member."""
 
     WAIT = "wait"
@@ -27,7 +27,7 @@ class Advice(StrEnum):
     LEAVE = "do not touch"
 
 
-class Case(StrEnum):
+class ReplacementScenario(StrEnum):
     """The chapter of the official documentation on replacing a member. NONE means that no replacement is
     needed.
     """
@@ -43,51 +43,51 @@ class Cause(StrEnum):
     change.
     """
 
-    NOTHING = "nothing"
+    HEALTHY = "nothing"
     UNKNOWN = "unknown"
-    ASKING = "still-asking"
-    GONE = "not-listed"
+    STILL_PROBING = "still-asking"
+    NOT_LISTED = "not-listed"
     UNSTARTED = "never-started"
     STARTING = "starting"
-    UNLISTED = "not-added-yet"
+    NOT_ADDED_YET = "not-added-yet"
     CATCHING_UP = "catching-up"
     NO_QUORUM = "no-quorum"
     CUT_OFF = "cut-off"
     NETWORK = "network"
-    IMPOSTOR = "address-reused"
-    FORMER = "former-member"
+    ADDRESS_REUSED = "address-reused"
+    FORMER_MEMBER = "former-member"
     OTHER_CLUSTER = "another-cluster"
     MACHINE_GONE = "machine-gone"
     NODE_DOWN = "node-down"
-    MANIFEST_AWAY = "manifest-taken-away"
-    PROCESS_ENDED = "process-ended"
+    MANIFEST_MISSING = "manifest-taken-away"
+    PROCESS_EXITED = "process-ended"
     KUBELET_STOPPED = "kubelet-stopped"
     CRASH_LOOP = "crash-loop"
     FROZEN = "frozen"
     DEFRAGMENTING = "being-defragmented"
     HUNG = "hangs"
-    WIPED = "data-wiped"
-    DAMAGED = "data-damaged"
-    FILESYSTEM = "file-system-error"
-    MEMORY = "out-of-memory"
+    DATA_WIPED = "data-wiped"
+    DATA_DAMAGED = "data-damaged"
+    FILESYSTEM_ERROR = "file-system-error"
+    OUT_OF_MEMORY = "out-of-memory"
     DIVERGED = "data-diverged"
     REMOVED = "removed"
     MISCONFIGURED = "misconfigured"
-    ADDRESS_AWAY = "address-gone"
+    ADDRESS_MISSING = "address-gone"
     PORT_TAKEN = "port-taken"
-    LOCKED = "database-locked"
-    FILES = "certificate-files"
-    FORBIDDEN = "not-allowed-to-write"
-    EXPIRED = "certificate-expired"
-    NOT_YET_VALID = "certificate-not-yet-valid"
-    UNTRUSTED = "certificate-of-a-foreign-authority"
-    MISNAMED = "certificate-for-another-name"
+    DATABASE_LOCKED = "database-locked"
+    CERTIFICATE_FILES = "certificate-files"
+    WRITE_DENIED = "not-allowed-to-write"
+    CERTIFICATE_EXPIRED = "certificate-expired"
+    CERTIFICATE_NOT_YET_VALID = "certificate-not-yet-valid"
+    CERTIFICATE_UNTRUSTED = "certificate-of-a-foreign-authority"
+    CERTIFICATE_NAME_MISMATCH = "certificate-for-another-name"
     TLS = "tls-refused"
-    EXPIRES = "certificate-expires-soon"
-    CLOCK = "clock-off"
-    CLOCK_ALONE = "clock-without-a-time-server"
+    CERTIFICATE_EXPIRING = "certificate-expires-soon"
+    CLOCK_SKEW = "clock-off"
+    NO_TIME_SERVER = "clock-without-a-time-server"
     DISK_FULL = "disk-full"
-    DISK_FILLS = "disk-almost-full"
+    DISK_ALMOST_FULL = "disk-almost-full"
     SLOW_DISK = "slow-disk"
     SHORT_OF_CPU = "short-of-cpu"
     SHORT_OF_MEMORY = "short-of-memory"
@@ -95,19 +95,19 @@ class Cause(StrEnum):
     LARGE_READS = "expensive-requests"
     WRITE_LOAD = "write-load"
     COMPACTING = "compacting"
-    WAITS = "waits-for-member"
+    WAITING_FOR_MEMBER = "waits-for-member"
     SLOW = "slow"
-    BUSY = "host-overloaded"
+    HOST_OVERLOADED = "host-overloaded"
     QUOTA = "quota-reached"
-    UNASKED = "cannot-be-asked"
+    CANNOT_PROBE = "cannot-be-asked"
 
     @property
-    def words(self) -> str:
+    def label(self) -> str:
         return self.replace("-", " ")
 
 
 @dataclass(frozen=True, slots=True)
-class Treatment:
+class Remedy:
     """The default remedy for a cause.
 
     ``step`` is the next safe step and starts with a verb; see ``format_default_step``. ``command`` is ready
@@ -115,186 +115,229 @@ class Treatment:
     ``runs_anywhere`` is set. {id}, {container}, {disk} and {secret} are replaced with the member's values.
     """
 
-    advice: Advice
+    advice: RecommendedAction
     step: str
     command: str = ""
-    case: Case = Case.NONE
-    anywhere: bool = False
+    case: ReplacementScenario = ReplacementScenario.NONE
+    runs_anywhere: bool = False
 
 
-_MACHINE, _CRASH = Case.MACHINE, Case.CRASH_LOOP
+_MACHINE_DOWN, _CRASH_LOOP = ReplacementScenario.MACHINE, ReplacementScenario.CRASH_LOOP
 # Once the secret is deleted, the etcd operator issues a new certificate, but only while all members are
 # healthy. A certificate that is already invalid therefore takes more than this command.
-_NEW_SECRET = "oc delete secret -n openshift-etcd {secret}"
-_NEW_ONE = "Have a new one issued. Do not replace the member"
-_AUDIT = "Identify the account from the audit log: {audit}"
-DIAGNOSE_AGAIN = "Diagnose it again while it is slow. Do not remove the member"
-START_KUBELET = "sudo systemctl start kubelet"
-START_WITHOUT_API = "Start the kubelet over SSH or from the console"
+_DELETE_SECRET_COMMAND = "oc delete secret -n openshift-etcd {secret}"
+_REISSUE_CERTIFICATE_STEP = "Have a new one issued. Do not replace the member"
+_CHECK_AUDIT_LOG_STEP = "Identify the account from the audit log: {audit}"
+DIAGNOSE_AGAIN_STEP = "Diagnose it again while it is slow. Do not remove the member"
+START_KUBELET_COMMAND = "sudo systemctl start kubelet"
+START_KUBELET_WITHOUT_API_STEP = "Start the kubelet over SSH or from the console"
 
-TREATMENTS: dict[Cause, Treatment] = {
-    Cause.NOTHING: Treatment(Advice.LEAVE, "No action needed"),
-    Cause.UNKNOWN: Treatment(
-        Advice.LEAVE, "Read its log ({logs}), then diagnose again{again}. Do not remove it"
+REMEDIES: dict[Cause, Remedy] = {
+    Cause.HEALTHY: Remedy(RecommendedAction.LEAVE, "No action needed"),
+    Cause.UNKNOWN: Remedy(
+        RecommendedAction.LEAVE, "Read its log ({logs}), then diagnose again{again}. Do not remove it"
     ),
-    Cause.ASKING: Treatment(Advice.WAIT, "Wait: a busy host responds slowly"),
-    Cause.UNASKED: Treatment(Advice.LEAVE, "First restore access to a host, over SSH or the API"),
-    Cause.GONE: Treatment(Advice.LEAVE, "Compare the member list with what you expect"),
-    Cause.UNSTARTED: Treatment(Advice.WAIT, "Wait for it to start. It already counts toward quorum"),
-    Cause.STARTING: Treatment(Advice.WAIT, "Wait up to 3 minutes. Do not restart it"),
-    Cause.UNLISTED: Treatment(
-        Advice.WAIT,
+    Cause.STILL_PROBING: Remedy(RecommendedAction.WAIT, "Wait: a busy host responds slowly"),
+    Cause.CANNOT_PROBE: Remedy(
+        RecommendedAction.LEAVE, "First restore access to a host, over SSH or the API"
+    ),
+    Cause.NOT_LISTED: Remedy(RecommendedAction.LEAVE, "Compare the member list with what you expect"),
+    Cause.UNSTARTED: Remedy(RecommendedAction.WAIT, "Wait for it to start. It already counts toward quorum"),
+    Cause.STARTING: Remedy(RecommendedAction.WAIT, "Wait up to 3 minutes. Do not restart it"),
+    Cause.NOT_ADDED_YET: Remedy(
+        RecommendedAction.WAIT,
         "Wait 5 minutes for the etcd operator to add it, then read the operator's log",
         "oc logs -n openshift-etcd-operator deploy/etcd-operator",
-        anywhere=True,
+        runs_anywhere=True,
     ),
-    Cause.CATCHING_UP: Treatment(Advice.WAIT, "Wait for it to catch up. Do not change other members"),
-    Cause.NO_QUORUM: Treatment(Advice.LEAVE, "Start the other members first"),
-    Cause.CUT_OFF: Treatment(Advice.REPAIR, "Open port 2380 between the control plane hosts, both ways"),
-    Cause.NETWORK: Treatment(Advice.REPAIR, "Repair its network path (firewall, route, interface)"),
-    Cause.IMPOSTOR: Treatment(
-        Advice.REPLACE, "Find out whose machine it is, then replace the member", case=_MACHINE
+    Cause.CATCHING_UP: Remedy(RecommendedAction.WAIT, "Wait for it to catch up. Do not change other members"),
+    Cause.NO_QUORUM: Remedy(RecommendedAction.LEAVE, "Start the other members first"),
+    Cause.CUT_OFF: Remedy(
+        RecommendedAction.REPAIR, "Open port 2380 between the control plane hosts, both ways"
     ),
-    Cause.FORMER: Treatment(
-        Advice.REMOVE, "Remove it from the member list", "etcdctl member remove {id}", anywhere=True
+    Cause.NETWORK: Remedy(RecommendedAction.REPAIR, "Repair its network path (firewall, route, interface)"),
+    Cause.ADDRESS_REUSED: Remedy(
+        RecommendedAction.REPLACE, "Find out whose machine it is, then replace the member", case=_MACHINE_DOWN
     ),
-    Cause.OTHER_CLUSTER: Treatment(
-        Advice.REPLACE, "Stop it before clients write to it, then replace the member", case=_CRASH
+    Cause.FORMER_MEMBER: Remedy(
+        RecommendedAction.REMOVE,
+        "Remove it from the member list",
+        "etcdctl member remove {id}",
+        runs_anywhere=True,
     ),
-    Cause.MACHINE_GONE: Treatment(Advice.REPLACE, "Replace the member", case=_MACHINE),
-    Cause.NODE_DOWN: Treatment(
-        Advice.REPLACE, "Start the machine. If that fails, replace the member", case=_MACHINE
+    Cause.OTHER_CLUSTER: Remedy(
+        RecommendedAction.REPLACE,
+        "Stop it before clients write to it, then replace the member",
+        case=_CRASH_LOOP,
     ),
-    Cause.MANIFEST_AWAY: Treatment(Advice.REPAIR, "Find out who moved etcd-pod.yaml, then move it back"),
-    Cause.PROCESS_ENDED: Treatment(
-        Advice.RESTART, "Restart the kubelet, which starts etcd", "sudo systemctl restart kubelet"
+    Cause.MACHINE_GONE: Remedy(RecommendedAction.REPLACE, "Replace the member", case=_MACHINE_DOWN),
+    Cause.NODE_DOWN: Remedy(
+        RecommendedAction.REPLACE, "Start the machine. If that fails, replace the member", case=_MACHINE_DOWN
     ),
-    Cause.KUBELET_STOPPED: Treatment(Advice.REPAIR, "Start the kubelet", START_KUBELET),
-    Cause.CRASH_LOOP: Treatment(
-        Advice.REPLACE, "Read its log ({logs}). If that suggests no fix, replace the member", case=_CRASH
+    Cause.MANIFEST_MISSING: Remedy(
+        RecommendedAction.REPAIR, "Find out who moved etcd-pod.yaml, then move it back"
     ),
-    Cause.FROZEN: Treatment(
-        Advice.RESTART, "Stop its container so the kubelet restarts it", "sudo crictl stop {container}"
+    Cause.PROCESS_EXITED: Remedy(
+        RecommendedAction.RESTART, "Restart the kubelet, which starts etcd", "sudo systemctl restart kubelet"
     ),
-    Cause.DEFRAGMENTING: Treatment(Advice.WAIT, "Wait until it has finished. Do not restart it"),
-    Cause.HUNG: Treatment(
-        Advice.RESTART, "Stop its container so the kubelet restarts it", "sudo crictl stop {container}"
+    Cause.KUBELET_STOPPED: Remedy(RecommendedAction.REPAIR, "Start the kubelet", START_KUBELET_COMMAND),
+    Cause.CRASH_LOOP: Remedy(
+        RecommendedAction.REPLACE,
+        "Read its log ({logs}). If that suggests no fix, replace the member",
+        case=_CRASH_LOOP,
     ),
-    Cause.WIPED: Treatment(
-        Advice.REPLACE, "Replace the member: it cannot rejoin with its old ID", case=_CRASH
+    Cause.FROZEN: Remedy(
+        RecommendedAction.RESTART,
+        "Stop its container so the kubelet restarts it",
+        "sudo crictl stop {container}",
     ),
-    Cause.DAMAGED: Treatment(Advice.REPLACE, "Replace the member", case=_CRASH),
-    Cause.FILESYSTEM: Treatment(
-        Advice.REPAIR, "Repair the disk first: a new member would fail on it too", "sudo journalctl -k -p err"
+    Cause.DEFRAGMENTING: Remedy(RecommendedAction.WAIT, "Wait until it has finished. Do not restart it"),
+    Cause.HUNG: Remedy(
+        RecommendedAction.RESTART,
+        "Stop its container so the kubelet restarts it",
+        "sudo crictl stop {container}",
     ),
-    Cause.MEMORY: Treatment(
-        Advice.REPAIR, "Free up memory. Do not replace the member", "ps -eo rss,comm --sort=-rss | head"
+    Cause.DATA_WIPED: Remedy(
+        RecommendedAction.REPLACE, "Replace the member: it cannot rejoin with its old ID", case=_CRASH_LOOP
     ),
-    Cause.DIVERGED: Treatment(
-        Advice.REPLACE, "Compare all members ({hashes}), then replace the one that differs", case=_CRASH
+    Cause.DATA_DAMAGED: Remedy(RecommendedAction.REPLACE, "Replace the member", case=_CRASH_LOOP),
+    Cause.FILESYSTEM_ERROR: Remedy(
+        RecommendedAction.REPAIR,
+        "Repair the disk first: a new member would fail on it too",
+        "sudo journalctl -k -p err",
     ),
-    Cause.REMOVED: Treatment(Advice.REPLACE, "Replace the member: it has to be added again", case=_CRASH),
-    Cause.MISCONFIGURED: Treatment(
-        Advice.REPAIR, "Put the member list into ETCD_INITIAL_CLUSTER", case=_CRASH
+    Cause.OUT_OF_MEMORY: Remedy(
+        RecommendedAction.REPAIR,
+        "Free up memory. Do not replace the member",
+        "ps -eo rss,comm --sort=-rss | head",
     ),
-    Cause.ADDRESS_AWAY: Treatment(Advice.REPAIR, "Restore the host's IP address", "ip address"),
-    Cause.PORT_TAKEN: Treatment(
-        Advice.REPAIR,
+    Cause.DIVERGED: Remedy(
+        RecommendedAction.REPLACE,
+        "Compare all members ({hashes}), then replace the one that differs",
+        case=_CRASH_LOOP,
+    ),
+    Cause.REMOVED: Remedy(
+        RecommendedAction.REPLACE, "Replace the member: it has to be added again", case=_CRASH_LOOP
+    ),
+    Cause.MISCONFIGURED: Remedy(
+        RecommendedAction.REPAIR, "Put the member list into ETCD_INITIAL_CLUSTER", case=_CRASH_LOOP
+    ),
+    Cause.ADDRESS_MISSING: Remedy(RecommendedAction.REPAIR, "Restore the host's IP address", "ip address"),
+    Cause.PORT_TAKEN: Remedy(
+        RecommendedAction.REPAIR,
         "Stop the process that is using its ports",
         "sudo ss -tanp '( sport = :2379 or sport = :2380 or sport = :9978 )'",
     ),
-    Cause.LOCKED: Treatment(
-        Advice.REPAIR,
+    Cause.DATABASE_LOCKED: Remedy(
+        RecommendedAction.REPAIR,
         "Stop the other process that has its database open",
         "sudo lslocks -o PID,COMMAND,PATH | grep {disk}",
     ),
-    Cause.FILES: Treatment(Advice.REPAIR, "Restore the certificate and key to the manifest's paths"),
-    Cause.FORBIDDEN: Treatment(
-        Advice.REPAIR, "Check its data directory's owner, mode and mount", "sudo ls -ldZ {disk}"
+    Cause.CERTIFICATE_FILES: Remedy(
+        RecommendedAction.REPAIR, "Restore the certificate and key to the manifest's paths"
     ),
-    Cause.EXPIRED: Treatment(Advice.REPAIR, "Renew it. Do not replace the member"),
-    Cause.NOT_YET_VALID: Treatment(Advice.REPAIR, "Compare the hosts' clocks", "chronyc tracking"),
-    Cause.UNTRUSTED: Treatment(Advice.REPAIR, _NEW_ONE),
-    Cause.MISNAMED: Treatment(Advice.REPAIR, _NEW_ONE),
-    Cause.TLS: Treatment(Advice.REPAIR, "Compare the issuers, dates and names of the certificates below"),
-    Cause.EXPIRES: Treatment(Advice.REPAIR, _NEW_ONE, _NEW_SECRET, anywhere=True),
-    Cause.CLOCK: Treatment(Advice.REPAIR, "Set its clock", "sudo chronyc makestep"),
-    Cause.CLOCK_ALONE: Treatment(
-        Advice.REPAIR, "Restart chrony, then check its time servers", "sudo systemctl restart chronyd"
+    Cause.WRITE_DENIED: Remedy(
+        RecommendedAction.REPAIR, "Check its data directory's owner, mode and mount", "sudo ls -ldZ {disk}"
     ),
-    Cause.DISK_FULL: Treatment(
-        Advice.REPAIR,
+    Cause.CERTIFICATE_EXPIRED: Remedy(RecommendedAction.REPAIR, "Renew it. Do not replace the member"),
+    Cause.CERTIFICATE_NOT_YET_VALID: Remedy(
+        RecommendedAction.REPAIR, "Compare the hosts' clocks", "chronyc tracking"
+    ),
+    Cause.CERTIFICATE_UNTRUSTED: Remedy(RecommendedAction.REPAIR, _REISSUE_CERTIFICATE_STEP),
+    Cause.CERTIFICATE_NAME_MISMATCH: Remedy(RecommendedAction.REPAIR, _REISSUE_CERTIFICATE_STEP),
+    Cause.TLS: Remedy(
+        RecommendedAction.REPAIR, "Compare the issuers, dates and names of the certificates below"
+    ),
+    Cause.CERTIFICATE_EXPIRING: Remedy(
+        RecommendedAction.REPAIR, _REISSUE_CERTIFICATE_STEP, _DELETE_SECRET_COMMAND, runs_anywhere=True
+    ),
+    Cause.CLOCK_SKEW: Remedy(RecommendedAction.REPAIR, "Set its clock", "sudo chronyc makestep"),
+    Cause.NO_TIME_SERVER: Remedy(
+        RecommendedAction.REPAIR,
+        "Restart chrony, then check its time servers",
+        "sudo systemctl restart chronyd",
+    ),
+    Cause.DISK_FULL: Remedy(
+        RecommendedAction.REPAIR,
         "Free up disk space now. Do not delete etcd's own files",
         "sudo du -xhd2 {disk} | sort -h | tail",
     ),
-    Cause.DISK_FILLS: Treatment(
-        Advice.REPAIR,
+    Cause.DISK_ALMOST_FULL: Remedy(
+        RecommendedAction.REPAIR,
         "Free up disk space. Do not delete etcd's own files",
         "sudo du -xhd2 {disk} | sort -h | tail",
     ),
-    Cause.SLOW_DISK: Treatment(Advice.REPAIR, "Check its storage. Do not back up from this member"),
-    Cause.SHORT_OF_CPU: Treatment(Advice.REPAIR, "Give its host more CPU. Do not remove the member"),
-    Cause.SHORT_OF_MEMORY: Treatment(Advice.REPAIR, "Give its host more memory. Do not remove the member"),
-    Cause.SLOW_NETWORK: Treatment(Advice.REPAIR, "Check the network between the hosts"),
-    Cause.LARGE_READS: Treatment(Advice.REPAIR, _AUDIT),
-    Cause.WRITE_LOAD: Treatment(Advice.REPAIR, _AUDIT),
-    Cause.COMPACTING: Treatment(Advice.WAIT, "Wait for it to finish. To see what changes most: {space}"),
-    Cause.WAITS: Treatment(Advice.LEAVE, "Diagnose the slow member first"),
-    Cause.SLOW: Treatment(Advice.REPAIR, "Check if its machine is paused or migrating. Do not remove it"),
-    Cause.BUSY: Treatment(Advice.WAIT, "Wait, then diagnose again{again}. Do not restart etcd"),
-    Cause.QUOTA: Treatment(Advice.REPAIR, "Compact, defragment, then disarm the alarm"),
+    Cause.SLOW_DISK: Remedy(RecommendedAction.REPAIR, "Check its storage. Do not back up from this member"),
+    Cause.SHORT_OF_CPU: Remedy(RecommendedAction.REPAIR, "Give its host more CPU. Do not remove the member"),
+    Cause.SHORT_OF_MEMORY: Remedy(
+        RecommendedAction.REPAIR, "Give its host more memory. Do not remove the member"
+    ),
+    Cause.SLOW_NETWORK: Remedy(RecommendedAction.REPAIR, "Check the network between the hosts"),
+    Cause.LARGE_READS: Remedy(RecommendedAction.REPAIR, _CHECK_AUDIT_LOG_STEP),
+    Cause.WRITE_LOAD: Remedy(RecommendedAction.REPAIR, _CHECK_AUDIT_LOG_STEP),
+    Cause.COMPACTING: Remedy(
+        RecommendedAction.WAIT, "Wait for it to finish. To see what changes most: {space}"
+    ),
+    Cause.WAITING_FOR_MEMBER: Remedy(RecommendedAction.LEAVE, "Diagnose the slow member first"),
+    Cause.SLOW: Remedy(
+        RecommendedAction.REPAIR, "Check if its machine is paused or migrating. Do not remove it"
+    ),
+    Cause.HOST_OVERLOADED: Remedy(
+        RecommendedAction.WAIT, "Wait, then diagnose again{again}. Do not restart etcd"
+    ),
+    Cause.QUOTA: Remedy(RecommendedAction.REPAIR, "Compact, defragment, then disarm the alarm"),
 }
 
 
-def word_step(cause: Cause) -> str:
+def format_default_step(cause: Cause) -> str:
     """Return the cause's default step, with the keys or commands filled in."""
-    return TREATMENTS[cause].step.format(
+    return REMEDIES[cause].step.format(
         logs=ReadKey.LOGS,
         hashes=ReadKey.HASHES,
         space=ReadKey.SPACE,
-        again=pick(" (r)", ""),
-        audit=name_key("a in its diagnosis", "diagnose --audit"),
+        again=choose_wording(" (r)", ""),
+        audit=format_key_hint("a in its diagnosis", "diagnose --audit"),
     )
 
 
-REPAIRED_HERE = frozenset(
+REPAIRABLE_CAUSES = frozenset(
     {
-        Cause.PROCESS_ENDED,
+        Cause.PROCESS_EXITED,
         Cause.KUBELET_STOPPED,
         Cause.FROZEN,
         Cause.HUNG,
-        Cause.MANIFEST_AWAY,
-        Cause.EXPIRED,
-        Cause.UNTRUSTED,
-        Cause.MISNAMED,
-        Cause.EXPIRES,
-        Cause.CLOCK,
-        Cause.CLOCK_ALONE,
+        Cause.MANIFEST_MISSING,
+        Cause.CERTIFICATE_EXPIRED,
+        Cause.CERTIFICATE_UNTRUSTED,
+        Cause.CERTIFICATE_NAME_MISMATCH,
+        Cause.CERTIFICATE_EXPIRING,
+        Cause.CLOCK_SKEW,
+        Cause.NO_TIME_SERVER,
         Cause.DISK_FULL,
-        Cause.DISK_FILLS,
+        Cause.DISK_ALMOST_FULL,
         Cause.QUOTA,
     }
 )
 """The causes for which etcdtui can plan a repair."""
 
-BY_CLIENTS = frozenset({Cause.LARGE_READS, Cause.WRITE_LOAD})
+CLIENT_LOAD_CAUSES = frozenset({Cause.LARGE_READS, Cause.WRITE_LOAD})
 
 SLOW_CAUSES = frozenset(
     {Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY, Cause.SLOW_NETWORK, Cause.SLOW}
 )
 """Causes with which a member works, but slowly. A slow leader delays every write, so another should lead."""
 
-DIES_OF_DATA = frozenset({Cause.DAMAGED, Cause.WIPED, Cause.DIVERGED})
+FATAL_DATA_CAUSES = frozenset({Cause.DATA_DAMAGED, Cause.DATA_WIPED, Cause.DIVERGED})
 """Causes with which a member exits at every start, even if its database is readable."""
 
-NEED_SSH = frozenset(
+CAUSES_NEEDING_SSH = frozenset(
     {
-        Cause.PROCESS_ENDED,
+        Cause.PROCESS_EXITED,
         Cause.KUBELET_STOPPED,
-        Cause.CLOCK,
-        Cause.CLOCK_ALONE,
+        Cause.CLOCK_SKEW,
+        Cause.NO_TIME_SERVER,
         Cause.DISK_FULL,
-        Cause.DISK_FILLS,
+        Cause.DISK_ALMOST_FULL,
     }
 )
 """Causes whose repair needs SSH.
@@ -332,17 +375,17 @@ class Diagnosis:
     """
 
     cause: Cause
-    what: str
-    because: tuple[str, ...] = ()
-    sure: Sure = Sure.LIKELY
+    summary: str
+    reasons: tuple[str, ...] = ()
+    confidence: Confidence = Confidence.LIKELY
     step: str = ""
     command: str | None = None  # empty for no command
-    advice: Advice | None = None
-    by_silence: bool = False
+    advice: RecommendedAction | None = None
+    based_on_timeout: bool = False
     culprits: tuple[Culprit, ...] = ()
-    rivals: tuple[Cause, ...] = ()  # causes that the evidence does not rule out
+    alternative_causes: tuple[Cause, ...] = ()  # causes that the evidence does not rule out
 
 
-def capitalize(what: str, name: str) -> str:
+def capitalize_summary(summary: str, member_name: str) -> str:
     """Capitalize ``summary`` to start a sentence, unless it starts with "etcd" or the member's name."""
-    return what if what.startswith((name, "etcd ")) else f"{what[:1].upper()}{what[1:]}"
+    return summary if summary.startswith((member_name, "etcd ")) else f"{summary[:1].upper()}{summary[1:]}"

@@ -6,20 +6,24 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from etcdtui.model.cluster.measurements.profile import Audit, MemberProfile, Profile, Resource
-from etcdtui.model.cluster.measurements.slowness import LARGE_WRITES, LOOP, reads_much
+from etcdtui.model.cluster.measurements.profile import AuditSample, MemberProfile, Profile, ResourceScope
+from etcdtui.model.cluster.measurements.slowness import (
+    HEAVY_WRITE_BYTES_PER_SECOND,
+    LOOP_WRITES_PER_SECOND,
+    has_heavy_reads,
+)
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, Culprit, CulpritKind, Diagnosis, Sure
-from etcdtui.text import age, counted, grouped, size
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
+from etcdtui.text import format_count, format_duration, format_number, format_size
 
-FLOOD = 100.0  # of one kind in one namespace
-FRESH_AUDIT = 600.0
-_PLATFORM = re.compile(r"system:(?!serviceaccount:)|system:serviceaccount:(openshift|kube)-")
-_WRITES = ("create", "update", "patch", "apply", "delete")
+FLOOD_WRITES_PER_SECOND = 100.0  # of one kind in one namespace
+AUDIT_MAX_AGE_SECONDS = 600.0
+_PLATFORM_ACCOUNT_PATTERN = re.compile(r"system:(?!serviceaccount:)|system:serviceaccount:(openshift|kube)-")
+_WRITE_VERBS = ("create", "update", "patch", "apply", "delete")
 
 
-def blame_clients(
+def diagnose_client_load(
     view: ClusterView, profile: Profile, rows: Mapping[int, MemberHealth]
 ) -> Iterator[tuple[int, Diagnosis]]:
     """Yield (member ID, diagnosis) for the members that clients overload.
@@ -27,92 +31,127 @@ def blame_clients(
     Heavy reads are reported for every member that serves them, and heavy writes for the member that receives
     the most.
     """
-    audit = view.audit if view.audit is not None and view.now - view.audit.at <= FRESH_AUDIT else None
-    known = [one for one in profile.members if one.member_id in rows]
-    writer = max(known, key=lambda one: one.metrics.traffic.received if one.metrics else 0.0, default=None)
-    writes = _blame_writes(writer, profile, audit) if writer else None
-    for seen in known:
-        write_load = writes if seen is writer else None
-        name = rows[seen.member_id].member.label
-        found = _blame_reads(seen, name, profile, audit, write_load) or write_load
-        if found:
-            yield seen.member_id, found
+    audit = (
+        view.audit if view.audit is not None and view.now - view.audit.at <= AUDIT_MAX_AGE_SECONDS else None
+    )
+    listed_members = [candidate for candidate in profile.members if candidate.member_id in rows]
+    top_writer = max(
+        listed_members,
+        key=lambda candidate: candidate.metrics.traffic.received if candidate.metrics else 0.0,
+        default=None,
+    )
+    write_diagnosis = _diagnose_heavy_writes(top_writer, profile, audit) if top_writer else None
+    for member in listed_members:
+        write_load = write_diagnosis if member is top_writer else None
+        name = rows[member.member_id].member.label
+        diagnosis = _diagnose_heavy_reads(member, name, profile, audit, write_load) or write_load
+        if diagnosis:
+            yield member.member_id, diagnosis
 
 
-def _blame_reads(
-    seen: MemberProfile, name: str, profile: Profile, audit: Audit | None, writes: Diagnosis | None
+def _diagnose_heavy_reads(
+    member: MemberProfile,
+    name: str,
+    profile: Profile,
+    audit: AuditSample | None,
+    write_diagnosis: Diagnosis | None,
 ) -> Diagnosis | None:
-    if seen.metrics is None or not reads_much(seen.metrics):
+    if member.metrics is None or not has_heavy_reads(member.metrics):
         return None
     # Every API server watches every write, and receives the previous value too.
-    written = sum(one.metrics.traffic.received for one in profile.members if one.metrics)
-    if seen.metrics.traffic.sent < 2 * len(profile.members) * written:
+    written = sum(candidate.metrics.traffic.received for candidate in profile.members if candidate.metrics)
+    if member.metrics.traffic.sent < 2 * len(profile.members) * written:
         return None
-    rate = f"{size(seen.metrics.traffic.sent)}/s"
-    also_writes = (f"also: {writes.what}",) if writes else ()
-    because = (f"it sends {rate} to its clients", *also_writes)
-    top = next((one for one in seen.ranges if one.size >= 1 << 20), None)
-    if top is None:
-        found = Diagnosis(Cause.LARGE_READS, f"clients are reading {rate} from {name}", because)
-        return _name_account(found, audit, ("list",), None)
-    logged = (
-        f"its log: {counted(top.count, 'slow read')} of {top.resource}, up to {grouped(top.objects)} objects"
+    rate = f"{format_size(member.metrics.traffic.sent)}/s"
+    also_writes = (f"also: {write_diagnosis.summary}",) if write_diagnosis else ()
+    reasons = (f"it sends {rate} to its clients", *also_writes)
+    large_range = next((candidate for candidate in member.slow_ranges if candidate.size >= 1 << 20), None)
+    if large_range is None:
+        diagnosis = Diagnosis(Cause.LARGE_READS, f"clients are reading {rate} from {name}", reasons)
+        return _attribute_to_account(diagnosis, audit, ("list",), None)
+    log_reason = (
+        f"its log: {format_count(large_range.count, 'slow read')} of {large_range.resource}, "
+        f"up to {format_number(large_range.objects)} objects"
     )
     # An API server lists everything once when it starts, so a single large read means little.
-    again, sure = ("keeps listing", Sure.CERTAIN) if top.count >= 3 else ("is listing", Sure.UNSURE)
-    what = f"a client {again} {top.resource} on {name}, {size(top.size)} at a time"
-    found = Diagnosis(Cause.LARGE_READS, what, (because[0], logged, *because[1:]), sure)
-    return _name_account(found, audit, ("list",), top.resource)
+    verb, confidence = (
+        ("keeps listing", Confidence.CERTAIN) if large_range.count >= 3 else ("is listing", Confidence.UNSURE)
+    )
+    summary = f"a client {verb} {large_range.resource} on {name}, {format_size(large_range.size)} at a time"
+    diagnosis = Diagnosis(Cause.LARGE_READS, summary, (reasons[0], log_reason, *reasons[1:]), confidence)
+    return _attribute_to_account(diagnosis, audit, ("list",), large_range.resource)
 
 
-def _blame_writes(seen: MemberProfile, profile: Profile, audit: Audit | None) -> Diagnosis | None:
+def _diagnose_heavy_writes(
+    member: MemberProfile, profile: Profile, audit: AuditSample | None
+) -> Diagnosis | None:
     sample = profile.writes
-    if sample is None or seen.metrics is None or sample.count < LOOP:
+    if sample is None or member.metrics is None or sample.count < LOOP_WRITES_PER_SECOND:
         return None
     # writes per second that each sampled write stands for
-    each = seen.metrics.traffic.writes / sample.count
-    writes, rate = sample.resource_writes * each, sample.resource_bytes * each
-    loops = sample.key_writes >= LOOP and sample.key_writes * each >= LOOP / 2 and writes >= LOOP
-    floods = writes >= FLOOD and sample.resource.kind != "leases"  # each node renews its own
-    if not (loops or floods or rate >= LARGE_WRITES):
+    scale = member.metrics.traffic.writes / sample.count
+    writes_per_second, bytes_per_second = sample.resource_writes * scale, sample.resource_bytes * scale
+    is_loop = (
+        sample.key_writes >= LOOP_WRITES_PER_SECOND
+        and sample.key_writes * scale >= LOOP_WRITES_PER_SECOND / 2
+        and writes_per_second >= LOOP_WRITES_PER_SECOND
+    )
+    is_flood = (
+        writes_per_second >= FLOOD_WRITES_PER_SECOND and sample.resource.kind != "leases"
+    )  # each node renews its own
+    if not (is_loop or is_flood or bytes_per_second >= HEAVY_WRITE_BYTES_PER_SECOND):
         return None
-    what = f"a client writes {sample.resource} {writes:.0f} times a second, {size(rate)}/s"
-    because: tuple[str, ...] = (f"{sample.resource_writes} of {sample.count} consecutive writes",)
-    if loops:
-        because += (f"{sample.key} is rewritten {sample.key_writes * each:.0f} times a second",)
-    found = Diagnosis(Cause.WRITE_LOAD, what, because, Sure.CERTAIN if loops else Sure.LIKELY)
-    return _name_account(found, audit, _WRITES, sample.resource)
+    summary = (
+        f"a client writes {sample.resource} {writes_per_second:.0f} times a second, "
+        f"{format_size(bytes_per_second)}/s"
+    )
+    reasons: tuple[str, ...] = (f"{sample.resource_writes} of {sample.count} consecutive writes",)
+    if is_loop:
+        reasons += (f"{sample.key} is rewritten {sample.key_writes * scale:.0f} times a second",)
+    diagnosis = Diagnosis(
+        Cause.WRITE_LOAD, summary, reasons, Confidence.CERTAIN if is_loop else Confidence.LIKELY
+    )
+    return _attribute_to_account(diagnosis, audit, _WRITE_VERBS, sample.resource)
 
 
-def _name_account(
-    found: Diagnosis, audit: Audit | None, verbs: tuple[str, ...], resource: Resource | None
+def _attribute_to_account(
+    diagnosis: Diagnosis, audit: AuditSample | None, verbs: tuple[str, ...], resource: ResourceScope | None
 ) -> Diagnosis:
     """Add the responsible account from the audit logs to the diagnosis.
 
     An account is named only if its requests took at least half of the time spent on all matching requests.
     """
     if resource is not None:
-        found = replace(found, culprits=(Culprit(CulpritKind.RESOURCE, str(resource)),))
+        diagnosis = replace(diagnosis, culprits=(Culprit(CulpritKind.RESOURCE, str(resource)),))
     if audit is None:
-        return found
-    like = [
-        one for one in audit.requests if one.verb in verbs and (not resource or resource.covers(one.resource))
+        return diagnosis
+    matching = [
+        requests
+        for requests in audit.requests
+        if requests.verb in verbs and (not resource or resource.covers(requests.resource))
     ]
-    if not like or like[0].count < 3 or like[0].seconds < sum(one.seconds for one in like) / 2:
-        if audit.unread and not like:
-            why = audit.unread[0].rstrip(".")
+    if (
+        not matching
+        or matching[0].count < 3
+        or matching[0].seconds < sum(requests.seconds for requests in matching) / 2
+    ):
+        if audit.read_errors and not matching:
+            reason = audit.read_errors[0].rstrip(".")
         else:
-            why = "no account stands out in the audit logs"
+            reason = "no account stands out in the audit logs"
         step = "Find the client: it may be using etcd directly, or OpenShift's own API server"
-        return replace(found, because=(*found.because, why), step=step)
-    top = like[0]
-    step = f"Scale down or repair the client that runs as {top.account}"
-    if _PLATFORM.match(top.account):
-        step = f"Find out what keeps {top.account} busy. Do not stop it"
-    seen = f"audit logs: {top.verb} {top.resource}, {grouped(top.count)} times in {age(audit.span)}"
+        return replace(diagnosis, reasons=(*diagnosis.reasons, reason), step=step)
+    top_requests = matching[0]
+    step = f"Scale down or repair the client that runs as {top_requests.account}"
+    if _PLATFORM_ACCOUNT_PATTERN.match(top_requests.account):
+        step = f"Find out what keeps {top_requests.account} busy. Do not stop it"
+    audit_reason = (
+        f"audit logs: {top_requests.verb} {top_requests.resource}, "
+        f"{format_number(top_requests.count)} times in {format_duration(audit.span)}"
+    )
     return replace(
-        found,
-        because=(seen, *found.because),
+        diagnosis,
+        reasons=(audit_reason, *diagnosis.reasons),
         step=step,
-        culprits=(*found.culprits, Culprit(CulpritKind.ACCOUNT, top.account)),
+        culprits=(*diagnosis.culprits, Culprit(CulpritKind.ACCOUNT, top_requests.account)),
     )

@@ -7,25 +7,32 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.cluster.measurements.latency import COMMIT_ADVICE, FSYNC_ADVICE
-from etcdtui.model.cluster.measurements.slowness import has_slow_flushes, is_starved
-from etcdtui.model.cluster.member_state import LAGGING
-from etcdtui.model.cluster.platform import CLOCK_LIMIT
-from etcdtui.model.cluster.probe import Try
-from etcdtui.model.diagnosis.evidence import Evidence, hosts_of
-from etcdtui.model.problems import Fault
-from etcdtui.text import age, counted, grouped, listed, milliseconds, size
+from etcdtui.model.cluster.measurements.latency import COMMIT_RECOMMENDED_SECONDS, FSYNC_RECOMMENDED_SECONDS
+from etcdtui.model.cluster.measurements.slowness import has_slow_fsyncs, is_cpu_starved
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
+from etcdtui.model.cluster.probe import ConnectionAttempt
+from etcdtui.model.diagnosis.evidence import Evidence, format_source_hosts
+from etcdtui.model.sources.problems import Fault
+from etcdtui.text import (
+    format_count,
+    format_duration,
+    format_milliseconds,
+    format_number,
+    format_size,
+    join_with_and,
+)
 
-LOG_LINES = 5
+MAX_LOG_LINES = 5
 
 
-class Outcome(StrEnum):
+class LayerStatus(StrEnum):
     """The result of checking one layer."""
 
     OK = "ok"
     BAD = "bad"
     UNKNOWN = "unknown"  # checked, but without a clear result
-    NOT_ASKED = "not asked"
+    NOT_CHECKED = "not asked"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,307 +40,398 @@ class Layer:
     """One layer, with a summary of its result and the evidence line by line."""
 
     name: str
-    outcome: Outcome
-    sentence: str
+    status: LayerStatus
+    summary: str
     evidence: tuple[str, ...] = ()
 
 
-def layers_of(e: Evidence) -> tuple[Layer, ...]:
+def check_layers(evidence: Evidence) -> tuple[Layer, ...]:
     """Check every layer, outermost first."""
     layers = []
-    for name, build in _LAYERS:
-        title = "API" if e.by_api and build is _ssh else name
-        layers.append(_layer(title, build(e)))
+    for name, check in _LAYERS:
+        title = "API" if evidence.is_accessed_via_api and check is _check_host_access else name
+        layers.append(_make_layer(title, check(evidence)))
     return tuple(layers)
 
 
-_Seen = tuple[Outcome, str, Sequence[str]]
+_LayerResult = tuple[LayerStatus, str, Sequence[str]]
 
 
-def _layer(name: str, seen: _Seen) -> Layer:
-    outcome, sentence, evidence = seen
-    return Layer(name, outcome, sentence, tuple(evidence))
+def _make_layer(name: str, result: _LayerResult) -> Layer:
+    status, summary, details = result
+    return Layer(name, status, summary, tuple(details))
 
 
-def _of_host(e: Evidence, otherwise: str) -> str:
+def _explain_missing_host_data(evidence: Evidence, default: str) -> str:
     """Return the reason why there are no facts about the member's host."""
-    return "its host belongs to another member" if e.namesake is not None else otherwise
+    return "its host belongs to another member" if evidence.same_name_member is not None else default
 
 
-def _not_yet(e: Evidence, why: str = "not checked") -> _Seen:
-    if not e.probe.complete:
-        return Outcome.NOT_ASKED, "checking…" if e.probe.pending else "not checked yet", ()
-    told = [f"{host}: {problem.message}" for host, problem in e.probe.unasked]
-    return Outcome.NOT_ASKED, why, told
+def _make_unchecked_result(evidence: Evidence, reason: str = "not checked") -> _LayerResult:
+    if not evidence.probe.is_complete:
+        return LayerStatus.NOT_CHECKED, "checking…" if evidence.probe.pending else "not checked yet", ()
+    details = [f"{host}: {problem.message}" for host, problem in evidence.probe.skipped_hosts]
+    return LayerStatus.NOT_CHECKED, reason, details
 
 
-def _each(tries: Sequence[Try], say: Callable[[Try], str]) -> list[str]:
+def _describe_attempts(
+    attempts: Sequence[ConnectionAttempt], describe: Callable[[ConnectionAttempt], str]
+) -> list[str]:
     """Describe the attempts, combining hosts with the same result: "from node1 and node2: connection
     refused".
     """
-    said: dict[str, list[Try]] = {}
-    for tried in tries:
-        said.setdefault(say(tried), []).append(tried)
-    return [f"from {hosts_of(group)}: {words}" for words, group in said.items()]
+    by_description: dict[str, list[ConnectionAttempt]] = {}
+    for attempt in attempts:
+        by_description.setdefault(describe(attempt), []).append(attempt)
+    return [
+        f"from {format_source_hosts(group)}: {description}" for description, group in by_description.items()
+    ]
 
 
-def _address(e: Evidence) -> _Seen:
-    urls = e.row.member.client_urls
+def _check_address(evidence: Evidence) -> _LayerResult:
+    urls = evidence.row.member.client_urls
     if not urls:
-        return Outcome.UNKNOWN, "no client URL", e.row.member.peer_urls
-    if not e.tries:
-        return _not_yet(e)
-    lost = [t for t in e.tries if t.problem is not None and t.problem.fault is Fault.UNREACHABLE]
-    if len(lost) == len(e.tries):
-        return Outcome.BAD, "not reachable from any host", _each(lost, _trouble)
-    if lost:
-        return Outcome.BAD, f"not reachable from {hosts_of(lost)}", _each(lost, _trouble)
-    count = len({t.host for t in e.tries})
-    return Outcome.OK, f"{urls[0]}, reachable from {count}/{max(count, len(e.view.hosts))} hosts", ()
-
-
-def _tcp(e: Evidence) -> _Seen:
-    tries = (*e.tries, *e.peer_tries)
-    if not tries:
-        return _not_yet(e)
-    failed = [t for t in tries if not t.connected]
-    if not failed:
-        return Outcome.OK, "ports open", ()
-    told = _each(failed, lambda t: f"{t.port} {t.target}: {_trouble(t)}")
-    words = "ports closed" if len(failed) == len(tries) else "one port closed"
-    return Outcome.BAD, words, told
-
-
-def _certificates(e: Evidence) -> _Seen:
-    tries = [t for t in (*e.tries, *e.peer_tries) if t.connected]
-    if not tries:
-        return _not_yet(e) if not e.tries else (Outcome.NOT_ASKED, "no connection", ())
-    shown = [t for t in tries if t.certificate is not None]
-    bad = [t for t in shown if t.verified]
-    evidence = _each(bad, lambda t: f"{t.port}: {t.verdict}") + _each(shown, lambda t: _dates(t, e.view.now))
-    if bad:
+        return LayerStatus.UNKNOWN, "no client URL", evidence.row.member.peer_urls
+    if not evidence.client_attempts:
+        return _make_unchecked_result(evidence)
+    unreachable = [
+        attempt
+        for attempt in evidence.client_attempts
+        if attempt.problem is not None and attempt.problem.fault is Fault.UNREACHABLE
+    ]
+    if len(unreachable) == len(evidence.client_attempts):
         return (
-            Outcome.BAD,
-            f"{listed(sorted({t.port.value for t in bad}))} certificate: {bad[0].verdict}",
-            evidence,
+            LayerStatus.BAD,
+            "not reachable from any host",
+            _describe_attempts(unreachable, _describe_attempt_error),
         )
-    refused = [t for t in tries if t.problem is not None and t.problem.fault is Fault.TLS]
-    if refused:
-        return Outcome.BAD, _trouble(refused[0]), _each(refused, _trouble)
-    if not shown:
-        return Outcome.BAD, "no TLS handshake", _each(tries, _trouble)
-    ends = min(
-        (t.certificate.not_after for t in shown if t.certificate and t.certificate.not_after), default=None
+    if unreachable:
+        return (
+            LayerStatus.BAD,
+            f"not reachable from {format_source_hosts(unreachable)}",
+            _describe_attempts(unreachable, _describe_attempt_error),
+        )
+    host_count = len({attempt.host for attempt in evidence.client_attempts})
+    return (
+        LayerStatus.OK,
+        f"{urls[0]}, reachable from {host_count}/{max(host_count, len(evidence.view.hosts))} hosts",
+        (),
     )
-    left = f", {age(ends - e.view.now)} left" if ends is not None else ""
-    return Outcome.OK, f"certificates valid{left}", evidence
 
 
-def _dates(tried: Try, now: float) -> str:
-    shown = tried.certificate
-    assert shown is not None
-    left = ""
-    if shown.not_after is not None:
-        seconds = shown.not_after - now
-        left = f"expired {age(-seconds)} ago" if seconds < 0 else f"{age(seconds)} left"
-    valid_names = listed(shown.names[:6]) or "no names"
-    return f"{tried.port}: issued by {shown.issuer or '?'}; {left}; for {valid_names}"
+def _check_tcp(evidence: Evidence) -> _LayerResult:
+    attempts = (*evidence.client_attempts, *evidence.peer_attempts)
+    if not attempts:
+        return _make_unchecked_result(evidence)
+    failed = [attempt for attempt in attempts if not attempt.connected]
+    if not failed:
+        return LayerStatus.OK, "ports open", ()
+    details = _describe_attempts(
+        failed, lambda attempt: f"{attempt.port} {attempt.target}: {_describe_attempt_error(attempt)}"
+    )
+    summary = "ports closed" if len(failed) == len(attempts) else "one port closed"
+    return LayerStatus.BAD, summary, details
 
 
-def _http(e: Evidence) -> _Seen:
-    if not e.tries:
-        return _not_yet(e)
-    pages = [t for t in e.tries if t.health is not None]
-    if not pages:
-        # HTTP is served on a separate port, as in OpenShift 4.23 and newer.
-        if e.row.current and e.all_are(Fault.DROPPED):
-            return Outcome.UNKNOWN, "no /health on this port", _each(e.tries, _trouble)
+def _check_tls(evidence: Evidence) -> _LayerResult:
+    attempts = [
+        attempt for attempt in (*evidence.client_attempts, *evidence.peer_attempts) if attempt.connected
+    ]
+    if not attempts:
         return (
-            Outcome.BAD if e.unreached else Outcome.UNKNOWN,
-            "no response to /health",
-            _each(e.tries, _trouble),
+            _make_unchecked_result(evidence)
+            if not evidence.client_attempts
+            else (LayerStatus.NOT_CHECKED, "no connection", ())
         )
-    evidence = _each(pages, _pages)
-    if all(t.health is not None and t.health.status == 200 for t in pages):
-        return Outcome.OK, "/health ok", evidence
-    worst = next(t.health for t in pages if t.health is not None and t.health.status != 200)
-    if worst.status == 404:
-        return Outcome.UNKNOWN, "no /health on this port", evidence
-    return Outcome.BAD, f"/health: {worst.status} {worst.body}", evidence
+    with_certificate = [attempt for attempt in attempts if attempt.certificate is not None]
+    rejected = [attempt for attempt in with_certificate if attempt.verify_code]
+    details = _describe_attempts(
+        rejected, lambda attempt: f"{attempt.port}: {attempt.verify_message}"
+    ) + _describe_attempts(
+        with_certificate, lambda attempt: _describe_certificate(attempt, evidence.view.now)
+    )
+    if rejected:
+        return (
+            LayerStatus.BAD,
+            f"{join_with_and(sorted({attempt.port.value for attempt in rejected}))} certificate: "
+            f"{rejected[0].verify_message}",
+            details,
+        )
+    failed_handshakes = [
+        attempt for attempt in attempts if attempt.problem is not None and attempt.problem.fault is Fault.TLS
+    ]
+    if failed_handshakes:
+        return (
+            LayerStatus.BAD,
+            _describe_attempt_error(failed_handshakes[0]),
+            _describe_attempts(failed_handshakes, _describe_attempt_error),
+        )
+    if not with_certificate:
+        return LayerStatus.BAD, "no TLS handshake", _describe_attempts(attempts, _describe_attempt_error)
+    earliest_expiry = min(
+        (
+            attempt.certificate.not_after
+            for attempt in with_certificate
+            if attempt.certificate and attempt.certificate.not_after
+        ),
+        default=None,
+    )
+    time_left = (
+        f", {format_duration(earliest_expiry - evidence.view.now)} left"
+        if earliest_expiry is not None
+        else ""
+    )
+    return LayerStatus.OK, f"certificates valid{time_left}", details
 
 
-def _pages(tried: Try) -> str:
-    health, ready = tried.health, tried.readyz
+def _describe_certificate(attempt: ConnectionAttempt, now: float) -> str:
+    certificate = attempt.certificate
+    assert certificate is not None
+    validity = ""
+    if certificate.not_after is not None:
+        seconds = certificate.not_after - now
+        validity = (
+            f"expired {format_duration(-seconds)} ago" if seconds < 0 else f"{format_duration(seconds)} left"
+        )
+    valid_names = join_with_and(certificate.names[:6]) or "no names"
+    return f"{attempt.port}: issued by {certificate.issuer or '?'}; {validity}; for {valid_names}"
+
+
+def _check_http(evidence: Evidence) -> _LayerResult:
+    if not evidence.client_attempts:
+        return _make_unchecked_result(evidence)
+    with_response = [attempt for attempt in evidence.client_attempts if attempt.health is not None]
+    if not with_response:
+        # HTTP is served on a separate port, as in OpenShift 4.23 and newer.
+        if evidence.row.is_current and evidence.all_attempts_failed_with(Fault.DROPPED):
+            return (
+                LayerStatus.UNKNOWN,
+                "no /health on this port",
+                _describe_attempts(evidence.client_attempts, _describe_attempt_error),
+            )
+        return (
+            LayerStatus.BAD if evidence.all_attempts_failed else LayerStatus.UNKNOWN,
+            "no response to /health",
+            _describe_attempts(evidence.client_attempts, _describe_attempt_error),
+        )
+    details = _describe_attempts(with_response, _describe_health_responses)
+    if all(attempt.health is not None and attempt.health.status == 200 for attempt in with_response):
+        return LayerStatus.OK, "/health ok", details
+    failed_response = next(
+        attempt.health
+        for attempt in with_response
+        if attempt.health is not None and attempt.health.status != 200
+    )
+    if failed_response.status == 404:
+        return LayerStatus.UNKNOWN, "no /health on this port", details
+    return LayerStatus.BAD, f"/health: {failed_response.status} {failed_response.body}", details
+
+
+def _describe_health_responses(attempt: ConnectionAttempt) -> str:
+    health, ready = attempt.health, attempt.readyz
     assert health is not None
-    words = f"/health {health.status} {health.body}"
+    description = f"/health {health.status} {health.body}"
     if ready is None:
-        return words
+        return description
     readiness = "not in this version" if ready.status == 404 else f"{ready.status} {ready.body}"
-    return f"{words}; /readyz {readiness}"
+    return f"{description}; /readyz {readiness}"
 
 
-def _raft(e: Evidence) -> _Seen:
-    row, status = e.row, e.row.status
+def _check_raft(evidence: Evidence) -> _LayerResult:
+    row, status = evidence.row, evidence.row.status
     if not row.member.started:
-        return Outcome.BAD, "never started", ()
+        return LayerStatus.BAD, "never started", ()
     if row.state is MemberState.FOREIGN and row.problem is not None:
-        return Outcome.BAD, row.problem.message, ()
-    if status is None or not row.current:
-        removed = e.said("removed")
-        evidence = [f"its log: {removed.line}"] if removed else []
-        return Outcome.UNKNOWN, "no status", evidence
+        return LayerStatus.BAD, row.problem.message, ()
+    if status is None or not row.is_current:
+        removed = evidence.find_signature("removed")
+        details = [f"its log: {removed.line}"] if removed else []
+        return LayerStatus.UNKNOWN, "no status", details
     if status.is_leader:
         leadership = "leader"
     elif status.leader_id:
         leadership = f"leader {status.leader_id:x}"
     else:
         leadership = "no leader"
-    terms = {r.status.raft_term for r in e.health.members if r.current and r.status is not None}
-    evidence = [
-        f"term {status.raft_term}, index {grouped(status.raft_index)}, applied {grouped(status.raft_applied)}"
+    terms = {
+        other_row.status.raft_term
+        for other_row in evidence.health.members
+        if other_row.is_current and other_row.status is not None
+    }
+    details = [
+        f"term {status.raft_term}, index {format_number(status.raft_index)}, "
+        f"applied {format_number(status.raft_applied)}"
     ]
     if len(terms) > 1:
-        evidence.append(f"terms differ: {listed([str(t) for t in sorted(terms)])}")
-    behind = "" if row.lag is None else f", {counted(row.lag, 'entry', 'entries')} behind"
-    kind = "a learner, " if row.member.learner else ""
-    words = f"{kind}{leadership}, term {status.raft_term}{behind}"
-    bad = not status.leader_id or row.state is MemberState.ISOLATED or (row.lag or 0) > LAGGING
-    return Outcome.BAD if bad else Outcome.OK, words, evidence
+        details.append(f"terms differ: {join_with_and([str(attempt) for attempt in sorted(terms)])}")
+    lag_note = "" if row.lag is None else f", {format_count(row.lag, 'entry', 'entries')} behind"
+    learner_note = "a learner, " if row.member.learner else ""
+    summary = f"{learner_note}{leadership}, term {status.raft_term}{lag_note}"
+    is_bad = not status.leader_id or row.state is MemberState.ISOLATED or (row.lag or 0) > MAX_LAG_ENTRIES
+    return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 
 
-def _disk(e: Evidence) -> _Seen:
-    metrics = e.row.endpoint.metrics.value if e.row.endpoint else None
-    own = e.probe.own
-    facts = e.row.host.facts.value if e.row.host else None
-    disk = (own.disk if own else None) or (facts.data_disk if facts else None)
-    words, bad = [], False
+def _check_disk(evidence: Evidence) -> _LayerResult:
+    metrics = evidence.row.endpoint.metrics.value if evidence.row.endpoint else None
+    own_host = evidence.probe.own_host
+    facts = evidence.row.host.facts.value if evidence.row.host else None
+    disk = (own_host.disk if own_host else None) or (facts.data_disk if facts else None)
+    parts, is_bad = [], False
     if metrics is not None and metrics.fsync_p99 is not None:
-        bad = e.row.current and has_slow_flushes(metrics) and not is_starved(e.row)
-        fsync, commit = milliseconds(metrics.fsync_p99), milliseconds(metrics.commit_p99)
-        since = "" if e.row.current else "last known "
-        words.append(f"{since}fsync p99 {fsync} ms")
-        words.append(f"commit {commit} ms")
+        is_bad = evidence.row.is_current and has_slow_fsyncs(metrics) and not is_cpu_starved(evidence.row)
+        fsync, commit = format_milliseconds(metrics.fsync_p99), format_milliseconds(metrics.commit_p99)
+        prefix = "" if evidence.row.is_current else "last known "
+        parts.append(f"{prefix}fsync p99 {fsync} ms")
+        parts.append(f"commit {commit} ms")
     if disk is not None:
-        bad = bad or disk.full
-        words.append(f"{size(disk.free)} of {size(disk.total)} free")
-    evidence = []
-    if bad and metrics is not None:
-        evidence.append(
-            f"etcd recommends fsync below {FSYNC_ADVICE * 1000:.0f} ms, "
-            f"commit below {COMMIT_ADVICE * 1000:.0f} ms"
+        is_bad = is_bad or disk.is_full
+        parts.append(f"{format_size(disk.free)} of {format_size(disk.total)} free")
+    details = []
+    if is_bad and metrics is not None:
+        details.append(
+            f"etcd recommends fsync below {FSYNC_RECOMMENDED_SECONDS * 1000:.0f} ms, "
+            f"commit below {COMMIT_RECOMMENDED_SECONDS * 1000:.0f} ms"
         )
     if disk is not None and disk.inodes_free is not None:
-        evidence.append(f"{grouped(disk.inodes_free)} inodes free")
-    if own is not None and own.data is not None:
-        data = own.data
+        details.append(f"{format_number(disk.inodes_free)} inodes free")
+    if own_host is not None and own_host.data is not None:
+        data = own_host.data
         if data.present:
-            wal_files = counted(data.wal_files or 0, "WAL file")
-            evidence.append(f"{data.path}: database {size(data.database)}, {wal_files}")
+            wal_files = format_count(data.wal_files or 0, "WAL file")
+            details.append(f"{data.path}: database {format_size(data.database_size)}, {wal_files}")
         else:
-            evidence.append(f"{data.path} holds no data")
-        bad = bad or (not data.present and e.row.member.started)
-    signature = e.said("slow-flush", "slow-disk", "full")
+            details.append(f"{data.path} holds no data")
+        is_bad = is_bad or (not data.present and evidence.row.member.started)
+    signature = evidence.find_signature("slow-flush", "slow-disk", "full")
     if signature is not None:
-        evidence.append(f"its log: {signature.line}")
-    if not words and not evidence:
-        return _not_yet(e, _of_host(e, "no data"))
-    return Outcome.BAD if bad else Outcome.OK, "; ".join(words) or evidence[0], evidence
+        details.append(f"its log: {signature.line}")
+    if not parts and not details:
+        return _make_unchecked_result(evidence, _explain_missing_host_data(evidence, "no data"))
+    return LayerStatus.BAD if is_bad else LayerStatus.OK, "; ".join(parts) or details[0], details
 
 
-def _container(e: Evidence) -> _Seen:
-    own = e.probe.own
-    if own is None:
-        return _not_yet(e, _of_host(e, "no data"))
-    if e.serves_another and e.on_host is not None:
-        peer_url = e.on_host.peer_url
-        return Outcome.BAD, f"none; etcd on {own.name} is another member, {peer_url}", ()
-    evidence = [f"manifest {own.manifest_path}: {'exists' if own.manifest else 'missing'}"]
-    if own.kubelet:
-        evidence.append(f"kubelet {own.kubelet}")
+def _check_container(evidence: Evidence) -> _LayerResult:
+    own_host = evidence.probe.own_host
+    if own_host is None:
+        return _make_unchecked_result(evidence, _explain_missing_host_data(evidence, "no data"))
+    if evidence.host_runs_other_member and evidence.host_container is not None:
+        peer_url = evidence.host_container.peer_url
+        return LayerStatus.BAD, f"none; etcd on {own_host.name} is another member, {peer_url}", ()
+    details = [f"manifest {own_host.manifest_path}: {'exists' if own_host.has_manifest else 'missing'}"]
+    if own_host.kubelet:
+        details.append(f"kubelet {own_host.kubelet}")
     # A fatal message is outdated once the member responds again.
-    signatures = [s for s in own.signatures if s.weight >= 15 and not (e.row.current and s.weight >= 80)]
-    evidence += [f"log, {s.name}: {s.line}" for s in signatures[:3]]
-    container = own.container
+    signatures = [
+        signature
+        for signature in own_host.signatures
+        if signature.weight >= 15 and not (evidence.row.is_current and signature.weight >= 80)
+    ]
+    details += [f"log, {signature.name}: {signature.line}" for signature in signatures[:3]]
+    container = own_host.latest_container
     if container is None:
-        words = "no etcd container" if own.runtime else "the container runtime is not responding"
-        if e.row.host is not None and not e.row.host.reach.whole:
-            words = "not visible through the API"
-        missing = " and no manifest" if own.manifest is False else ""
-        return Outcome.BAD if own.runtime else Outcome.UNKNOWN, words + missing, evidence
-    if not e.row.current:
-        named = {s.line for s in own.signatures}
-        evidence += [f"log: {line}" for line in container.last_lines[-LOG_LINES:] if line not in named]
-    restarts = counted(container.attempt, "restart")
-    pod = e.row.pod
-    waits = f", {pod.waiting}" if pod is not None and pod.waiting else ""
-    if not container.running:
-        words = f"{container.state}, exit code {container.exit_code}, {restarts}{waits}"
-        return Outcome.BAD, words, evidence
-    since = f" for {age(e.probe.began - container.started)}" if container.started is not None else ""
-    state = {"T": ", suspended", "t": ", traced", "D": ", waiting for the disk"}
-    stuck = state.get(container.process, "")
-    starts = f", {container.startup}" if container.startup else ""
+        summary = (
+            "no etcd container" if own_host.runtime_responded else "the container runtime is not responding"
+        )
+        if evidence.row.host is not None and not evidence.row.host.access_method.has_host_access:
+            summary = "not visible through the API"
+        manifest_note = " and no manifest" if own_host.has_manifest is False else ""
+        return (
+            LayerStatus.BAD if own_host.runtime_responded else LayerStatus.UNKNOWN,
+            summary + manifest_note,
+            details,
+        )
+    if not evidence.row.is_current:
+        reported_lines = {signature.line for signature in own_host.signatures}
+        details += [
+            f"log: {line}" for line in container.last_lines[-MAX_LOG_LINES:] if line not in reported_lines
+        ]
+    restarts = format_count(container.attempt, "restart")
+    pod = evidence.row.pod
+    waiting_note = f", {pod.waiting}" if pod is not None and pod.waiting else ""
+    if not container.is_running:
+        summary = f"{container.state}, exit code {container.exit_code}, {restarts}{waiting_note}"
+        return LayerStatus.BAD, summary, details
+    uptime = (
+        f" for {format_duration(evidence.probe.started_at - container.started)}"
+        if container.started is not None
+        else ""
+    )
+    notes_by_state = {"T": ", suspended", "t": ", traced", "D": ", waiting for the disk"}
+    stuck_note = notes_by_state.get(container.process_state, "")
+    startup_note = f", {container.startup}" if container.startup else ""
     # A crash-looping container runs for a moment between two exits.
-    bad = not e.row.current and (bool(stuck) or e.fatal is not None)
-    words = f"running{since}{starts}, {restarts}{stuck}{waits}"
-    return Outcome.BAD if bad else Outcome.OK, words, evidence
+    is_bad = not evidence.row.is_current and (bool(stuck_note) or evidence.fatal_signature is not None)
+    summary = f"running{uptime}{startup_note}, {restarts}{stuck_note}{waiting_note}"
+    return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 
 
-def _node(e: Evidence) -> _Seen:
-    if not e.view.api_configured:
-        return Outcome.NOT_ASKED, "no Kubernetes API configured", ()
-    if not e.api_speaks:
-        problem = e.view.api.problem
-        return Outcome.UNKNOWN, "the API is not responding", [problem.message] if problem else ()
-    machine = e.probe.machine
-    evidence, off = [], False
+def _check_node(evidence: Evidence) -> _LayerResult:
+    if not evidence.view.api_configured:
+        return LayerStatus.NOT_CHECKED, "no Kubernetes API configured", ()
+    if not evidence.is_api_available:
+        problem = evidence.view.api.problem
+        return LayerStatus.UNKNOWN, "the API is not responding", [problem.message] if problem else ()
+    machine = evidence.probe.machine
+    details, machine_is_down = [], False
     if machine is not None and machine.name:
-        off = machine.away or machine.stopped
-        words = (machine.phase, machine.state, machine.message)
-        status_text = ", ".join(w for w in words if w) or "no status"
-        evidence = [f"Machine {machine.name}: {status_text}"]
-    behind = f"; its machine is {machine.state or machine.phase}" if machine and off else ""
-    if e.node_gone:
-        return Outcome.BAD, f"deleted{behind}", evidence
-    node = e.node
+        machine_is_down = machine.is_gone or machine.is_stopped
+        machine_status = (machine.phase, machine.state, machine.message)
+        status_text = ", ".join(part for part in machine_status if part) or "no status"
+        details = [f"Machine {machine.name}: {status_text}"]
+    machine_note = f"; its machine is {machine.state or machine.phase}" if machine and machine_is_down else ""
+    if evidence.is_node_deleted:
+        return LayerStatus.BAD, f"deleted{machine_note}", details
+    node = evidence.node
     if node is None:
-        return Outcome.UNKNOWN, _of_host(e, f"unknown to the API{behind}"), evidence
+        return (
+            LayerStatus.UNKNOWN,
+            _explain_missing_host_data(evidence, f"unknown to the API{machine_note}"),
+            details,
+        )
     if not node.ready:
         reason = f": {node.reason}" if node.reason else ""
-        return Outcome.BAD, f"not Ready{reason}{behind}", evidence
-    return Outcome.BAD if off else Outcome.OK, f"Ready{behind}", evidence
+        return LayerStatus.BAD, f"not Ready{reason}{machine_note}", details
+    return LayerStatus.BAD if machine_is_down else LayerStatus.OK, f"Ready{machine_note}", details
 
 
-def _ssh(e: Evidence) -> _Seen:
-    host = e.row.host
+def _check_host_access(evidence: Evidence) -> _LayerResult:
+    host = evidence.row.host
     if host is None:
-        return Outcome.UNKNOWN, _of_host(e, "no host with this name is known"), ()
-    problem = e.probe.own_problem or host.link.problem
-    if problem is not None and not e.own_asked:
-        return Outcome.BAD, f"{host.address}: {problem.message}", ()
-    offset = e.clock_offset
-    clock = "" if offset is None else f", clock {offset:+z.1f} s"
-    trip = f"{milliseconds(host.link.value)} ms" if host.link.value is not None else "connected"
-    bad = offset is not None and abs(offset) > CLOCK_LIMIT
-    if host.link.value is None and not e.own_asked:
-        return _not_yet(e)
-    if e.stranger and not e.row.current:
-        return Outcome.BAD, f"{host.address} is another machine, {e.stranger}{clock}", ()
-    return Outcome.BAD if bad else Outcome.OK, f"{host.address}, {trip}{clock}", ()
+        return (
+            LayerStatus.UNKNOWN,
+            _explain_missing_host_data(evidence, "no host with this name is known"),
+            (),
+        )
+    problem = evidence.probe.own_host_problem or host.link.problem
+    if problem is not None and not evidence.host_was_inspected:
+        return LayerStatus.BAD, f"{host.address}: {problem.message}", ()
+    offset = evidence.clock_offset
+    clock_note = "" if offset is None else f", clock {offset:+z.1f} s"
+    round_trip = f"{format_milliseconds(host.link.value)} ms" if host.link.value is not None else "connected"
+    is_bad = offset is not None and abs(offset) > MAX_CLOCK_SKEW_SECONDS
+    if host.link.value is None and not evidence.host_was_inspected:
+        return _make_unchecked_result(evidence)
+    if evidence.unexpected_hostname and not evidence.row.is_current:
+        return (
+            LayerStatus.BAD,
+            f"{host.address} is another machine, {evidence.unexpected_hostname}{clock_note}",
+            (),
+        )
+    return LayerStatus.BAD if is_bad else LayerStatus.OK, f"{host.address}, {round_trip}{clock_note}", ()
 
 
-def _trouble(tried: Try) -> str:
-    return tried.problem.message if tried.problem is not None else "ok"
+def _describe_attempt_error(attempt: ConnectionAttempt) -> str:
+    return attempt.problem.message if attempt.problem is not None else "ok"
 
 
-_LAYERS: tuple[tuple[str, Callable[[Evidence], _Seen]], ...] = (
-    ("Address", _address),
-    ("TCP", _tcp),
-    ("TLS", _certificates),
-    ("HTTP", _http),
-    ("Raft", _raft),
-    ("Disk", _disk),
-    ("Container", _container),
-    ("Node", _node),
-    ("SSH", _ssh),
+_LAYERS: tuple[tuple[str, Callable[[Evidence], _LayerResult]], ...] = (
+    ("Address", _check_address),
+    ("TCP", _check_tcp),
+    ("TLS", _check_tls),
+    ("HTTP", _check_http),
+    ("Raft", _check_raft),
+    ("Disk", _check_disk),
+    ("Container", _check_container),
+    ("Node", _check_node),
+    ("SSH", _check_host_access),
 )

@@ -9,18 +9,22 @@ from __future__ import annotations
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 
 
-def stranger(health: ClusterHealth, row: MemberHealth, hostname: str) -> str:
+def find_unexpected_hostname(health: ClusterHealth, row: MemberHealth, hostname: str) -> str:
     """Return ``hostname`` if it belongs to a different machine than the member's, and "" otherwise."""
-    name = _short(row.member.name)
-    if not name or not hostname or _short(hostname) == name:
+    name = _strip_domain(row.member.name)
+    if not name or not hostname or _strip_domain(hostname) == name:
         return ""
-    others = [
-        (_short(other.member.name), _short(other.host.facts.value.hostname))
+    other_names = [
+        (_strip_domain(other.member.name), _strip_domain(other.host.facts.value.hostname))
         for other in health.members
         if other.member.id != row.member.id and other.host is not None and other.host.facts.value is not None
     ]
-    return hostname if others and all(member == machine for member, machine in others) else ""
+    return (
+        hostname
+        if other_names and all(member_name == machine_name for member_name, machine_name in other_names)
+        else ""
+    )
 
 
-def _short(name: str) -> str:
+def _strip_domain(name: str) -> str:
     return name.partition(".")[0]

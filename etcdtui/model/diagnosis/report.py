@@ -6,53 +6,53 @@ import shlex
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
-from etcdtui.model.cluster.certificate_expiry import expiring
-from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.cluster.probe import Probe
+from etcdtui.guidance.hints import format_key_hint
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.cause_rules import clock, diagnose
+from etcdtui.model.diagnosis.cause_rules import determine_cause, diagnose_clock_skew
 from etcdtui.model.diagnosis.causes import (
-    NEED_SSH,
-    REPAIRED_HERE,
+    CAUSES_NEEDING_SSH,
+    REMEDIES,
+    REPAIRABLE_CAUSES,
     SLOW_CAUSES,
-    TREATMENTS,
-    Advice,
-    Case,
     Cause,
+    Confidence,
     Culprit,
     Diagnosis,
-    Sure,
-    capitalize,
-    word_step,
+    RecommendedAction,
+    ReplacementScenario,
+    capitalize_summary,
+    format_default_step,
 )
-from etcdtui.model.diagnosis.early_rules import drifting_clock
+from etcdtui.model.diagnosis.early_warning_rules import diagnose_drifting_clock
 from etcdtui.model.diagnosis.evidence import Evidence
-from etcdtui.model.diagnosis.layers import Layer, Outcome, layers_of
-from etcdtui.model.diagnosis.next_leader import find_quick_heir
-from etcdtui.model.hints import name_key
-from etcdtui.model.identity_key import IdentityKey
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.text import clean, listed
+from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
+from etcdtui.model.diagnosis.next_leader import find_faster_leader
+from etcdtui.text import join_with_and, sanitize
 
 __all__ = [
-    "Advice",
-    "Case",
     "Cause",
-    "Examination",
+    "Confidence",
+    "DiagnosisReport",
     "Layer",
-    "Outcome",
-    "Sure",
-    "clock_trouble",
-    "examine",
+    "LayerStatus",
+    "RecommendedAction",
+    "ReplacementScenario",
+    "describe_clock_problem",
+    "diagnose_member",
     "get_diagnosis",
-    "settled",
+    "is_diagnosis_final",
 ]
 
-_MAY_BE_SLOW = SLOW_CAUSES | {Cause.NOTHING, Cause.HUNG, Cause.NO_QUORUM, Cause.CATCHING_UP}
+_CAUSES_A_PROFILE_MAY_CHANGE = SLOW_CAUSES | {Cause.HEALTHY, Cause.HUNG, Cause.NO_QUORUM, Cause.CATCHING_UP}
 
 
 @dataclass(frozen=True, slots=True)
-class Examination:
+class DiagnosisReport:
     """The result of diagnosing a member.
 
     ``summary`` is the cause in one line, and ``step`` is the next safe step. ``command`` performs that step
@@ -63,162 +63,198 @@ class Examination:
     name: str
     layers: tuple[Layer, ...]
     cause: Cause
-    sure: Sure
-    what: str
-    advice: Advice
+    confidence: Confidence
+    summary: str
+    advice: RecommendedAction
     step: str = ""
     command: str = ""
     host: str = ""
-    case: Case = Case.NONE
-    because: tuple[str, ...] = ()
-    complete: bool = True
+    case: ReplacementScenario = ReplacementScenario.NONE
+    reasons: tuple[str, ...] = ()
+    is_complete: bool = True
     # The repair needs SSH, but the host is reachable only through the API.
     needs_ssh: bool = False
     member_id: int = 0
-    heir_id: int | None = None  # the member that should take over from a slow leader
+    next_leader_id: int | None = None  # the member that should take over from a slow leader
     culprits: tuple[Culprit, ...] = ()
-    rivals: tuple[Cause, ...] = ()
+    alternative_causes: tuple[Cause, ...] = ()
 
     @property
-    def repairable(self) -> bool:
+    def is_repairable(self) -> bool:
         """Whether etcdtui can plan a repair."""
-        return self.heir_id is not None or (self.cause in REPAIRED_HERE and not self.needs_ssh)
+        return self.next_leader_id is not None or (self.cause in REPAIRABLE_CAUSES and not self.needs_ssh)
 
     @property
-    def sentence(self) -> str:
+    def one_line_text(self) -> str:
         """The cause, the step and the command in one line."""
         command = f": {self.command}" if self.command else "."
-        return f"{self.what}. {self.step}{command}"
+        return f"{self.summary}. {self.step}{command}"
 
     @property
-    def ails(self) -> bool:
+    def has_problem(self) -> bool:
         """Whether the member has a problem or its state is unknown."""
-        return self.cause is not Cause.NOTHING
+        return self.cause is not Cause.HEALTHY
 
     @property
-    def trouble(self) -> str:
+    def headline(self) -> str:
         """The summary as a sentence without a full stop. A name at the start keeps its case."""
-        return capitalize(self.what, self.name)
+        return capitalize_summary(self.summary, self.name)
 
 
-def examine(view: ClusterView, member_id: int, probe: Probe) -> Examination:
+def diagnose_member(view: ClusterView, member_id: int, probe: MemberProbeResult) -> DiagnosisReport:
     """Diagnose a member from the view and the probe results."""
-    health = judge(view)
-    row = health.member(member_id)
+    health = assess_cluster_health(view)
+    row = health.find_member(member_id)
     if row is None:
         name = f"{member_id:x}"
-        gone = Diagnosis(Cause.GONE, f"{name} is not in the member list", sure=Sure.CERTAIN)
-        return Examination(name, (), gone.cause, gone.sure, gone.what, Advice.LEAVE, word_step(gone.cause))
+        not_listed = Diagnosis(
+            Cause.NOT_LISTED, f"{name} is not in the member list", confidence=Confidence.CERTAIN
+        )
+        return DiagnosisReport(
+            name,
+            (),
+            not_listed.cause,
+            not_listed.confidence,
+            not_listed.summary,
+            RecommendedAction.LEAVE,
+            format_default_step(not_listed.cause),
+        )
     evidence = Evidence(view, health, row, probe)
-    found = diagnose(evidence)
-    if not probe.complete and found.by_silence:
-        found = _still_asking(evidence)
-    elif not probe.complete and found.sure is Sure.CERTAIN and found.cause is not Cause.UNSTARTED:
-        found = replace(found, sure=Sure.LIKELY)  # outstanding results may disagree
-    seen = _examination(evidence, found)
-    if seen.cause in SLOW_CAUSES and (heir := find_quick_heir(view, row)):
-        how = f" ({WriteKey.LEADERSHIP.by_hand} {heir.member.hex_id})" if view.read_only else ""
-        step = f"Transfer leadership{how}. Then {seen.step[:1].lower()}{seen.step[1:]}"
-        return replace(seen, step=step, heir_id=heir.member.id)
-    return seen
+    diagnosis = determine_cause(evidence)
+    if not probe.is_complete and diagnosis.based_on_timeout:
+        diagnosis = _make_preliminary_diagnosis(evidence)
+    elif (
+        not probe.is_complete
+        and diagnosis.confidence is Confidence.CERTAIN
+        and diagnosis.cause is not Cause.UNSTARTED
+    ):
+        diagnosis = replace(diagnosis, confidence=Confidence.LIKELY)  # outstanding results may disagree
+    report = _build_report(evidence, diagnosis)
+    if report.cause in SLOW_CAUSES and (next_leader := find_faster_leader(view, row)):
+        manual_command = (
+            f" ({WriteKey.LEADERSHIP.manual_command} {next_leader.member.hex_id})" if view.read_only else ""
+        )
+        step = f"Transfer leadership{manual_command}. Then {report.step[:1].lower()}{report.step[1:]}"
+        return replace(report, step=step, next_leader_id=next_leader.member.id)
+    return report
 
 
-def get_diagnosis(view: ClusterView, member_id: int) -> Examination | None:
+def get_diagnosis(view: ClusterView, member_id: int) -> DiagnosisReport | None:
     """Return the diagnosis from the probe in the view, or None if the member was not probed or is healthy
     again.
     """
     probe = view.probes.get(member_id)
-    seen = _examine_once(IdentityKey(view), member_id) if probe is not None and probe.complete else None
-    return seen if seen is not None and seen.ails else None
+    report = (
+        _diagnose_cached(IdentityKey(view), member_id) if probe is not None and probe.is_complete else None
+    )
+    return report if report is not None and report.has_problem else None
 
 
 @lru_cache(maxsize=16)  # all advice needs the diagnosis, at every redraw
-def _examine_once(view: IdentityKey[ClusterView], member_id: int) -> Examination:
-    return examine(view.value, member_id, view.value.probes[member_id])
+def _diagnose_cached(view: IdentityKey[ClusterView], member_id: int) -> DiagnosisReport:
+    return diagnose_member(view.value, member_id, view.value.probes[member_id])
 
 
-def clock_trouble(view: ClusterView, member_id: int, probe: Probe) -> str:
+def describe_clock_problem(view: ClusterView, member_id: int, probe: MemberProbeResult) -> str:
     """Describe any problem with the clock of a member's host, regardless of other problems.
 
     Return "" if the clock is fine.
     """
-    health = judge(view)
-    row = health.member(member_id)
+    health = assess_cluster_health(view)
+    row = health.find_member(member_id)
     if row is None:
         return ""
     evidence = Evidence(view, health, row, probe)
-    found = clock(evidence) or drifting_clock(evidence)
-    return f"{found.what[:1].upper()}{found.what[1:]}" if found else ""
+    diagnosis = diagnose_clock_skew(evidence) or diagnose_drifting_clock(evidence)
+    return f"{diagnosis.summary[:1].upper()}{diagnosis.summary[1:]}" if diagnosis else ""
 
 
-def settled(view: ClusterView, member_id: int, probe: Probe, *, profiling: bool = False) -> bool:
+def is_diagnosis_final(
+    view: ClusterView, member_id: int, probe: MemberProbeResult, *, profiling: bool = False
+) -> bool:
     """Return whether the diagnosis is final, whatever the outstanding results turn out to be.
 
     ``profiling`` says that a profile is one of those outstanding results.
     """
-    health = judge(view)
-    row = health.member(member_id)
+    health = assess_cluster_health(view)
+    row = health.find_member(member_id)
     if row is None:
         return True
-    found = diagnose(Evidence(view, health, row, probe))
-    if profiling and found.cause in _MAY_BE_SLOW:
+    diagnosis = determine_cause(Evidence(view, health, row, probe))
+    if profiling and diagnosis.cause in _CAUSES_A_PROFILE_MAY_CHANGE:
         return False
-    unheard = probe.own is None and probe.own_problem is None
-    if found.cause is Cause.NOTHING and unheard and row.host is not None and row.host.link.problem is None:
+    host_result_pending = probe.own_host is None and probe.own_host_problem is None
+    if (
+        diagnosis.cause is Cause.HEALTHY
+        and host_result_pending
+        and row.host is not None
+        and row.host.link.problem is None
+    ):
         return False  # only the host can reveal a stopped kubelet or a wrong clock
-    return found.sure is Sure.CERTAIN and not found.by_silence
+    return diagnosis.confidence is Confidence.CERTAIN and not diagnosis.based_on_timeout
 
 
-def _still_asking(evidence: Evidence) -> Diagnosis:
-    awaited = listed(evidence.probe.pending) or "every host"
-    return Diagnosis(Cause.ASKING, f"Diagnosing {evidence.name}: waiting for {awaited}", sure=Sure.UNSURE)
-
-
-def _examination(e: Evidence, found: Diagnosis) -> Examination:
-    usual = TREATMENTS[found.cause]
-    advice = found.advice or usual.advice
-    case = usual.case if advice is Advice.REPLACE else Case.NONE
-    if case is Case.MACHINE and e.probe.machine is not None and e.probe.machine.bare_metal:
-        case = Case.BARE_METAL
-    command = _command(e, usual.command if found.command is None else found.command)
-    step = found.step or word_step(found.cause)
-    if advice is Advice.REPLACE and e.health.level is Level.NO_QUORUM:
-        restore = WriteKey.RESTORE.shown(e.view.read_only)
-        step = f"It cannot be replaced without quorum. Start another member, or restore: {restore}"
-        if found.cause is Cause.CRASH_LOOP:
-            logs = name_key("l in its diagnosis", ":logs")
-            step = f"Read its log ({logs}). If that suggests no fix, restore: {restore}"
-    return Examination(
-        e.name,
-        layers_of(e),
-        found.cause,
-        found.sure,
-        found.what,
-        advice,
-        step,
-        command,
-        "" if usual.anywhere or not command else e.host_name,
-        case,
-        found.because,
-        e.probe.complete,
-        e.by_api and found.cause in NEED_SSH,
-        e.row.member.id,
-        culprits=found.culprits,
-        rivals=found.rivals,
+def _make_preliminary_diagnosis(evidence: Evidence) -> Diagnosis:
+    awaited = join_with_and(evidence.probe.pending) or "every host"
+    return Diagnosis(
+        Cause.STILL_PROBING,
+        f"Diagnosing {evidence.name}: waiting for {awaited}",
+        confidence=Confidence.UNSURE,
     )
 
 
-def _command(e: Evidence, template: str) -> str:
+def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
+    remedy = REMEDIES[diagnosis.cause]
+    advice = diagnosis.advice or remedy.advice
+    case = remedy.case if advice is RecommendedAction.REPLACE else ReplacementScenario.NONE
+    if (
+        case is ReplacementScenario.MACHINE
+        and evidence.probe.machine is not None
+        and evidence.probe.machine.bare_metal
+    ):
+        case = ReplacementScenario.BARE_METAL
+    command = _fill_in_command(evidence, remedy.command if diagnosis.command is None else diagnosis.command)
+    step = diagnosis.step or format_default_step(diagnosis.cause)
+    if advice is RecommendedAction.REPLACE and evidence.health.level is HealthLevel.NO_QUORUM:
+        restore = WriteKey.RESTORE.format_hint(evidence.view.read_only)
+        step = f"It cannot be replaced without quorum. Start another member, or restore: {restore}"
+        if diagnosis.cause is Cause.CRASH_LOOP:
+            logs = format_key_hint("l in its diagnosis", ":logs")
+            step = f"Read its log ({logs}). If that suggests no fix, restore: {restore}"
+    return DiagnosisReport(
+        evidence.name,
+        check_layers(evidence),
+        diagnosis.cause,
+        diagnosis.confidence,
+        diagnosis.summary,
+        advice,
+        step,
+        command,
+        "" if remedy.runs_anywhere or not command else evidence.host_name,
+        case,
+        diagnosis.reasons,
+        evidence.probe.is_complete,
+        evidence.is_accessed_via_api and diagnosis.cause in CAUSES_NEEDING_SSH,
+        evidence.row.member.id,
+        culprits=diagnosis.culprits,
+        alternative_causes=diagnosis.alternative_causes,
+    )
+
+
+def _fill_in_command(evidence: Evidence, template: str) -> str:
     """Insert the member's values into a command template. Return "" if a required value is unknown."""
-    facts = e.row.host.facts.value if e.row.host else None
-    own = e.probe.own
-    soon = expiring(facts, e.row.member.name, e.view.now) if facts else {}
-    known = {
-        "id": e.row.member.hex_id,
-        "container": e.container.id[:13] if e.container else "",
-        "disk": (facts.data_directory if facts else "") or (own.data.path if own and own.data else ""),
-        "secret": next(iter(soon), ""),
+    facts = evidence.row.host.facts.value if evidence.row.host else None
+    own_host = evidence.probe.own_host
+    expiring_secrets = (
+        find_expiring_certificates(facts, evidence.row.member.name, evidence.view.now) if facts else {}
+    )
+    values = {
+        "id": evidence.row.member.hex_id,
+        "container": evidence.container.id[:13] if evidence.container else "",
+        "disk": (facts.data_directory if facts else "")
+        or (own_host.data.path if own_host and own_host.data else ""),
+        "secret": next(iter(expiring_secrets), ""),
     }
-    if any(f"{{{name}}}" in template and not value for name, value in known.items()):
+    if any(f"{{{name}}}" in template and not value for name, value in values.items()):
         return ""
-    return template.format(**{name: shlex.quote(clean(value, 300)) for name, value in known.items()})
+    return template.format(**{name: shlex.quote(sanitize(value, 300)) for name, value in values.items()})

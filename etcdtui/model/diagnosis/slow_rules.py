@@ -2,105 +2,137 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.measurements.profile import PROFILE_SHARED
+from etcdtui.model.cluster.measurements.profile import PROFILE_REUSE_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
-    get_metrics,
+    get_diskless_latency,
+    get_recent_metrics,
     has_slow_disk,
-    has_slow_flushes,
-    is_starved,
-    time_without_disk,
+    has_slow_fsyncs,
+    is_cpu_starved,
 )
-from etcdtui.model.cluster.member_state import DENYING, LAGGING, MemberState
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, NO_QUORUM_STATES, MemberState
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
-from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN, Cause, Diagnosis, Sure
+from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN_STEP, Cause, Confidence, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
-from etcdtui.text import milliseconds
+from etcdtui.text import format_milliseconds
 
-STALLS = 3  # Logged fsyncs of over a second. A process that was paused once logs only one.
-_STARVED = (Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY)
+MIN_LOGGED_STALLS = 3  # Logged fsyncs of over a second. A process that was paused once logs only one.
+_RESOURCE_SHORTAGE_CAUSES = (Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY)
 
 
-def get_bottleneck(e: Evidence) -> Diagnosis | None:
+def get_bottleneck(evidence: Evidence) -> Diagnosis | None:
     """Return the member's bottleneck according to the profile.
 
     An old profile is ignored for a member that has failed since, because the cause may have changed.
     """
-    profile = e.view.profile
-    if profile is None or (not e.row.well and profile.at < e.probe.began - PROFILE_SHARED):
+    profile = evidence.view.profile
+    if profile is None or (
+        not evidence.row.is_healthy and profile.at < evidence.probe.started_at - PROFILE_REUSE_SECONDS
+    ):
         return None
-    return find_bottlenecks(e.view).get(e.row.member.id)
+    return find_bottlenecks(evidence.view).get(evidence.row.member.id)
 
 
-def diagnose_stalls(e: Evidence) -> Diagnosis | None:
+def diagnose_stalls(evidence: Evidence) -> Diagnosis | None:
     """Detect fsyncs or pauses so long that they make a member look cut off, hung or suspended."""
-    if e.row.state is MemberState.UNKNOWN:
-        return get_bottleneck(e)
-    if e.row.state not in (*DENYING, MemberState.SILENT):
+    if evidence.row.state is MemberState.UNKNOWN:
+        return get_bottleneck(evidence)
+    if evidence.row.state not in (*NO_QUORUM_STATES, MemberState.UNRESPONSIVE):
         return None
-    if _is_stopped(e):
-        answered = e.row.endpoint is not None and (e.row.endpoint.status.at or 0.0) > e.probe.began
-        return diagnose_slowness(e) if answered and is_starved(e.row) else None
-    if e.row.state in DENYING and not e.health.quorum.present and any(not r.runs for r in e.health.members):
+    if _is_process_suspended(evidence):
+        responded_during_probe = (
+            evidence.row.endpoint is not None
+            and (evidence.row.endpoint.status.read_at or 0.0) > evidence.probe.started_at
+        )
+        return (
+            diagnose_slowness(evidence) if responded_during_probe and is_cpu_starved(evidence.row) else None
+        )
+    if (
+        evidence.row.state in NO_QUORUM_STATES
+        and not evidence.health.quorum.has_majority
+        and any(not row.is_running for row in evidence.health.members)
+    ):
         return None  # the missing members explain more
-    return get_bottleneck(e) or _blame_disk(e)
+    return get_bottleneck(evidence) or _diagnose_slow_disk(evidence)
 
 
-def diagnose_slowness(e: Evidence) -> Diagnosis | None:
-    metrics, bottleneck = get_metrics(e.view, e.row), get_bottleneck(e)
-    flushes = metrics is not None and has_slow_flushes(metrics)
-    because = _list_measures(e)
+def diagnose_slowness(evidence: Evidence) -> Diagnosis | None:
+    metrics, bottleneck = get_recent_metrics(evidence.view, evidence.row), get_bottleneck(evidence)
+    fsyncs_are_slow = metrics is not None and has_slow_fsyncs(metrics)
+    reasons = _describe_measurements(evidence)
     if (
         bottleneck
-        and bottleneck.sure is not Sure.UNSURE
-        and (e.answering_late or flushes or (e.row.lag or 0) > LAGGING)
+        and bottleneck.confidence is not Confidence.UNSURE
+        and (evidence.is_responding_slowly or fsyncs_are_slow or (evidence.row.lag or 0) > MAX_LAG_ENTRIES)
     ):
         return bottleneck
-    if found := _blame_disk(e):
-        return found
-    if _is_stopped(e):
-        because = ("its process was seen stopped (state T), although it responds", *because)
-        return Diagnosis(Cause.SLOW, f"etcd on {e.name} keeps pausing", because)
-    if not e.answering_late and not flushes:
+    if diagnosis := _diagnose_slow_disk(evidence):
+        return diagnosis
+    if _is_process_suspended(evidence):
+        reasons = ("its process was seen stopped (state T), although it responds", *reasons)
+        return Diagnosis(Cause.SLOW, f"etcd on {evidence.name} keeps pausing", reasons)
+    if not evidence.is_responding_slowly and not fsyncs_are_slow:
         return None
-    if is_starved(e.row):
-        what = f"etcd on {e.name} is slow even without disk I/O: CPU or memory"
-        return Diagnosis(Cause.SLOW, what, because, rivals=_STARVED)
-    rivals = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.LARGE_READS)
-    what = f"{e.name} is slow: its disk, too little CPU, or large requests"
-    return Diagnosis(Cause.SLOW, what, because, Sure.UNSURE, DIAGNOSE_AGAIN, rivals=rivals)
+    if is_cpu_starved(evidence.row):
+        summary = f"etcd on {evidence.name} is slow even without disk I/O: CPU or memory"
+        return Diagnosis(Cause.SLOW, summary, reasons, alternative_causes=_RESOURCE_SHORTAGE_CAUSES)
+    alternatives = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.LARGE_READS)
+    summary = f"{evidence.name} is slow: its disk, too little CPU, or large requests"
+    return Diagnosis(
+        Cause.SLOW, summary, reasons, Confidence.UNSURE, DIAGNOSE_AGAIN_STEP, alternative_causes=alternatives
+    )
 
 
-def _blame_disk(e: Evidence) -> Diagnosis | None:
-    metrics, words = get_metrics(e.view, e.row), e.said("slow-flush")
-    measured = metrics is not None and has_slow_disk(e.row, metrics)
+def _diagnose_slow_disk(evidence: Evidence) -> Diagnosis | None:
+    metrics, log_entry = (
+        get_recent_metrics(evidence.view, evidence.row),
+        evidence.find_signature("slow-flush"),
+    )
+    shown_by_metrics = metrics is not None and has_slow_disk(evidence.row, metrics)
     # The log covers the last 30 seconds, so it must not overrule fsyncs that are fast again.
-    quick = metrics is not None and metrics.fsync.count > STALLS and not has_slow_flushes(metrics)
-    logged = words is not None and words.count >= STALLS and e.running
-    logged = logged and not quick and not is_starved(e.row) and not _is_stopped(e)
-    if not measured and not logged:
+    fsyncs_are_fast = (
+        metrics is not None and metrics.fsync.count > MIN_LOGGED_STALLS and not has_slow_fsyncs(metrics)
+    )
+    shown_by_log = (
+        log_entry is not None and log_entry.count >= MIN_LOGGED_STALLS and evidence.is_container_running
+    )
+    shown_by_log = (
+        shown_by_log
+        and not fsyncs_are_fast
+        and not is_cpu_starved(evidence.row)
+        and not _is_process_suspended(evidence)
+    )
+    if not shown_by_metrics and not shown_by_log:
         return None
-    because, fact = _list_measures(e), "fsyncs take over a second"
-    if metrics is not None and measured:
-        fact = f"fsync p99 {milliseconds(metrics.fsync_p99)} ms"
-    if words is not None and logged:
-        because = (f"its log, {words.count} times: {words.line}", *because)
-    sure = Sure.CERTAIN if measured and logged else Sure.LIKELY
-    return Diagnosis(Cause.SLOW_DISK, f"slow disk on {e.name}: {fact}", because, sure)
+    reasons, symptom = _describe_measurements(evidence), "fsyncs take over a second"
+    if metrics is not None and shown_by_metrics:
+        symptom = f"fsync p99 {format_milliseconds(metrics.fsync_p99)} ms"
+    if log_entry is not None and shown_by_log:
+        reasons = (f"its log, {log_entry.count} times: {log_entry.line}", *reasons)
+    confidence = Confidence.CERTAIN if shown_by_metrics and shown_by_log else Confidence.LIKELY
+    return Diagnosis(Cause.SLOW_DISK, f"slow disk on {evidence.name}: {symptom}", reasons, confidence)
 
 
-def _list_measures(e: Evidence) -> tuple[str, ...]:
-    metrics, bare = get_metrics(e.view, e.row), time_without_disk(e.row)
-    found = []
-    if e.answering_late and e.row.endpoint is not None:
-        local_read = e.row.endpoint.serializable.percentile(0.5)
-        found.append(f"a local read takes {milliseconds(local_read)} ms")
+def _describe_measurements(evidence: Evidence) -> tuple[str, ...]:
+    metrics, diskless_latency = (
+        get_recent_metrics(evidence.view, evidence.row),
+        get_diskless_latency(evidence.row),
+    )
+    measurements = []
+    if evidence.is_responding_slowly and evidence.row.endpoint is not None:
+        local_read = evidence.row.endpoint.serializable.percentile(0.5)
+        measurements.append(f"a local read takes {format_milliseconds(local_read)} ms")
     if metrics is not None and metrics.fsync.count:
-        median, p99 = milliseconds(metrics.fsync.median), milliseconds(metrics.fsync_p99)
-        found.append(f"{metrics.fsync.count} fsyncs: median {median} ms, p99 {p99} ms")
-    if bare is not None:
-        found.append(f"a request that needs no disk takes {milliseconds(bare)} ms")
-    return tuple(found)
+        median, p99 = format_milliseconds(metrics.fsync.median), format_milliseconds(metrics.fsync_p99)
+        measurements.append(f"{metrics.fsync.count} fsyncs: median {median} ms, p99 {p99} ms")
+    if diskless_latency is not None:
+        measurements.append(f"a request that needs no disk takes {format_milliseconds(diskless_latency)} ms")
+    return tuple(measurements)
 
 
-def _is_stopped(e: Evidence) -> bool:
-    return e.running and e.container is not None and e.container.process == "T"
+def _is_process_suspended(evidence: Evidence) -> bool:
+    return (
+        evidence.is_container_running
+        and evidence.container is not None
+        and evidence.container.process_state == "T"
+    )

@@ -6,424 +6,534 @@ missing, crashing or frozen process, and a broken network path.
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.health import Level, in_words
-from etcdtui.model.cluster.probe import ContainerSeen, MachineSeen, Startup, Try
-from etcdtui.model.diagnosis.causes import START_KUBELET, Advice, Cause, Diagnosis, Sure
-from etcdtui.model.diagnosis.evidence import NO_WAY, Evidence, hosts_of
-from etcdtui.model.problems import Fault
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.text import age, counted, listed, size
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import HealthLevel, describe_member_state
+from etcdtui.model.cluster.probe import ConnectionAttempt, ContainerInfo, MachineInfo, StartupPhase
+from etcdtui.model.diagnosis.causes import (
+    START_KUBELET_COMMAND,
+    Cause,
+    Confidence,
+    Diagnosis,
+    RecommendedAction,
+)
+from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
+from etcdtui.model.sources.problems import Fault
+from etcdtui.text import format_count, format_duration, format_size, join_with_and
 
 # How long the kubelet lets etcd's container start up (startupProbe) before restarting it.
-STARTUP = 190.0
-_LISTENS = 30.0  # By this time etcd has opened its ports, unless it is waiting for something.
+STARTUP_PROBE_SECONDS = 190.0
+_PORTS_OPEN_SECONDS = 30.0  # By this time etcd has opened its ports, unless it is waiting for something.
 # From this many runnable processes per CPU on, a missing response says nothing about etcd.
-BUSY = 3.0
+OVERLOADED_LOAD_PER_CPU = 3.0
 # After this long without a write, a defragmentation has failed or is hanging.
-_REWRITES = 300.0
-PATIENCE = 300.0  # For this long, an unreachable machine may just be rebooting.
-_NEW_DATABASE = 2**20  # In an empty directory, etcd creates a database far smaller than this.
+_DEFRAG_STALL_SECONDS = 300.0
+REBOOT_GRACE_SECONDS = 300.0  # For this long, an unreachable machine may just be rebooting.
+_MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a database far smaller than this.
 
-_BY_SIGNATURE = {
+_CAUSE_BY_SIGNATURE = {
     "removed": Cause.REMOVED,
-    "wiped": Cause.WIPED,
-    "bootstrapped": Cause.WIPED,
+    "wiped": Cause.DATA_WIPED,
+    "bootstrapped": Cause.DATA_WIPED,
     "unequal": Cause.MISCONFIGURED,
     "full": Cause.DISK_FULL,
     "diverged": Cause.DIVERGED,
-    "damaged": Cause.DAMAGED,
-    "wal": Cause.DAMAGED,
-    "filesystem": Cause.FILESYSTEM,
-    "memory": Cause.MEMORY,
-    "address": Cause.ADDRESS_AWAY,
+    "damaged": Cause.DATA_DAMAGED,
+    "wal": Cause.DATA_DAMAGED,
+    "filesystem": Cause.FILESYSTEM_ERROR,
+    "memory": Cause.OUT_OF_MEMORY,
+    "address": Cause.ADDRESS_MISSING,
     "port": Cause.PORT_TAKEN,
-    "files": Cause.FILES,
-    "forbidden": Cause.FORBIDDEN,
+    "files": Cause.CERTIFICATE_FILES,
+    "forbidden": Cause.WRITE_DENIED,
 }
 
 
-def machine(e: Evidence) -> Diagnosis | None:
+def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     """Detect a host that is unreachable, as confirmed by its node or by the other hosts."""
-    if e.answers or e.own_asked:
+    if evidence.is_responding or evidence.host_was_inspected:
         return None
-    node = e.node
-    if not e.host_fails:
-        if not e.node_gone or (e.tries and not e.unreached):
+    node = evidence.node
+    if not evidence.is_host_unreachable:
+        if not evidence.is_node_deleted or (evidence.client_attempts and not evidence.all_attempts_failed):
             return None
         return Diagnosis(
             Cause.MACHINE_GONE,
-            f"{e.name}'s node has been deleted",
-            ("the API has no such node", *seen_by(e)),
-            Sure.CERTAIN if e.unreached else Sure.LIKELY,
+            f"{evidence.name}'s node has been deleted",
+            ("the API has no such node", *describe_connection_errors(evidence)),
+            Confidence.CERTAIN if evidence.all_attempts_failed else Confidence.LIKELY,
         )
-    if e.tries and not e.unreached:
+    if evidence.client_attempts and not evidence.all_attempts_failed:
         return None
-    if e.by_api:
-        because = [f"{e.host_name} is not reachable through the API", *seen_by(e)]
+    if evidence.is_accessed_via_api:
+        reasons = [
+            f"{evidence.host_name} is not reachable through the API",
+            *describe_connection_errors(evidence),
+        ]
     else:
-        because = [f"SSH to {e.host_name} fails", *seen_by(e)]
-    told = e.probe.machine
-    if any(t.connected for t in e.tries) and not e.node_gone:
+        reasons = [f"SSH to {evidence.host_name} fails", *describe_connection_errors(evidence)]
+    machine_info = evidence.probe.machine
+    if any(attempt.connected for attempt in evidence.client_attempts) and not evidence.is_node_deleted:
         # The kernel accepts connections, so the machine is running, but no process responds.
         return Diagnosis(
-            Cause.BUSY,
-            f"{e.name}'s host is up, but not responding: overloaded, or a hung disk",
-            tuple(because),
+            Cause.HOST_OVERLOADED,
+            f"{evidence.name}'s host is up, but not responding: overloaded, or a hung disk",
+            tuple(reasons),
             step="Check load, disk and memory from its console. Do not replace it",
             command="",
-            by_silence=True,
+            based_on_timeout=True,
         )
-    if e.node_gone:
-        because.append("the API has no such node")
-        what = f"{e.name}'s machine is gone and its node was deleted"
-        return Diagnosis(Cause.MACHINE_GONE, what, tuple(because), Sure.CERTAIN)
-    if told is not None:
+    if evidence.is_node_deleted:
+        reasons.append("the API has no such node")
+        summary = f"{evidence.name}'s machine is gone and its node was deleted"
+        return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
+    if machine_info is not None:
         # A missing Machine explains the lack of details, but is no evidence of the cause.
-        because.insert(0 if told.name else len(because), _machine_words(told))
-    if told is not None and told.away and not told.bare_metal:
-        what = f"{e.name}'s machine is gone"
-        return Diagnosis(Cause.MACHINE_GONE, what, tuple(because), Sure.CERTAIN)
+        reasons.insert(0 if machine_info.name else len(reasons), _describe_machine(machine_info))
+    if machine_info is not None and machine_info.is_gone and not machine_info.bare_metal:
+        summary = f"{evidence.name}'s machine is gone"
+        return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
     if node is not None and node.ready:
-        because.append(
+        reasons.append(
             "the API still reports the node as Ready, which it does for 40 s after the last heartbeat"
         )
     elif node is not None:
         node_reason = f" ({node.reason})" if node.reason else ""
-        because.append(f"the node is not Ready{node_reason}")
-    off = told is not None and told.stopped
-    agree = off or (node is not None and not node.ready)
-    if agree and e.tries:
-        sure = Sure.CERTAIN
-    elif agree or e.tries:
-        sure = Sure.LIKELY
+        reasons.append(f"the node is not Ready{node_reason}")
+    is_stopped = machine_info is not None and machine_info.is_stopped
+    confirmed_by_api = is_stopped or (node is not None and not node.ready)
+    if confirmed_by_api and evidence.client_attempts:
+        confidence = Confidence.CERTAIN
+    elif confirmed_by_api or evidence.client_attempts:
+        confidence = Confidence.LIKELY
     else:
-        sure = Sure.UNSURE
-    what = f"{e.name}'s machine is stopped" if off else f"{e.name}'s host is down or cut off"
-    if e.all_are(Fault.REFUSED) and not agree:
-        what = f"{e.name}'s host refuses both SSH and etcd connections"
-        sure = Sure.UNSURE
-    alone = sure is not Sure.CERTAIN  # a busy host would look the same
-    if e.down_for < PATIENCE or sure is Sure.UNSURE:
-        first = "Start its machine" if off else "Check its console: it may be rebooting"
-        restore = WriteKey.RESTORE.shown(e.view.read_only)
-        then = "Replace it if it is not back in 5 minutes"
-        if e.health.level is Level.NO_QUORUM:
-            then = f"Restore if no member can be recovered: {restore}"
-        step = f"{first}. {then}"
+        confidence = Confidence.UNSURE
+    summary = (
+        f"{evidence.name}'s machine is stopped"
+        if is_stopped
+        else f"{evidence.name}'s host is down or cut off"
+    )
+    if evidence.all_attempts_failed_with(Fault.REFUSED) and not confirmed_by_api:
+        summary = f"{evidence.name}'s host refuses both SSH and etcd connections"
+        confidence = Confidence.UNSURE
+    based_on_timeout = confidence is not Confidence.CERTAIN  # a busy host would look the same
+    if evidence.seconds_in_state < REBOOT_GRACE_SECONDS or confidence is Confidence.UNSURE:
+        first_step = "Start its machine" if is_stopped else "Check its console: it may be rebooting"
+        restore = WriteKey.RESTORE.format_hint(evidence.view.read_only)
+        fallback_step = "Replace it if it is not back in 5 minutes"
+        if evidence.health.level is HealthLevel.NO_QUORUM:
+            fallback_step = f"Restore if no member can be recovered: {restore}"
+        step = f"{first_step}. {fallback_step}"
         return Diagnosis(
-            Cause.NODE_DOWN, what, tuple(because), sure, step, advice=Advice.WAIT, by_silence=alone
+            Cause.NODE_DOWN,
+            summary,
+            tuple(reasons),
+            confidence,
+            step,
+            advice=RecommendedAction.WAIT,
+            based_on_timeout=based_on_timeout,
         )
-    return Diagnosis(Cause.NODE_DOWN, what, tuple(because), sure, by_silence=alone)
+    return Diagnosis(Cause.NODE_DOWN, summary, tuple(reasons), confidence, based_on_timeout=based_on_timeout)
 
 
-def other_machine(e: Evidence) -> Diagnosis | None:
+def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
     """Detect a different host that responds over SSH at the member's address."""
-    if e.answers or not e.other_host or not e.unreached:
+    if evidence.is_responding or not evidence.host_key_changed or not evidence.all_attempts_failed:
         return None
-    away = e.node_gone or (e.node is not None and not e.node.ready)
-    node = "the API has no such node" if e.node_gone else "its node is not Ready"
+    node_is_down = evidence.is_node_deleted or (evidence.node is not None and not evidence.node.ready)
+    node_reason = "the API has no such node" if evidence.is_node_deleted else "its node is not Ready"
     return Diagnosis(
-        Cause.IMPOSTOR,
-        f"another machine without etcd has {e.name}'s address",
-        ("its SSH host key differs from the known one", *((node,) if away else ()), *seen_by(e)),
-        Sure.CERTAIN if away else Sure.LIKELY,
+        Cause.ADDRESS_REUSED,
+        f"another machine without etcd has {evidence.name}'s address",
+        (
+            "its SSH host key differs from the known one",
+            *((node_reason,) if node_is_down else ()),
+            *describe_connection_errors(evidence),
+        ),
+        Confidence.CERTAIN if node_is_down else Confidence.LIKELY,
         "Find out whose machine it is. If it is the new host, replace the member",
     )
 
 
-def _machine_words(told: MachineSeen) -> str:
-    if not told.name:
+def _describe_machine(machine_info: MachineInfo) -> str:
+    if not machine_info.name:
         return "the Machine API has no machine for it"
-    said = ", ".join(word for word in (told.phase, told.state, told.message) if word)
-    return f"its Machine {told.name}: {said or 'no status'}"
+    status = ", ".join(
+        part for part in (machine_info.phase, machine_info.state, machine_info.message) if part
+    )
+    return f"its Machine {machine_info.name}: {status or 'no status'}"
 
 
-def fatal_words(e: Evidence) -> Diagnosis | None:
+def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
     """Detect an etcd that has exited or is crash-looping, and whose log gives the reason."""
-    container, words = e.container, e.fatal
-    if container is None or words is None or e.row.current:
+    container, log_entry = evidence.container, evidence.fatal_signature
+    if container is None or log_entry is None or evidence.row.is_current:
         return None
-    cause, why = _BY_SIGNATURE[words.name], words.sentence
-    data = e.probe.own.data if e.probe.own else None
+    cause, explanation = _CAUSE_BY_SIGNATURE[log_entry.name], log_entry.description
+    data = evidence.probe.own_host.data if evidence.probe.own_host else None
     # Without a write-ahead log, etcd acts as a new member and may start a new log.
-    if cause is Cause.WIPED and data and (data.database or 0) > _NEW_DATABASE and data.wal_files in (0, 1):
-        cause, why = Cause.DAMAGED, "its write-ahead log is missing"
-    code = f"exit code {container.exit_code}, " if container.exit_code is not None else ""
-    ended = f"{code}{counted(container.attempt, 'restart')}"
-    because = (f"its log: {words.line}", ended, *seen_by(e))
+    if (
+        cause is Cause.DATA_WIPED
+        and data
+        and (data.database_size or 0) > _MAX_NEW_DATABASE_BYTES
+        and data.wal_files in (0, 1)
+    ):
+        cause, explanation = Cause.DATA_DAMAGED, "its write-ahead log is missing"
+    exit_note = f"exit code {container.exit_code}, " if container.exit_code is not None else ""
+    exit_reason = f"{exit_note}{format_count(container.attempt, 'restart')}"
+    reasons = (f"its log: {log_entry.line}", exit_reason, *describe_connection_errors(evidence))
     verb = "keeps crashing" if container.attempt else "cannot start"
-    return Diagnosis(cause, f"etcd on {e.name} {verb}: {why}", because, Sure.CERTAIN)
+    return Diagnosis(cause, f"etcd on {evidence.name} {verb}: {explanation}", reasons, Confidence.CERTAIN)
 
 
-def joining(e: Evidence) -> Diagnosis | None:
+def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:
     """Detect a container that is waiting to start etcd because the member is not listed yet, or is listed as
     new.
     """
-    said = e.said("unlisted", "archived")
-    if said is None or e.container is None or e.row.current or e.container.startup is not Startup.MEMBERS:
+    log_entry = evidence.find_signature("unlisted", "archived")
+    if (
+        log_entry is None
+        or evidence.container is None
+        or evidence.row.is_current
+        or evidence.container.startup is not StartupPhase.FETCHING_MEMBERS
+    ):
         return None
-    cause = Cause.UNLISTED if said.name == "unlisted" else Cause.STARTING
-    what = f"etcd on {e.name} is waiting to join: {said.sentence}"
-    return Diagnosis(cause, what, (f"its log: {said.line}",), Sure.CERTAIN)
+    cause = Cause.NOT_ADDED_YET if log_entry.name == "unlisted" else Cause.STARTING
+    summary = f"etcd on {evidence.name} is waiting to join: {log_entry.description}"
+    return Diagnosis(cause, summary, (f"its log: {log_entry.line}",), Confidence.CERTAIN)
 
 
-def manifest(e: Evidence) -> Diagnosis | None:
-    own = e.probe.own
-    if own is None or own.manifest is not False or (e.running and e.answers):
+def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
+    own_host = evidence.probe.own_host
+    if (
+        own_host is None
+        or own_host.has_manifest is not False
+        or (evidence.is_container_running and evidence.is_responding)
+    ):
         return None
-    away = f"{own.manifest_path} is missing"
-    if e.running:
+    missing_reason = f"{own_host.manifest_path} is missing"
+    if evidence.is_container_running:
         # etcd closes its ports first, and may take 30 seconds to exit.
         return Diagnosis(
-            Cause.MANIFEST_AWAY,
-            f"etcd on {e.name} is stopping: its static pod manifest is missing",
-            (away, "its container is still running", *seen_by(e)),
+            Cause.MANIFEST_MISSING,
+            f"etcd on {evidence.name} is stopping: its static pod manifest is missing",
+            (missing_reason, "its container is still running", *describe_connection_errors(evidence)),
         )
     return Diagnosis(
-        Cause.MANIFEST_AWAY,
-        f"etcd on {e.name} is stopped: its static pod manifest is missing",
-        (away, "no etcd container is running", *seen_by(e)),
-        Sure.CERTAIN,
+        Cause.MANIFEST_MISSING,
+        f"etcd on {evidence.name} is stopped: its static pod manifest is missing",
+        (missing_reason, "no etcd container is running", *describe_connection_errors(evidence)),
+        Confidence.CERTAIN,
     )
 
 
-def full_disk(e: Evidence) -> Diagnosis | None:
-    own = e.probe.own
-    facts = e.row.host.facts.value if e.row.host else None
-    disk = (own.disk if own else None) or (facts.data_disk if facts else None)
-    if disk is None or not disk.full:
+def diagnose_full_disk(evidence: Evidence) -> Diagnosis | None:
+    own_host = evidence.probe.own_host
+    facts = evidence.row.host.facts.value if evidence.row.host else None
+    disk = (own_host.disk if own_host else None) or (facts.data_disk if facts else None)
+    if disk is None or not disk.is_full:
         return None
-    left = f"{size(disk.free)} of {size(disk.total)} free on {disk.path}"
+    free_space = f"{format_size(disk.free)} of {format_size(disk.total)} free on {disk.path}"
     if disk.inodes_free == 0:
-        left += ", no inodes left"
-    then = "etcd is still up" if e.answers else "etcd is down"
-    what = f"{e.name}'s etcd disk is full; {then}"
-    return Diagnosis(Cause.DISK_FULL, what, (left,), Sure.CERTAIN)
+        free_space += ", no inodes left"
+    etcd_status = "etcd is still up" if evidence.is_responding else "etcd is down"
+    summary = f"{evidence.name}'s etcd disk is full; {etcd_status}"
+    return Diagnosis(Cause.DISK_FULL, summary, (free_space,), Confidence.CERTAIN)
 
 
-def ended(e: Evidence) -> Diagnosis | None:
+def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
     """Detect an etcd that is not running and left no known message in its log."""
-    own, container, pod = e.probe.own, e.container, e.row.pod
-    if own is None or not own.runtime or e.running or e.row.current:
+    own_host, container, pod = evidence.probe.own_host, evidence.container, evidence.row.pod
+    if (
+        own_host is None
+        or not own_host.runtime_responded
+        or evidence.is_container_running
+        or evidence.row.is_current
+    ):
         return None
-    if e.kubelet_trouble:
+    if evidence.kubelet_problem:
         return Diagnosis(
-            Cause.PROCESS_ENDED,
-            f"etcd on {e.name} stopped{_code(container)}; its kubelet {e.kubelet_trouble}",
-            ("no etcd container is running", *seen_by(e)),
-            Sure.CERTAIN,
+            Cause.PROCESS_EXITED,
+            f"etcd on {evidence.name} stopped{_format_exit_code(container)}; "
+            f"its kubelet {evidence.kubelet_problem}",
+            ("no etcd container is running", *describe_connection_errors(evidence)),
+            Confidence.CERTAIN,
             "Start the kubelet, which starts etcd",
-            START_KUBELET,
+            START_KUBELET_COMMAND,
         )
     if container is None:
-        because = ("its static pod manifest exists, but there is no etcd container", *seen_by(e))
-        return Diagnosis(Cause.PROCESS_ENDED, f"etcd on {e.name} is not running", because, Sure.CERTAIN)
-    code = container.exit_code
+        reasons = (
+            "its static pod manifest exists, but there is no etcd container",
+            *describe_connection_errors(evidence),
+        )
+        return Diagnosis(
+            Cause.PROCESS_EXITED, f"etcd on {evidence.name} is not running", reasons, Confidence.CERTAIN
+        )
+    exit_code = container.exit_code
     # The API's data may predate a repair, in which case it lacks the latest restart.
-    waiting = pod is not None and pod.waiting == "CrashLoopBackOff" and pod.restarts >= container.attempt
-    looping = waiting or not container.killed
-    restarts = counted(container.attempt, "restart")
-    because = (f"exit code {code}, {restarts}", *seen_by(e))
-    if looping and code is not None:
-        what = f"etcd on {e.name} keeps crashing{_code(container)}"
-        return Diagnosis(Cause.CRASH_LOOP, what, (*because, f"its log: {container.last_words}"), Sure.LIKELY)
-    if code == 137:
-        because = ("killed manually, or because memory ran out", *because)
-    what = f"etcd on {e.name} stopped{_code(container)}"
-    return Diagnosis(Cause.PROCESS_ENDED, what, because, Sure.CERTAIN)
+    in_backoff = pod is not None and pod.waiting == "CrashLoopBackOff" and pod.restarts >= container.attempt
+    is_crash_looping = in_backoff or not container.was_killed
+    restarts = format_count(container.attempt, "restart")
+    reasons = (f"exit code {exit_code}, {restarts}", *describe_connection_errors(evidence))
+    if is_crash_looping and exit_code is not None:
+        summary = f"etcd on {evidence.name} keeps crashing{_format_exit_code(container)}"
+        return Diagnosis(
+            Cause.CRASH_LOOP, summary, (*reasons, f"its log: {container.exit_message}"), Confidence.LIKELY
+        )
+    if exit_code == 137:
+        reasons = ("killed manually, or because memory ran out", *reasons)
+    summary = f"etcd on {evidence.name} stopped{_format_exit_code(container)}"
+    return Diagnosis(Cause.PROCESS_EXITED, summary, reasons, Confidence.CERTAIN)
 
 
-def _code(container: ContainerSeen | None) -> str:
+def _format_exit_code(container: ContainerInfo | None) -> str:
     return f" (exit code {container.exit_code})" if container and container.exit_code is not None else ""
 
 
-def diagnose_defragmentation(e: Evidence) -> Diagnosis | None:
+def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
     """Detect a running defragmentation from recent writes to the new database file.
 
     The current process must have written the file, because a crash also leaves one behind.
     """
-    data = e.probe.own.data if e.probe.own else None
-    container = e.container
-    if data is None or data.rewritten is None or container is None or container.started is None:
+    data = evidence.probe.own_host.data if evidence.probe.own_host else None
+    container = evidence.container
+    if data is None or data.defrag_written_at is None or container is None or container.started is None:
         return None
     if (
-        e.row.votes
-        or not container.running
-        or container.process == "T"
-        or data.rewritten <= container.started
+        evidence.row.is_voting
+        or not container.is_running
+        or container.process_state == "T"
+        or data.defrag_written_at <= container.started
     ):
         return None
-    quiet = max(0.0, e.probe.began + (e.clock_offset or 0.0) - data.rewritten)
-    if quiet > _REWRITES:
+    seconds_since_write = max(
+        0.0, evidence.probe.started_at + (evidence.clock_offset or 0.0) - data.defrag_written_at
+    )
+    if seconds_since_write > _DEFRAG_STALL_SECONDS:
         return None
-    since = data.rewritten_since
-    now = e.view.now + (e.clock_offset or 0.0)
-    lasted = age(max(0.0, now - since)) if since else e.row.lasted(e.view.now)
-    duration_note = f" ({lasted} so far)" if lasted else ""
-    what = f"etcd on {e.name} is being defragmented{duration_note}"
-    because = (f"it wrote to member/snap/db.tmp {age(quiet)} ago",)
-    return Diagnosis(Cause.DEFRAGMENTING, what, because, Sure.CERTAIN)
+    started_at = data.defrag_started_at
+    host_now = evidence.view.now + (evidence.clock_offset or 0.0)
+    duration = (
+        format_duration(max(0.0, host_now - started_at))
+        if started_at
+        else evidence.row.format_problem_duration(evidence.view.now)
+    )
+    duration_note = f" ({duration} so far)" if duration else ""
+    summary = f"etcd on {evidence.name} is being defragmented{duration_note}"
+    reasons = (f"it wrote to member/snap/db.tmp {format_duration(seconds_since_write)} ago",)
+    return Diagnosis(Cause.DEFRAGMENTING, summary, reasons, Confidence.CERTAIN)
 
 
-def frozen(e: Evidence) -> Diagnosis | None:
-    container = e.container
+def diagnose_frozen_process(evidence: Evidence) -> Diagnosis | None:
+    container = evidence.container
     if (
         container is None
-        or not container.running
-        or e.row.current
-        or container.process not in ("T", "t", "D")
+        or not container.is_running
+        or evidence.row.is_current
+        or container.process_state not in ("T", "t", "D")
     ):
         return None
-    if any(t.health is not None for t in e.tries):
+    if any(attempt.health is not None for attempt in evidence.client_attempts):
         return None
-    if container.process == "D":
-        because = ("its process is waiting for the disk (state D)", *seen_by(e))
-        what = f"etcd on {e.name} is hung: its disk is not responding"
-        return Diagnosis(Cause.SLOW_DISK, what, because, Sure.CERTAIN, by_silence=True)
-    what = f"etcd on {e.name} is suspended"
-    because = ("its process is stopped (state T)", *seen_by(e))
-    return Diagnosis(Cause.FROZEN, what, because, Sure.CERTAIN)
+    if container.process_state == "D":
+        reasons = ("its process is waiting for the disk (state D)", *describe_connection_errors(evidence))
+        summary = f"etcd on {evidence.name} is hung: its disk is not responding"
+        return Diagnosis(Cause.SLOW_DISK, summary, reasons, Confidence.CERTAIN, based_on_timeout=True)
+    summary = f"etcd on {evidence.name} is suspended"
+    reasons = ("its process is stopped (state T)", *describe_connection_errors(evidence))
+    return Diagnosis(Cause.FROZEN, summary, reasons, Confidence.CERTAIN)
 
 
-def starting(e: Evidence) -> Diagnosis | None:
+def diagnose_starting_container(evidence: Evidence) -> Diagnosis | None:
     """Detect a container that is still starting. It must not be stopped, as it would have to start waiting
     again.
     """
-    container = e.container
-    if container is None or not container.running or e.row.current or container.started is None:
+    container = evidence.container
+    if container is None or not container.is_running or evidence.row.is_current or container.started is None:
         return None
-    if any(t.health for t in e.tries):
+    if any(attempt.health for attempt in evidence.client_attempts):
         return None
-    runs = e.probe.began + (e.clock_offset or 0.0) - container.started
-    because: tuple[str, ...] = (
-        f"its container was started {age(runs)} ago",
+    uptime = evidence.probe.started_at + (evidence.clock_offset or 0.0) - container.started
+    reasons: tuple[str, ...] = (
+        f"its container was started {format_duration(uptime)} ago",
         f"restarts: {container.attempt}",
     )
-    if container.startup is Startup.OVER:
+    if container.startup is StartupPhase.FINISHED:
         # Without quorum, a started etcd waits for its peers.
-        waits = e.health.level is Level.NO_QUORUM and not e.all_are(Fault.REFUSED)
-        if runs > STARTUP or (runs > _LISTENS and waits):
+        waits_for_peers = (
+            evidence.health.level is HealthLevel.NO_QUORUM
+            and not evidence.all_attempts_failed_with(Fault.REFUSED)
+        )
+        if uptime > STARTUP_PROBE_SECONDS or (uptime > _PORTS_OPEN_SECONDS and waits_for_peers):
             return None
-        return Diagnosis(Cause.STARTING, f"etcd on {e.name} is starting", because)
-    again = _waited_in_vain(e)
-    if runs > STARTUP or again:
-        because = (f"{container.startup}, for more than {age(STARTUP)}", *because)
-        return _stuck_start(e, container.startup, because, again)
-    what = f"etcd on {e.name} is starting: {container.startup}"
-    return Diagnosis(Cause.STARTING, what, because, Sure.CERTAIN)
+        return Diagnosis(Cause.STARTING, f"etcd on {evidence.name} is starting", reasons)
+    stuck_before = _was_previous_container_stuck(evidence)
+    if uptime > STARTUP_PROBE_SECONDS or stuck_before:
+        reasons = (f"{container.startup}, for more than {format_duration(STARTUP_PROBE_SECONDS)}", *reasons)
+        return _diagnose_stuck_start(evidence, container.startup, reasons, stuck_before)
+    summary = f"etcd on {evidence.name} is starting: {container.startup}"
+    return Diagnosis(Cause.STARTING, summary, reasons, Confidence.CERTAIN)
 
 
-def _stuck_start(e: Evidence, startup: Startup, because: tuple[str, ...], again: bool) -> Diagnosis:
+def _diagnose_stuck_start(
+    evidence: Evidence, startup: StartupPhase, reasons: tuple[str, ...], stuck_before: bool
+) -> Diagnosis:
     """Diagnose a container that has been starting for longer than the kubelet allows.
 
     ``stuck_before`` means that the previous container got stuck in the same phase.
     """
-    if startup is Startup.PORTS:
-        what = f"etcd on {e.name} cannot start: another process is using its ports"
-        return Diagnosis(Cause.PORT_TAKEN, what, because, Sure.CERTAIN)
-    if again:
-        what = f"etcd on {e.name} cannot open its database: locked, or the disk is slow"
-        return Diagnosis(Cause.LOCKED, what, because, Sure.CERTAIN)
-    return Diagnosis(Cause.HUNG, f"etcd on {e.name} is stuck starting up", because, Sure.CERTAIN)
+    if startup is StartupPhase.WAITING_FOR_PORTS:
+        summary = f"etcd on {evidence.name} cannot start: another process is using its ports"
+        return Diagnosis(Cause.PORT_TAKEN, summary, reasons, Confidence.CERTAIN)
+    if stuck_before:
+        summary = f"etcd on {evidence.name} cannot open its database: locked, or the disk is slow"
+        return Diagnosis(Cause.DATABASE_LOCKED, summary, reasons, Confidence.CERTAIN)
+    return Diagnosis(Cause.HUNG, f"etcd on {evidence.name} is stuck starting up", reasons, Confidence.CERTAIN)
 
 
-def _waited_in_vain(e: Evidence) -> bool:
+def _was_previous_container_stuck(evidence: Evidence) -> bool:
     """Return whether the previous container waited in the same phase until the kubelet stopped it."""
-    newest, *former = e.probe.own.containers if e.probe.own else ()
-    before: ContainerSeen | None = next(iter(former), None)
-    if before is None or before.startup is not newest.startup or not newest.started or not before.started:
+    newest, *older = evidence.probe.own_host.containers if evidence.probe.own_host else ()
+    previous: ContainerInfo | None = next(iter(older), None)
+    if (
+        previous is None
+        or previous.startup is not newest.startup
+        or not newest.started
+        or not previous.started
+    ):
         return False
     # The request for the member list times out by itself.
-    return newest.startup is not Startup.MEMBERS and newest.started - before.started >= STARTUP
+    return (
+        newest.startup is not StartupPhase.FETCHING_MEMBERS
+        and newest.started - previous.started >= STARTUP_PROBE_SECONDS
+    )
 
 
-def network(e: Evidence) -> Diagnosis | None:
+def diagnose_partial_reachability(evidence: Evidence) -> Diagnosis | None:
     """Detect a member that only some hosts can reach."""
-    good = [t for t in e.tries if t.problem is None]
-    bad = [t for t in e.tries if t.problem is not None and t.problem.fault in NO_WAY]
-    if not good or not bad:
+    successful = [attempt for attempt in evidence.client_attempts if attempt.problem is None]
+    failed = [
+        attempt
+        for attempt in evidence.client_attempts
+        if attempt.problem is not None and attempt.problem.fault in NETWORK_FAULTS
+    ]
+    if not successful or not failed:
         return None
-    because = (f"reachable from {hosts_of(good)}", f"from {hosts_of(bad)}: {bad[0].problem}")
-    what = f"{e.name} is not reachable from {hosts_of(bad)}"
-    slow = any(t.problem is not None and t.problem.fault is Fault.SILENT for t in bad)
-    return Diagnosis(Cause.NETWORK, what, because, Sure.CERTAIN, by_silence=slow)
+    reasons = (
+        f"reachable from {format_source_hosts(successful)}",
+        f"from {format_source_hosts(failed)}: {failed[0].problem}",
+    )
+    summary = f"{evidence.name} is not reachable from {format_source_hosts(failed)}"
+    timed_out = any(
+        attempt.problem is not None and attempt.problem.fault is Fault.SILENT for attempt in failed
+    )
+    return Diagnosis(Cause.NETWORK, summary, reasons, Confidence.CERTAIN, based_on_timeout=timed_out)
 
 
-def silent(e: Evidence) -> Diagnosis | None:
-    if e.answers or not e.tries:
+def diagnose_no_response(evidence: Evidence) -> Diagnosis | None:
+    if evidence.is_responding or not evidence.client_attempts:
         return None
     # The container state on its host would be better evidence than a refused connection.
-    unseen = e.probe.own is None or not e.probe.own.runtime
-    if e.unreached and e.all_are(Fault.REFUSED):
-        because = ("its port refuses connections", *seen_by(e))
-        if e.running:
-            what = f"etcd on {e.name} is hung: running, but its port is closed"
-            return Diagnosis(Cause.HUNG, what, because)
-        what = f"etcd on {e.name} is not running"
+    container_unknown = evidence.probe.own_host is None or not evidence.probe.own_host.runtime_responded
+    if evidence.all_attempts_failed and evidence.all_attempts_failed_with(Fault.REFUSED):
+        reasons = ("its port refuses connections", *describe_connection_errors(evidence))
+        if evidence.is_container_running:
+            summary = f"etcd on {evidence.name} is hung: running, but its port is closed"
+            return Diagnosis(Cause.HUNG, summary, reasons)
+        summary = f"etcd on {evidence.name} is not running"
         step = "Check the kubelet and the container on its host"
         command = (
             "systemctl status kubelet; sudo crictl ps -a --label io.kubernetes.pod.namespace=openshift-etcd"
         )
-        return Diagnosis(Cause.PROCESS_ENDED, what, because, Sure.LIKELY, step, command, by_silence=unseen)
-    if e.running and e.unreached:
-        return _unanswered(e, ("its container is running", *seen_by(e)))
-    if e.unreached:
-        what = f"{e.name} is unreachable"
-        return Diagnosis(Cause.NETWORK, what, seen_by(e), Sure.UNSURE, by_silence=True)
+        return Diagnosis(
+            Cause.PROCESS_EXITED,
+            summary,
+            reasons,
+            Confidence.LIKELY,
+            step,
+            command,
+            based_on_timeout=container_unknown,
+        )
+    if evidence.is_container_running and evidence.all_attempts_failed:
+        return _diagnose_unresponsive_process(
+            evidence, ("its container is running", *describe_connection_errors(evidence))
+        )
+    if evidence.all_attempts_failed:
+        summary = f"{evidence.name} is unreachable"
+        return Diagnosis(
+            Cause.NETWORK,
+            summary,
+            describe_connection_errors(evidence),
+            Confidence.UNSURE,
+            based_on_timeout=True,
+        )
     return None
 
 
-def _unanswered(e: Evidence, because: tuple[str, ...]) -> Diagnosis:
+def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...]) -> Diagnosis:
     """Diagnose an etcd that is running but did not respond in time."""
-    no_quorum = e.health.level is Level.NO_QUORUM
-    if no_quorum and (waits := _waiting(e, because)):
-        return waits  # that explains the silence, however busy the host is
-    own = e.probe.own
-    if own is not None and not own.whole and not no_quorum:
-        what = f"etcd on {e.name} is not responding: suspended, hung or short of CPU"
-        unseen = "the API does not show its process"
+    no_quorum = evidence.health.level is HealthLevel.NO_QUORUM
+    if no_quorum and (waiting := _diagnose_waiting_for_quorum(evidence, reasons)):
+        return waiting  # that explains the silence, however busy the host is
+    own_host = evidence.probe.own_host
+    if own_host is not None and not own_host.has_host_access and not no_quorum:
+        summary = f"etcd on {evidence.name} is not responding: suspended, hung or short of CPU"
+        api_reason = "the API does not show its process"
         step = "Check its process, and restart it only if it is stuck"
-        return Diagnosis(Cause.HUNG, what, (unseen, *because), Sure.UNSURE, step, "", by_silence=True)
-    load = own.load if own else None
-    if load is not None and load >= BUSY:
-        what = f"{e.name}'s host is overloaded and etcd is not responding"
-        told = f"{load:.0f} processes are waiting for each of its CPUs"
-        return Diagnosis(Cause.BUSY, what, (told, *because), by_silence=True)
+        return Diagnosis(
+            Cause.HUNG, summary, (api_reason, *reasons), Confidence.UNSURE, step, "", based_on_timeout=True
+        )
+    load = own_host.load if own_host else None
+    if load is not None and load >= OVERLOADED_LOAD_PER_CPU:
+        summary = f"{evidence.name}'s host is overloaded and etcd is not responding"
+        load_reason = f"{load:.0f} processes are waiting for each of its CPUs"
+        return Diagnosis(Cause.HOST_OVERLOADED, summary, (load_reason, *reasons), based_on_timeout=True)
     if no_quorum:
-        what = f"etcd on {e.name} is up but not responding: hung, or waiting for the others"
+        summary = f"etcd on {evidence.name} is up but not responding: hung, or waiting for the others"
         step = "Start the other members first"
-        return Diagnosis(Cause.HUNG, what, because, Sure.UNSURE, step, "", by_silence=True)
-    what = f"etcd on {e.name} is hung: running, but not responding"
-    sure = Sure.CERTAIN if len(e.tries) > 1 else Sure.LIKELY
-    return Diagnosis(Cause.HUNG, what, because, sure, by_silence=True)
+        return Diagnosis(Cause.HUNG, summary, reasons, Confidence.UNSURE, step, "", based_on_timeout=True)
+    summary = f"etcd on {evidence.name} is hung: running, but not responding"
+    confidence = Confidence.CERTAIN if len(evidence.client_attempts) > 1 else Confidence.LIKELY
+    return Diagnosis(Cause.HUNG, summary, reasons, confidence, based_on_timeout=True)
 
 
-def _waiting(e: Evidence, because: tuple[str, ...]) -> Diagnosis | None:
+def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: tuple[str, ...]) -> Diagnosis | None:
     """Detect an etcd that started without quorum, and will not respond until it has one.
 
     Return None if enough other members are running.
     """
-    others = [r for r in e.health.members if r is not e.row and not r.member.learner]
-    if 1 + sum(r.current for r in others) >= e.health.quorum.needed:
+    other_voters = [
+        row for row in evidence.health.members if row is not evidence.row and not row.member.learner
+    ]
+    if 1 + sum(row.is_current for row in other_voters) >= evidence.health.quorum.needed:
         return None
-    told = listed([f"{r.member.label} {in_words(r.state)}" for r in others if not r.current])
-    what = f"etcd on {e.name} is up and waiting for the other members"
-    return Diagnosis(Cause.NO_QUORUM, what, (told, *because))
+    member_states = join_with_and(
+        [
+            f"{row.member.label} {describe_member_state(row.state)}"
+            for row in other_voters
+            if not row.is_current
+        ]
+    )
+    summary = f"etcd on {evidence.name} is up and waiting for the other members"
+    return Diagnosis(Cause.NO_QUORUM, summary, (member_states, *reasons))
 
 
-def unasked(e: Evidence) -> Diagnosis | None:
-    if e.tries or e.row.current:
+def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
+    if evidence.client_attempts or evidence.row.is_current:
         return None
-    because = tuple(f"{host}: {problem.message}" for host, problem in e.probe.unasked[:3])
+    reasons = tuple(f"{host}: {problem.message}" for host, problem in evidence.probe.skipped_hosts[:3])
     return Diagnosis(
-        Cause.UNASKED, f"{e.name} could not be checked from any host", because, Sure.UNSURE, by_silence=True
+        Cause.CANNOT_PROBE,
+        f"{evidence.name} could not be checked from any host",
+        reasons,
+        Confidence.UNSURE,
+        based_on_timeout=True,
     )
 
 
-def seen_by(e: Evidence) -> tuple[str, ...]:
+def describe_connection_errors(evidence: Evidence) -> tuple[str, ...]:
     """Return the errors of all hosts that tried to connect, combining hosts with the same error."""
-    said: dict[str, list[Try]] = {}
-    for tried in e.tries:
-        if tried.problem is not None:
-            said.setdefault(tried.problem.message, []).append(tried)
-    return tuple(f"from {hosts_of(tries)}: {message}" for message, tries in said.items())
+    by_error: dict[str, list[ConnectionAttempt]] = {}
+    for attempt in evidence.client_attempts:
+        if attempt.problem is not None:
+            by_error.setdefault(attempt.problem.message, []).append(attempt)
+    return tuple(f"from {format_source_hosts(attempts)}: {message}" for message, attempts in by_error.items())

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.topology import keeper
+from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings import (
     backup_copies,
@@ -23,11 +23,11 @@ from etcdtui.model.findings import (
     traffic,
     unsettled,
 )
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.findings.firing import explain_alerts
-from etcdtui.model.findings.slow_leader import offer_handover
-from etcdtui.text import clean
+from etcdtui.model.findings.firing_alerts import make_alert_findings
+from etcdtui.model.findings.slow_leader import offer_leadership_transfer
+from etcdtui.text import sanitize
 
 RULES: tuple[Rule, ...] = (
     *quorum.RULES,
@@ -43,37 +43,42 @@ RULES: tuple[Rule, ...] = (
     *host_backups.RULES,
     *backup_copies.RULES,
 )
-_ORDER = {severity: rank for rank, severity in enumerate(Severity)}
+_SEVERITY_RANK = {severity: rank for rank, severity in enumerate(Severity)}
 
 log = logging.getLogger(__name__)
 
 
-def find(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
+def collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding, ...]:
     """Return all findings in a stable order, most serious first."""
-    other = keeper(view)
+    manager = find_external_manager(view)
     # A hosted control plane has none of the parts that the other rules check.
-    rules = quorum.RULES if other is not None and other.hosted and not health.members else RULES
-    own = [finding for rule in rules for finding in _apply(rule, view, health)]
-    found = merge_effects([*own, *explain_alerts(view, own)])
-    return tuple(sorted(found, key=lambda f: (_ORDER[f.severity], f.code.rank, f.key)))
+    rules = quorum.RULES if manager is not None and manager.is_hosted and not health.members else RULES
+    rule_findings = [finding for rule in rules for finding in _run_rule(rule, view, health)]
+    merged = merge_effects([*rule_findings, *make_alert_findings(view, rule_findings)])
+    return tuple(
+        sorted(
+            merged,
+            key=lambda candidate: (_SEVERITY_RANK[candidate.severity], candidate.code.rank, candidate.key),
+        )
+    )
 
 
-def _apply(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding]:
+def _run_rule(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding]:
     """Run one rule. A bug in it becomes a finding, so that it neither hides other findings nor crashes the
     program.
     """
     try:
-        return [offer_handover(view, health, finding) for finding in rule(view, health)]
+        return [offer_leadership_transfer(view, health, finding) for finding in rule(view, health)]
     except Exception as exc:
         name = getattr(rule, "__name__", "?").replace("_", " ")
         log.exception("rule %s", name)
         return [
             Finding(
-                Code.INTERNAL_ERROR,
+                FindingCode.INTERNAL_ERROR,
                 f"defect-{name}",
                 Severity.WARNING,
                 f"Bug in etcdtui: the rule “{name}” failed.",
-                f"{type(exc).__name__}: {clean(str(exc))}",
+                f"{type(exc).__name__}: {sanitize(str(exc))}",
                 "The other findings are valid. Do this check manually.",
             )
         ]
@@ -81,36 +86,40 @@ def _apply(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Finding
 
 def merge_effects(findings: Iterable[Finding]) -> list[Finding]:
     """Merge each effect into its cause, where it becomes evidence and may raise the severity."""
-    there = {finding.key: finding for finding in findings}
+    by_key = {finding.key: finding for finding in findings}
     effects: dict[str, list[Finding]] = {}
     causes = []
-    for finding in there.values():
-        cause = _cause(finding, there)
+    for finding in by_key.values():
+        cause = _find_root_cause(finding, by_key)
         if cause is finding:
             causes.append(finding)
         else:
             effects.setdefault(cause.key, []).append(finding)
-    return [_with(finding, effects.get(finding.key, ())) for finding in causes]
+    return [_attach_effects(finding, effects.get(finding.key, ())) for finding in causes]
 
 
-def _cause(finding: Finding, there: Mapping[str, Finding]) -> Finding:
+def _find_root_cause(finding: Finding, by_key: Mapping[str, Finding]) -> Finding:
     """Return the first finding in the chain of causes, or ``finding`` itself if nothing explains it."""
-    for _ in there:
-        key = next((key for key in finding.effect_of if key in there), None)
+    for _ in by_key:
+        key = next((key for key in finding.effect_of if key in by_key), None)
         if key is None:
             break
-        finding = there[key]
+        finding = by_key[key]
     return finding
 
 
-def _with(finding: Finding, effects: Iterable[Finding]) -> Finding:
-    told = [finding.evidence, *(_name_alert(effect) for effect in effects)]
-    worst = min((finding, *effects), key=lambda f: _ORDER[f.severity]).severity
-    return replace(finding, evidence=" ".join(words for words in told if words), severity=worst)
+def _attach_effects(finding: Finding, effects: Iterable[Finding]) -> Finding:
+    evidence_parts = [finding.evidence, *(_describe_effect(effect) for effect in effects)]
+    worst_severity = min(
+        (finding, *effects), key=lambda candidate: _SEVERITY_RANK[candidate.severity]
+    ).severity
+    return replace(
+        finding, evidence=" ".join(part for part in evidence_parts if part), severity=worst_severity
+    )
 
 
-def _name_alert(effect: Finding) -> str:
+def _describe_effect(effect: Finding) -> str:
     """Return the effect's summary with its alert name, because the page may have named the effect and not its
     cause.
     """
-    return f"{effect.sentence.removesuffix('.')} ({effect.alert})." if effect.alert else effect.sentence
+    return f"{effect.summary.removesuffix('.')} ({effect.alert})." if effect.alert else effect.summary

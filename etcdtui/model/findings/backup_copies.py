@@ -6,246 +6,319 @@ from collections.abc import Iterator
 from functools import lru_cache
 
 from etcdtui import text
-from etcdtui.model.backups.file_names import manifest_name
+from etcdtui.guidance.hints import choose_wording, format_cli_command
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.file_names import format_manifest_name
 from etcdtui.model.backups.listing import is_manifest
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.cluster.backup_inventory import last_proven, looked_in, owed_anywhere
+from etcdtui.model.cluster.backup_inventory import (
+    describe_searched_directories,
+    find_all_pending_uploads,
+    find_latest_verified_backup,
+)
 from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.findings.host_backups import none_found, take_one
-from etcdtui.model.hints import name_command, pick
-from etcdtui.model.identity_key import IdentityKey
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.findings.host_backups import advise_taking_backup, describe_no_backup_found
 
-SENDING = 900.0  # For this long after its verification, a backup may still be uploading.
-NAMED = 3  # in one sentence
+UPLOAD_GRACE_SECONDS = 900.0  # For this long after its verification, a backup may still be uploading.
+MAX_LISTED_BACKUPS = 3  # in one sentence
 
 
-def verified(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report whether the latest verified backup is missing, too old, only on the cluster, or fine."""
-    if not _beside_hosts(view):
+    if not _list_non_host_locations(view):
         return
-    last, off = last_proven(view), last_proven(view, off_cluster=True)
-    if off is not None and _age(view, off) <= view.max_backup_age:
+    latest, latest_off_cluster = (
+        find_latest_verified_backup(view),
+        find_latest_verified_backup(view, off_cluster=True),
+    )
+    if latest_off_cluster is not None and _get_backup_age(view, latest_off_cluster) <= view.max_backup_age:
         yield Finding(
-            Code.BACKUP_GOOD,
+            FindingCode.BACKUP_GOOD,
             "backup",
             Severity.GOOD,
-            f"Last verified backup off the cluster: {text.age(_age(view, off))} old.",
-            _where(off),
+            "Last verified backup off the cluster: "
+            f"{text.format_duration(_get_backup_age(view, latest_off_cluster))} old.",
+            _describe_backup_locations(latest_off_cluster),
         )
-    elif not _asked(view):
+    elif not _are_all_locations_checked(view):
         return  # A location that has not been listed yet may have the missing backup.
-    elif last is None:
-        yield _none_verified(view, health)
-    elif _age(view, last) > view.max_backup_age:
-        newer = view.known_backups[0]
-        newer_note = f" Not verified: {_where(newer)}" if newer.stamp > last.stamp else ""
+    elif latest is None:
+        yield _make_no_verified_backup_finding(view, health)
+    elif _get_backup_age(view, latest) > view.max_backup_age:
+        newest = view.known_backups[0]
+        newer_note = (
+            f" Not verified: {_describe_backup_locations(newest)}" if newest.stamp > latest.stamp else ""
+        )
         yield Finding(
-            Code.BACKUP_OLD,
+            FindingCode.BACKUP_OLD,
             "backup",
             Severity.WARNING,
-            f"The last verified backup is {text.age(_age(view, last))} old.",
-            f"The limit is {text.age(view.max_backup_age)}. {_where(last)}{newer_note}",
-            take_one(view, health),
+            f"The last verified backup is {text.format_duration(_get_backup_age(view, latest))} old.",
+            f"The limit is {text.format_duration(view.max_backup_age)}. "
+            f"{_describe_backup_locations(latest)}{newer_note}",
+            advise_taking_backup(view, health),
         )
     else:
-        if off is None:
-            summary = f"The last backup ({text.age(_age(view, last))} old) is on the cluster only."
+        if latest_off_cluster is None:
+            summary = (
+                f"The last backup ({text.format_duration(_get_backup_age(view, latest))} old) is on "
+                "the cluster only."
+            )
         else:
-            summary = f"The last backup off the cluster is {text.age(_age(view, off))} old."
+            summary = (
+                "The last backup off the cluster is "
+                f"{text.format_duration(_get_backup_age(view, latest_off_cluster))} old."
+            )
         yield Finding(
-            Code.BACKUP_NOT_OFF_CLUSTER,
+            FindingCode.BACKUP_NOT_OFF_CLUSTER,
             "backup",
             Severity.WARNING,
             summary,
-            " ".join(_where(backup) for backup in (last, off) if backup is not None),
-            WriteKey.BACKUP.to("take one and copy it off", view.read_only),
+            " ".join(
+                _describe_backup_locations(backup)
+                for backup in (latest, latest_off_cluster)
+                if backup is not None
+            ),
+            WriteKey.BACKUP.format_instruction("take one and copy it off", view.read_only),
         )
 
 
-def _none_verified(view: ClusterView, health: ClusterHealth) -> Finding:
-    unseen = [host.name for host in view.hosts if host.facts.value is None]
-    unseen += [seen.place.label for seen in _beside_hosts(view) if not seen.listed]
-    aside = f"Could not reach {text.listed(unseen)}." if unseen else ""
-    ahead = next((b for b in view.known_backups if b.proven and b.age(view.now) is None), None)
-    complete = next((backup for backup in view.known_backups if backup.complete), None)
-    if ahead is not None:
-        code = Code.BACKUP_AGE_UNKNOWN
-        sentence = "The last verified backup is dated in the future; its age is unknown."
-        evidence = f"{_where(ahead)} Compare this machine's clock with the hosts' clocks."
-    elif complete is None:
-        code, sentence, evidence = Code.BACKUP_MISSING, none_found(view), looked_in(view)
+def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -> Finding:
+    unreachable = [host.name for host in view.hosts if host.facts.value is None]
+    unreachable += [
+        listing.location.label for listing in _list_non_host_locations(view) if not listing.is_listed
+    ]
+    unreachable_note = f"Could not reach {text.join_with_and(unreachable)}." if unreachable else ""
+    future_backup = next(
+        (backup for backup in view.known_backups if backup.is_verified and backup.age(view.now) is None), None
+    )
+    complete_backup = next((backup for backup in view.known_backups if backup.is_complete), None)
+    if future_backup is not None:
+        code = FindingCode.BACKUP_AGE_UNKNOWN
+        summary = "The last verified backup is dated in the future; its age is unknown."
+        evidence = (
+            f"{_describe_backup_locations(future_backup)} Compare this machine's clock with "
+            "the hosts' clocks."
+        )
+    elif complete_backup is None:
+        code, summary, evidence = (
+            FindingCode.BACKUP_MISSING,
+            describe_no_backup_found(view),
+            describe_searched_directories(view),
+        )
     else:
-        code = Code.BACKUP_UNVERIFIED
-        sentence, evidence = "No backup has been verified.", f"Latest backup: {_where(complete)}"
-    evidence = f"{evidence} {aside}".strip()
-    return Finding(code, "backup", Severity.WARNING, sentence, evidence, take_one(view, health))
+        code = FindingCode.BACKUP_UNVERIFIED
+        summary, evidence = (
+            "No backup has been verified.",
+            f"Latest backup: {_describe_backup_locations(complete_backup)}",
+        )
+    evidence = f"{evidence} {unreachable_note}".strip()
+    return Finding(code, "backup", Severity.WARNING, summary, evidence, advise_taking_backup(view, health))
 
 
-def unlisted(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_unavailable_locations(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each store or directory that cannot be listed, with its error message."""
-    for seen in _beside_hosts(view):
-        problem = seen.sets.problem
+    for listing in _list_non_host_locations(view):
+        problem = listing.copies.problem
         if problem is None:
             continue
-        known = seen.sets.age(view.now)
-        since = f"The listing shown is {text.age(known)} old." if known is not None else ""
+        listing_age = listing.copies.age(view.now)
+        age_note = (
+            f"The listing shown is {text.format_duration(listing_age)} old."
+            if listing_age is not None
+            else ""
+        )
         yield Finding(
-            Code.LOCATION_UNLISTED,
-            f"place-{text.clean(seen.place.label)}",
+            FindingCode.LOCATION_UNLISTED,
+            f"place-{text.sanitize(listing.location.label)}",
             Severity.WARNING,
-            f"Backups {_in(seen.place)} cannot be listed.",
-            f"{text.clean(problem.message)} {since}".strip(),
-            text.clean(problem.hint) or pick("Press r to try again.", "Run the command again."),
-            text.clean(seen.place.label),
+            f"Backups {_format_location_phrase(listing.location)} cannot be listed.",
+            f"{text.sanitize(problem.message)} {age_note}".strip(),
+            text.sanitize(problem.hint) or choose_wording("Press r to try again.", "Run the command again."),
+            text.sanitize(listing.location.label),
         )
 
 
-def missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report verified backups that are missing from a store."""
-    lacking: dict[str, list[Backup]] = {}
-    for backup, store in owed_anywhere(view):
-        lacking.setdefault(store, []).append(backup)
-    for store, backups in lacking.items():
-        proofs = [b.manifest.proven.timestamp() for b in backups if b.manifest is not None]
-        under_way = all(view.now - proof < SENDING for proof in proofs)
+    missing_by_store: dict[str, list[Backup]] = {}
+    for backup, store in find_all_pending_uploads(view):
+        missing_by_store.setdefault(store, []).append(backup)
+    for store, backups in missing_by_store.items():
+        verification_times = [
+            backup.manifest.verified_at.timestamp() for backup in backups if backup.manifest is not None
+        ]
+        may_be_uploading = all(
+            view.now - verified_at < UPLOAD_GRACE_SECONDS for verified_at in verification_times
+        )
         yield Finding(
-            Code.UPLOAD_MISSING,
-            f"owed-{text.clean(store)}",
-            Severity.ADVICE if under_way else Severity.WARNING,
-            f"Store “{text.clean(store)}” is missing {text.counted(len(backups), 'verified backup')}.",
-            f"{_some([backup.stamp for backup in backups])}. The next backup will also be uploaded there.",
-            WriteKey.UPLOAD.to("upload them", view.read_only),
-            text.clean(store),
+            FindingCode.UPLOAD_MISSING,
+            f"owed-{text.sanitize(store)}",
+            Severity.ADVICE if may_be_uploading else Severity.WARNING,
+            f"Store “{text.sanitize(store)}” is missing "
+            f"{text.format_count(len(backups), 'verified backup')}.",
+            f"{_join_truncated([backup.stamp for backup in backups])}. "
+            "The next backup will also be uploaded there.",
+            WriteKey.UPLOAD.format_instruction("upload them", view.read_only),
+            text.sanitize(store),
         )
 
 
-def damaged(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report incomplete copies, mismatched manifests, and backups that were taken during a rollout."""
-    if not _beside_hosts(view):
+    if not _list_non_host_locations(view):
         return
-    for seen in view.places:
-        halves, odd = _faults(IdentityKey(seen.sets.value or ()))
-        label = text.clean(seen.place.label)
-        if halves and not seen.place.is_host:
-            descriptions = [f"{p.set.stamp} ({_lack(p)})" for p in halves]
+    for listing in view.locations:
+        incomplete, mismatched = _find_faulty_copies(IdentityKey(listing.copies.value or ()))
+        label = text.sanitize(listing.location.label)
+        if incomplete and not listing.location.is_host:
+            descriptions = [
+                f"{copy.file_set.stamp} ({_describe_incompleteness(copy)})" for copy in incomplete
+            ]
             yield Finding(
-                Code.BACKUP_INCOMPLETE,
+                FindingCode.BACKUP_INCOMPLETE,
                 f"half-{label}",
                 Severity.ADVICE,
-                f"{text.counted(len(halves), 'incomplete backup')} {_in(seen.place)}.",
-                f"{_some(descriptions)}. An interrupted upload or download can be repeated.",
+                f"{text.format_count(len(incomplete), 'incomplete backup')} "
+                f"{_format_location_phrase(listing.location)}.",
+                f"{_join_truncated(descriptions)}. An interrupted upload or download can be repeated.",
                 "Do not restore from it.",
                 label,
             )
-        if odd:
-            mismatches = " ".join(_oddity(p) for p in odd[:NAMED])
-            if len(odd) > NAMED:
-                mismatches += f" And {len(odd) - NAMED} more."
+        if mismatched:
+            mismatches = " ".join(
+                _describe_manifest_mismatch(copy) for copy in mismatched[:MAX_LISTED_BACKUPS]
+            )
+            if len(mismatched) > MAX_LISTED_BACKUPS:
+                mismatches += f" And {len(mismatched) - MAX_LISTED_BACKUPS} more."
             yield Finding(
-                Code.MANIFEST_MISMATCH,
+                FindingCode.MANIFEST_MISMATCH,
                 f"manifest-{label}",
                 Severity.WARNING,
-                f"{text.counted(len(odd), 'backup does', 'backups do')} not match "
-                f"{'its manifest' if len(odd) == 1 else 'their manifests'} {_in(seen.place)}.",
+                f"{text.format_count(len(mismatched), 'backup does', 'backups do')} not match "
+                f"{'its manifest' if len(mismatched) == 1 else 'their manifests'} "
+                f"{_format_location_phrase(listing.location)}.",
                 mismatches,
-                f"Verify it before you restore from it: {name_command('verify STAMP')}",
+                f"Verify it before you restore from it: {format_cli_command('verify STAMP')}",
                 label,
             )
-    dirty = _dirty(IdentityKey(view.known_backups))
+    dirty = _find_dirty_backups(IdentityKey(view.known_backups))
     if dirty:
+        described_backups = [
+            f"{backup.stamp} ({text.join_with_and(backup.location_labels)})" for backup in dirty
+        ]
         yield Finding(
-            Code.BACKUP_DIRTY,
+            FindingCode.BACKUP_DIRTY,
             "dirty",
             Severity.ADVICE,
-            f"{text.counted(len(dirty), 'backup')} may be inconsistent: taken during a rollout.",
-            f"{_some([f'{b.stamp} ({text.listed(b.places)})' for b in dirty])}.",
+            f"{text.format_count(len(dirty), 'backup')} may be inconsistent: taken during a rollout.",
+            f"{_join_truncated(described_backups)}.",
             "Restore from another backup if you can.",
         )
 
 
-def _in(place: Location) -> str:
+def _format_location_phrase(location: Location) -> str:
     """Return the location as a phrase that can follow a noun, such as "on this machine"."""
-    if place.kind is LocationKind.HERE:
+    if location.kind is LocationKind.LOCAL:
         return "on this machine"
-    if place.kind is LocationKind.STORE:
-        return f"in “{text.clean(place.label)}”"
-    return f"on {text.clean(place.label)}"
+    if location.kind is LocationKind.STORE:
+        return f"in “{text.sanitize(location.label)}”"
+    return f"on {text.sanitize(location.label)}"
 
 
 @lru_cache(maxsize=32)
-def _faults(
-    sets: IdentityKey[tuple[BackupCopy, ...]],
+def _find_faulty_copies(
+    copies: IdentityKey[tuple[BackupCopy, ...]],
 ) -> tuple[tuple[BackupCopy, ...], tuple[BackupCopy, ...]]:
     """Return the incomplete copies and the copies with a wrong manifest. The result is cached per listing."""
-    found = [p for p in sets.value if p.set.files]  # skip orphaned manifests
-    halves = tuple(p for p in found if not p.complete and not p.set.writing and not p.set.packed)
-    odd = tuple(p for p in found if p.trouble or (p.complete and p.manifest is not None and not p.proven))
-    return halves, odd
+    with_files = [copy for copy in copies.value if copy.file_set.files]  # skip orphaned manifests
+    incomplete = tuple(
+        copy
+        for copy in with_files
+        if not copy.is_complete and not copy.file_set.writing and not copy.file_set.compressed_snapshot
+    )
+    mismatched = tuple(
+        copy
+        for copy in with_files
+        if copy.manifest_error or (copy.is_complete and copy.manifest is not None and not copy.is_verified)
+    )
+    return incomplete, mismatched
 
 
 @lru_cache(maxsize=16)
-def _dirty(backups: IdentityKey[tuple[Backup, ...]]) -> tuple[Backup, ...]:
-    return tuple(backup for backup in backups.value if backup.dirty and not backup.pre_restore)
+def _find_dirty_backups(backups: IdentityKey[tuple[Backup, ...]]) -> tuple[Backup, ...]:
+    return tuple(backup for backup in backups.value if backup.dirty and not backup.is_pre_restore)
 
 
-def _lack(placed: BackupCopy) -> str:
-    found = placed.set
-    if placed.encrypted and found.snapshot is not None and found.resources is not None:
+def _describe_incompleteness(copy: BackupCopy) -> str:
+    backup_set = copy.file_set
+    if copy.encrypted and backup_set.snapshot is not None and backup_set.resources is not None:
         return "half-written"
-    return found.completeness.value
+    return backup_set.completeness.value
 
 
-def _oddity(placed: BackupCopy) -> str:
-    if placed.trouble:
-        return placed.trouble
-    name = manifest_name(placed.set)
-    if not placed.fits:
+def _describe_manifest_mismatch(copy: BackupCopy) -> str:
+    if copy.manifest_error:
+        return copy.manifest_error
+    name = format_manifest_name(copy.file_set)
+    if not copy.matches_manifest:
         return f"{name} lists other file names or sizes than the backup has."
-    failed = [c.name for c in placed.manifest.checks if not c.ok] if placed.manifest else []
-    return f"{name} reports failed checks: {text.clean(text.listed(failed)) or 'none passed'}."
+    failed_checks = [check.name for check in copy.manifest.checks if not check.ok] if copy.manifest else []
+    return (
+        f"{name} reports failed checks: {text.sanitize(text.join_with_and(failed_checks)) or 'none passed'}."
+    )
 
 
-def _asked(view: ClusterView) -> bool:
+def _are_all_locations_checked(view: ClusterView) -> bool:
     """Return whether every location was listed or has failed, and all manifests on hosts were read."""
-    manifests_of = {seen.place.name for seen in view.places if seen.place.is_host}
+    hosts_with_manifests = {listing.location.name for listing in view.locations if listing.location.is_host}
     for host in view.hosts:
         facts = host.facts.value
         if facts is None and host.facts.problem is None and host.link.problem is None:
             return False
-        if facts is not None and host.name not in manifests_of and any(map(is_manifest, facts.backups)):
+        if (
+            facts is not None
+            and host.name not in hosts_with_manifests
+            and any(map(is_manifest, facts.backups))
+        ):
             return False
-    return all(seen.listed or seen.sets.problem for seen in _beside_hosts(view))
+    return all(listing.is_listed or listing.copies.problem for listing in _list_non_host_locations(view))
 
 
-def _beside_hosts(view: ClusterView) -> list[LocationView]:
-    return [seen for seen in view.places if not seen.place.is_host]
+def _list_non_host_locations(view: ClusterView) -> list[LocationView]:
+    return [listing for listing in view.locations if not listing.location.is_host]
 
 
-def _age(view: ClusterView, backup: Backup) -> float:
-    known = backup.age(view.now)
-    return view.now if known is None else known
+def _get_backup_age(view: ClusterView, backup: Backup) -> float:
+    age = backup.age(view.now)
+    return view.now if age is None else age
 
 
-def _where(backup: Backup) -> str:
-    locations = dict.fromkeys(_at(copy.place) for copy in backup.copies)
-    return f"{backup.stamp}, {text.listed(list(locations))}."
+def _describe_backup_locations(backup: Backup) -> str:
+    locations = dict.fromkeys(_format_copy_location(copy.location) for copy in backup.copies)
+    return f"{backup.stamp}, {text.join_with_and(list(locations))}."
 
 
-def _at(place: Location) -> str:
-    prefix = {LocationKind.HOST: "on ", LocationKind.HERE: "", LocationKind.STORE: "in "}[place.kind]
-    host_note = " (a host of the cluster)" if place.on_host else ""
-    return f"{prefix}{text.clean(place.label)}{host_note}"
+def _format_copy_location(location: Location) -> str:
+    prefix = {LocationKind.HOST: "on ", LocationKind.LOCAL: "", LocationKind.STORE: "in "}[location.kind]
+    host_note = " (a host of the cluster)" if location.on_host else ""
+    return f"{prefix}{text.sanitize(location.label)}{host_note}"
 
 
-def _some(words: list[str]) -> str:
-    shown = words[:NAMED]
-    if len(words) > NAMED:
-        shown.append(f"{len(words) - NAMED} more")
-    return text.listed(shown)
+def _join_truncated(items: list[str]) -> str:
+    listed_items = items[:MAX_LISTED_BACKUPS]
+    if len(items) > MAX_LISTED_BACKUPS:
+        listed_items.append(f"{len(items) - MAX_LISTED_BACKUPS} more")
+    return text.join_with_and(listed_items)
 
 
-RULES: tuple[Rule, ...] = (verified, unlisted, missing_uploads, damaged)
+RULES: tuple[Rule, ...] = (
+    check_latest_verified_backup,
+    check_unavailable_locations,
+    check_missing_uploads,
+    check_damaged_backups,
+)

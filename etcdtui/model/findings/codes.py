@@ -5,12 +5,12 @@ from __future__ import annotations
 from enum import StrEnum
 
 
-class Code(StrEnum):
+class FindingCode(StrEnum):
     """The kind of a finding. Findings of equal severity are sorted by ``rank``, lowest first."""
 
     rank: int
 
-    def __new__(cls, value: str, rank: int = 0) -> Code:
+    def __new__(cls, value: str, rank: int = 0) -> FindingCode:
         code = str.__new__(cls, value)
         code._value_, code.rank = value, rank
         return code

@@ -7,19 +7,19 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
+from etcdtui.guidance.next_step import NextStep
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
-from etcdtui.model.findings.codes import Code
-from etcdtui.model.members import Member
-from etcdtui.way_on import WayOn
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.membership.members import Member
 
 if TYPE_CHECKING:
     from etcdtui.model.diagnosis.causes import Cause
 
-NO_HOST = "no-host"  # key of the finding that no host lets us in
-NO_NETWORK = "no-network"  # key of the finding that no host can be reached at all
-SLOW_DISK = "slow-disk"  # key of the finding about all members with slow fsyncs
+NO_HOST_KEY = "no-host"  # key of the finding that no host lets us in
+NO_NETWORK_KEY = "no-network"  # key of the finding that no host can be reached at all
+SLOW_DISK_KEY = "slow-disk"  # key of the finding about all members with slow fsyncs
 
 
 class Severity(StrEnum):
@@ -43,10 +43,10 @@ class Finding:
     ``host_key`` is the fingerprint of an SSH host key that the user has to confirm.
     """
 
-    code: Code
+    code: FindingCode
     key: str
     severity: Severity
-    sentence: str
+    summary: str
     evidence: str = ""
     next_step: str = ""
     subject: str = ""
@@ -54,37 +54,37 @@ class Finding:
     member_id: int | None = None
     effect_of: tuple[str, ...] = ()
     cause: Cause | None = None
-    way: WayOn | None = None  # ``next_step`` in structured form, if it concerns a member
+    action: NextStep | None = None  # ``next_step`` in structured form, if it concerns a member
     alert: Alert | None = None
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]
 
 
-def member_key(member: Member) -> str:
+def make_failed_member_key(member: Member) -> str:
     """Return the key of the finding about a failed member."""
     return f"member-{member.hex_id}"
 
 
-def slow_key(member: Member) -> str:
+def make_slow_member_key(member: Member) -> str:
     """Return the key of the finding about a slow member."""
     return f"slow-{member.hex_id}"
 
 
-def bottleneck_key(member: Member) -> str:
+def make_bottleneck_key(member: Member) -> str:
     """Return the key of the finding about the cause of a member's slowness."""
     return f"bottleneck-{member.hex_id}"
 
 
-def failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:
+def list_failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:
     """Return the voting members that are not voting now, except those that have not been queried yet."""
     return tuple(
         row
         for row in health.members
-        if not row.votes and row.state not in (MemberState.LEARNER, MemberState.UNKNOWN)
+        if not row.is_voting and row.state not in (MemberState.LEARNER, MemberState.UNKNOWN)
     )
 
 
-def only_leaderless(health: ClusterHealth, row: MemberHealth) -> bool:
+def is_only_missing_leader(health: ClusterHealth, row: MemberHealth) -> bool:
     """Return whether the member is running, and its only problem is that the cluster has lost quorum."""
-    return row.runs and health.level is Level.NO_QUORUM
+    return row.is_running and health.level is HealthLevel.NO_QUORUM

@@ -5,110 +5,120 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.model.backups.time_taken import age_of
-from etcdtui.model.cluster.backup_inventory import looked_in
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.time_taken import compute_backup_age
+from etcdtui.model.cluster.backup_inventory import describe_searched_directories
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.write_keys import WriteKey
 
 
-def backups(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_host_backups(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report incomplete backups on hosts and, if no other location is configured, the age of the latest
     backup.
     """
     for backup in view.backups:
-        if not backup.complete and not backup.writing and backup.packed is None:
+        if not backup.is_complete and not backup.writing and backup.compressed_snapshot is None:
             yield Finding(
-                Code.BACKUP_INCOMPLETE,
+                FindingCode.BACKUP_INCOMPLETE,
                 f"half-{backup.host}-{backup.stamp}",
                 Severity.ADVICE,
                 f"{backup.host}: backup {backup.stamp} is incomplete.",
-                f"{backup.completeness.value}: {', '.join(text.clean(f.name) for f in backup.files)}",
+                f"{backup.completeness.value}: "
+                f"{', '.join(text.sanitize(file.name) for file in backup.files)}",
                 "Do not restore from it.",
                 backup.host,
             )
-    if all(seen.place.is_host for seen in view.places):
-        yield from _on_hosts(view, health)
+    if all(listing.location.is_host for listing in view.locations):
+        yield from _check_latest_host_backup(view, health)
 
 
-def _on_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    looked = [host for host in view.hosts if host.facts.value is not None]
-    if not looked:
+def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    inspected_hosts = [host for host in view.hosts if host.facts.value is not None]
+    if not inspected_hosts:
         return
-    complete = [backup for backup in view.backups if backup.complete and not backup.dirty]
+    complete = [backup for backup in view.backups if backup.is_complete and not backup.dirty]
     if not complete:
-        unseen = [host.name for host in view.hosts if host.facts.value is None]
-        unreachable_note = f"Could not reach {text.listed(unseen)}." if unseen else ""
+        unreachable = [host.name for host in view.hosts if host.facts.value is None]
+        unreachable_note = f"Could not reach {text.join_with_and(unreachable)}." if unreachable else ""
         yield Finding(
-            Code.BACKUP_MISSING,
+            FindingCode.BACKUP_MISSING,
             "backup",
             Severity.WARNING,
-            none_found(view),
-            f"{looked_in(view)} {unreachable_note}".strip(),
-            take_one(view, health),
+            describe_no_backup_found(view),
+            f"{describe_searched_directories(view)} {unreachable_note}".strip(),
+            advise_taking_backup(view, health),
         )
         return
-    ages = [(old, b) for b in complete if (old := age_of(b.taken, view.now)) is not None]
+    ages = [
+        (age, backup)
+        for backup in complete
+        if (age := compute_backup_age(backup.taken_at, view.now)) is not None
+    ]
     if not ages:
         yield Finding(
-            Code.BACKUP_AGE_UNKNOWN,
+            FindingCode.BACKUP_AGE_UNKNOWN,
             "backup",
             Severity.WARNING,
             "The last backup is dated in the future; its age is unknown.",
             f"{complete[0].stamp} on {complete[0].host}. "
             "Compare this machine's clock with the hosts' clocks.",
-            take_one(view, health),
+            advise_taking_backup(view, health),
         )
         return
-    old, last = min(ages, key=lambda aged: aged[0])
-    late = old > view.max_backup_age
-    if late:
-        summary = f"The last backup is {text.age(old)} old."
+    age, latest = min(ages, key=lambda entry: entry[0])
+    is_too_old = age > view.max_backup_age
+    if is_too_old:
+        summary = f"The last backup is {text.format_duration(age)} old."
     else:
-        summary = f"The last backup ({text.age(old)} old) is on the cluster only."
+        summary = f"The last backup ({text.format_duration(age)} old) is on the cluster only."
     yield Finding(
-        Code.BACKUP_OLD if late else Code.BACKUP_ON_CLUSTER,
+        FindingCode.BACKUP_OLD if is_too_old else FindingCode.BACKUP_ON_CLUSTER,
         "backup",
-        Severity.WARNING if late else Severity.ADVICE,
+        Severity.WARNING if is_too_old else Severity.ADVICE,
         summary,
-        f"{last.stamp} on {last.host}. A backup on a host is lost with that host.",
-        take_one(view, health) if late else WriteKey.BACKUP.to("take one and copy it off", view.read_only),
+        f"{latest.stamp} on {latest.host}. A backup on a host is lost with that host.",
+        advise_taking_backup(view, health)
+        if is_too_old
+        else WriteKey.BACKUP.format_instruction("take one and copy it off", view.read_only),
     )
 
 
-def none_found(view: ClusterView) -> str:
+def describe_no_backup_found(view: ClusterView) -> str:
     """Return the message that no backup was found, noting any hosts that could not be searched."""
-    hidden = any(host.facts.value is not None and not host.facts.value.whole for host in view.hosts)
-    if hidden:
+    has_unsearched_hosts = any(
+        host.facts.value is not None and not host.facts.value.has_host_access for host in view.hosts
+    )
+    if has_unsearched_hosts:
         return "No backup found. Hosts are not searched through the API."
     return "No backup found."
 
 
-def take_one(view: ClusterView, health: ClusterHealth) -> str:
+def advise_taking_backup(view: ClusterView, health: ClusterHealth) -> str:
     """Return the next step for a missing backup."""
     # An alarm blocks writes, but not snapshots
-    possible = any(row.votes for row in health.members)
-    goal = "back up now" if possible else "back up as soon as a member is healthy"
-    return WriteKey.BACKUP.to(goal, view.read_only)
+    can_back_up = any(row.is_voting for row in health.members)
+    goal = "back up now" if can_back_up else "back up as soon as a member is healthy"
+    return WriteKey.BACKUP.format_instruction(goal, view.read_only)
 
 
-def cut(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_truncated_listings(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report hosts that have too many backup files to list."""
     for host in view.hosts:
         facts = host.facts.value
-        if facts is not None and facts.backups_cut:
+        if facts is not None and facts.omitted_backup_files:
             yield Finding(
-                Code.BACKUPS_TOO_MANY,
+                FindingCode.BACKUPS_TOO_MANY,
                 f"backups-cut-{host.name}",
                 Severity.ADVICE,
-                f"{host.name}: too many backups, {text.counted(facts.backups_cut, 'file')} not shown.",
-                f"Subdirectories of {text.clean(facts.backup_directory)} are left out first, "
+                f"{host.name}: too many backups, "
+                f"{text.format_count(facts.omitted_backup_files, 'file')} not shown.",
+                f"Subdirectories of {text.sanitize(facts.backup_directory)} are left out first, "
                 "then the oldest files.",
                 "Copy old backups off the host and delete them there.",
                 host.name,
             )
 
 
-RULES: tuple[Rule, ...] = (backups, cut)
+RULES: tuple[Rule, ...] = (check_host_backups, check_truncated_listings)

@@ -6,56 +6,56 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
 from etcdtui import text
+from etcdtui.guidance.hints import advise_diagnosis, choose_wording
+from etcdtui.guidance.write_keys import advise_repair
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.certificate_expiry import (
-    SIGNER_CRITICAL,
-    advise_rotation,
-    find_overdue,
-    is_due,
-    secret_of,
+    SIGNER_CRITICAL_DAYS,
+    advise_signer_rotation,
+    find_overdue_certificates,
+    get_secret_name,
+    is_due_for_renewal,
 )
-from etcdtui.model.cluster.disk_room import DiskRoom, room_of
-from etcdtui.model.cluster.health import ClusterHealth, not_in_cluster
+from etcdtui.model.cluster.disk_forecast import DiskForecast, forecast_disk_space
+from etcdtui.model.cluster.health import ClusterHealth, is_host_outside_cluster
 from etcdtui.model.cluster.measurements.growth_rate import GrowthRate
-from etcdtui.model.cluster.platform import CLOCK_LIMIT, Certificate, HostFacts
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, Certificate, HostFacts
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.alerts import Alert
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    NO_HOST,
-    NO_NETWORK,
+    NO_HOST_KEY,
+    NO_NETWORK_KEY,
     Finding,
     Rule,
     Severity,
-    member_key,
-    only_leaderless,
+    is_only_missing_leader,
+    make_failed_member_key,
 )
-from etcdtui.model.findings.members import HOST_DOWN
-from etcdtui.model.hints import advise_diagnosis, pick
-from etcdtui.model.members import Member
-from etcdtui.model.problems import ACCESS, Fault
-from etcdtui.model.write_keys import advise_repair
+from etcdtui.model.findings.members import HOST_DOWN_FAULTS
+from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
 
-EXACTLY = 600.0
-KEY_FAULTS = frozenset({Fault.HOST_KEY, Fault.OTHER_HOST})  # each host key needs its own decision
+MAX_SKEW_SHOWN_IN_SECONDS = 600.0
+HOST_KEY_FAULTS = frozenset({Fault.HOST_KEY, Fault.HOST_KEY_CHANGED})  # each host key needs its own decision
 
 
-def hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Check each host, starting with its connection and then the facts read from it."""
-    barred = [host for host in view.hosts if _barred(host)]
-    if barred:
-        yield _without_exec(barred)
-    elif (none_reached := _none_reached(view)) is not None:
-        yield none_reached
+    forbidden_hosts = [host for host in view.hosts if _is_exec_forbidden(host)]
+    if forbidden_hosts:
+        yield _make_exec_forbidden_finding(forbidden_hosts)
+    elif (none_reachable := _check_no_host_reachable(view)) is not None:
+        yield none_reachable
         return
     for host in view.hosts:
         if host.link.problem is not None:
-            if host not in barred:
-                yield _unreachable(view, health, host)
+            if host not in forbidden_hosts:
+                yield _make_unreachable_finding(view, health, host)
             continue
         if host.facts.problem is not None:
             yield Finding(
-                Code.HOST_UNREADABLE,
+                FindingCode.HOST_UNREADABLE,
                 f"look-{host.name}",
                 Severity.WARNING,
                 f"{host.name}: files and disks cannot be read.",
@@ -63,38 +63,42 @@ def hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 host.facts.problem.hint,
                 host.name,
             )
-        if host.missing:
+        if host.missing_tools:
             yield Finding(
-                Code.HOST_LACKS_TOOLS,
+                FindingCode.HOST_LACKS_TOOLS,
                 f"missing-{host.name}",
                 Severity.ADVICE,
                 f"{host.name}: etcd cannot be queried from this host.",
-                f"{'; '.join(text.clean(words) for words in host.missing)}. "
+                f"{'; '.join(text.sanitize(message) for message in host.missing_tools)}. "
                 "On a rebuilt host, this is normal until etcd is running there.",
                 "No action needed as long as another host works.",
                 host.name,
             )
         if host.facts.value is not None:
             rows = [row for row in health.members if row.host is not None and row.host.name == host.name]
-            here = [row.member for row in rows]
-            yield from _disks(view, host, host.facts.value, here)
-            yield from _clock(view, host, host.facts.value, here)
-            failed = tuple(member_key(row.member) for row in rows if not only_leaderless(health, row))
-            yield from _certificates(view, host, host.facts.value, here, failed)
+            host_members = [row.member for row in rows]
+            yield from _check_disks(view, host, host.facts.value, host_members)
+            yield from _check_clock(view, host, host.facts.value, host_members)
+            failed_member_keys = tuple(
+                make_failed_member_key(row.member) for row in rows if not is_only_missing_leader(health, row)
+            )
+            yield from _check_certificates(view, host, host.facts.value, host_members, failed_member_keys)
 
 
-def _barred(host: HostView) -> bool:
+def _is_exec_forbidden(host: HostView) -> bool:
     """Return whether the host is accessed only through the API, where this login may not run commands."""
     problem = host.link.problem
-    return problem is not None and problem.fault in ACCESS and host.reach is not Reach.SSH
+    return (
+        problem is not None and problem.fault in ACCESS_FAULTS and host.access_method is not AccessMethod.SSH
+    )
 
 
-def _without_exec(hosts: Sequence[HostView]) -> Finding:
+def _make_exec_forbidden_finding(hosts: Sequence[HostView]) -> Finding:
     """Return a single finding for all these hosts, because the login is the cause."""
     problem = hosts[0].link.problem
     assert problem is not None
     return Finding(
-        Code.EXEC_FORBIDDEN,
+        FindingCode.EXEC_FORBIDDEN,
         "exec",
         Severity.WARNING,
         "Cannot query etcd: this login may not run commands in its pods.",
@@ -104,253 +108,310 @@ def _without_exec(hosts: Sequence[HostView]) -> Finding:
     )
 
 
-def _none_reached(view: ClusterView) -> Finding | None:
+def _check_no_host_reachable(view: ClusterView) -> Finding | None:
     """Return a single finding if all hosts fail in the same way, as the cause then lies elsewhere."""
     problems = [host.link.problem for host in view.hosts if host.link.problem is not None]
     faults = {problem.fault for problem in problems}
-    if len(problems) < max(2, len(view.hosts)) or len(faults) > 1 or faults & KEY_FAULTS:
+    if len(problems) < max(2, len(view.hosts)) or len(faults) > 1 or faults & HOST_KEY_FAULTS:
         return None
-    if any(host.reach is not Reach.SSH for host in view.hosts):
+    if any(host.access_method is not AccessMethod.SSH for host in view.hosts):
         return None  # the finding about the API covers them
-    off = bool(faults & {Fault.SILENT, Fault.UNREACHABLE})
-    if off:
+    is_network_down = bool(faults & {Fault.SILENT, Fault.UNREACHABLE})
+    if is_network_down:
         step = "Check this machine's network and VPN."
     else:
-        step = problems[0].hint or pick("Press Enter for details.", "")
+        step = problems[0].hint or choose_wording("Press Enter for details.", "")
     return Finding(
-        Code.NO_HOST_REACHABLE,
-        NO_NETWORK if off else NO_HOST,
+        FindingCode.NO_HOST_REACHABLE,
+        NO_NETWORK_KEY if is_network_down else NO_HOST_KEY,
         Severity.WARNING,
         f"No host is reachable over SSH ({problems[0].fault}).",
-        " ".join(text.clean(problem.message) for problem in problems),
+        " ".join(text.sanitize(problem.message) for problem in problems),
         step,
     )
 
 
-def _unreachable(view: ClusterView, health: ClusterHealth, host: HostView) -> Finding:
+def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: HostView) -> Finding:
     problem = host.link.problem
     assert problem is not None
-    since = ""
-    if host.link.since is not None:
-        since = f" Unreachable for {text.age(view.now - host.link.since)}."
-    if not_in_cluster(view, health, host):
+    duration_note = ""
+    if host.link.failing_since is not None:
+        duration_note = f" Unreachable for {text.format_duration(view.now - host.link.failing_since)}."
+    if is_host_outside_cluster(view, health, host):
         return Finding(
-            Code.HOST_NOT_IN_CLUSTER,
+            FindingCode.HOST_NOT_IN_CLUSTER,
             f"left-{host.name}",
             Severity.ADVICE,
             f"{host.name} is not in the cluster.",
-            f"No member or node has this name. {problem.message}{since}",
+            f"No member or node has this name. {problem.message}{duration_note}",
             "If it is in your configuration, remove it from there.",
             host.name,
         )
-    here = [row.member for row in health.members if row.host is not None and row.host.name == host.name]
-    causes = tuple(map(member_key, here)) or ("voters",)
+    host_members = [
+        row.member for row in health.members if row.host is not None and row.host.name == host.name
+    ]
+    cause_keys = tuple(map(make_failed_member_key, host_members)) or ("voters",)
     # While the API is down, that is the cause.
-    by_api = () if host.reach is Reach.SSH else ("api",)
+    api_keys = () if host.access_method is AccessMethod.SSH else ("api",)
     return Finding(
-        Code.HOST_UNREACHABLE,
+        FindingCode.HOST_UNREACHABLE,
         f"host-{host.name}",
-        Severity.CRITICAL if problem.fault in KEY_FAULTS else Severity.WARNING,
-        f"{host.name}: not reachable {host.reach.by} ({problem.fault}).",
-        problem.message + since,
-        problem.hint or pick("Press Enter for details.", ""),
+        Severity.CRITICAL if problem.fault in HOST_KEY_FAULTS else Severity.WARNING,
+        f"{host.name}: not reachable {host.access_method.via_phrase} ({problem.fault}).",
+        problem.message + duration_note,
+        problem.hint or choose_wording("Press Enter for details.", ""),
         host.name,
         problem.host_key,
-        effect_of=(*by_api, *(causes if problem.fault in HOST_DOWN else ())),
+        effect_of=(*api_keys, *(cause_keys if problem.fault in HOST_DOWN_FAULTS else ())),
     )
 
 
-def _repair(view: ClusterView, members: Sequence[Member], goal: str, otherwise: str) -> str:
+def _advise_host_repair(view: ClusterView, members: Sequence[Member], goal: str, fallback: str) -> str:
     """Return the repair hint for the member on this host, or ``fallback`` if there is no member on it."""
-    return advise_repair(goal, view.read_only, members[0].label) if members else otherwise
+    return advise_repair(goal, view.read_only, members[0].label) if members else fallback
 
 
-def _disks(
+def _check_disks(
     view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member]
 ) -> Iterator[Finding]:
-    of_data = facts.data_disk.path if facts.data_disk else ""
-    for disk in {d.path: d for d in (facts.backup_disk, facts.data_disk) if d}.values():
-        path = text.clean(disk.path, 60)
-        data = disk.path == of_data
-        room = room_of(view, host) if data else DiskRoom(disk, GrowthRate())
+    data_path = facts.data_disk.path if facts.data_disk else ""
+    for disk in {
+        candidate.path: candidate for candidate in (facts.backup_disk, facts.data_disk) if candidate
+    }.values():
+        path = text.sanitize(disk.path, 60)
+        is_data_disk = disk.path == data_path
+        forecast = forecast_disk_space(view, host) if is_data_disk else DiskForecast(disk, GrowthRate())
         key = f"disk-{host.name}-{disk.path}"
-        member_id = members[0].id if data and members else None
-        frees = "Free up space there: backups and defragmentation need it."
-        step = _repair(view, members, "free space. Do not delete etcd's own files", frees) if data else frees
-        stops = " etcd stops when it cannot write its log." if data else ""
-        if data and disk.full:
-            inodes = ", no inodes left" if disk.inodes_free == 0 else ""
+        member_id = members[0].id if is_data_disk and members else None
+        manual_step = "Free up space there: backups and defragmentation need it."
+        step = (
+            _advise_host_repair(view, members, "free space. Do not delete etcd's own files", manual_step)
+            if is_data_disk
+            else manual_step
+        )
+        impact = " etcd stops when it cannot write its log." if is_data_disk else ""
+        if is_data_disk and disk.is_full:
+            inode_note = ", no inodes left" if disk.inodes_free == 0 else ""
             yield Finding(
-                Code.DISK_FULL,
+                FindingCode.DISK_FULL,
                 key,
                 Severity.CRITICAL,
-                f"{host.name}: the etcd disk is full ({text.size(disk.free)} free{inodes}).",
-                f"{path}, {text.size(disk.total)}.{stops}",
+                f"{host.name}: the etcd disk is full ({text.format_size(disk.free)} free{inode_note}).",
+                f"{path}, {text.format_size(disk.total)}.{impact}",
                 step,
                 host.name,
                 member_id=member_id,
             )
-        elif room is not None and room.tight:
-            holds = "the etcd" if data else "the backup"
+        elif forecast is not None and forecast.is_nearly_full:
+            disk_name = "the etcd" if is_data_disk else "the backup"
             yield Finding(
-                Code.DISK_LOW,
+                FindingCode.DISK_LOW,
                 key,
                 Severity.WARNING,
-                f"{host.name}: {holds} disk has {text.size(disk.free)} of {text.size(disk.total)} free.",
-                f"{path}.{stops}",
+                f"{host.name}: {disk_name} disk has {text.format_size(disk.free)} of "
+                f"{text.format_size(disk.total)} free.",
+                f"{path}.{impact}",
                 step,
                 host.name,
                 member_id=member_id,
             )
-        elif room is not None and room.full_in is not None:
-            rate, seen = text.size(int(room.growth.rate * 3600)), text.age(room.growth.seconds)
+        elif forecast is not None and forecast.seconds_until_full is not None:
+            hourly_growth, period = (
+                text.format_size(int(forecast.growth.rate * 3600)),
+                text.format_duration(forecast.growth.seconds),
+            )
             yield Finding(
-                Code.DISK_FILLS,
+                FindingCode.DISK_FILLS,
                 key,
                 Severity.WARNING,
-                f"{host.name}: the etcd disk will be full in {text.age(room.full_in)}.",
-                f"{path} has grown by {rate} per hour over the last {seen}; "
-                f"{text.size(disk.free)} is free.{stops}",
+                f"{host.name}: the etcd disk will be full in "
+                f"{text.format_duration(forecast.seconds_until_full)}.",
+                f"{path} has grown by {hourly_growth} per hour over the last {period}; "
+                f"{text.format_size(disk.free)} is free.{impact}",
                 step,
                 host.name,
                 member_id=member_id,
             )
 
 
-def _clock(
+def _check_clock(
     view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member]
 ) -> Iterator[Finding]:
-    off, source = facts.clock_offset, facts.time_source
-    by_hand = ""
-    if source and source.without_chrony:
-        by_hand = "Check PTP on the host: chrony does not set this clock."
-    if off is not None and abs(off) > CLOCK_LIMIT:
-        told = f"{abs(off):.0f} s" if abs(off) < EXACTLY else text.age(abs(off))
-        told = f"about {told}" if facts.clock_error else told
-        if ours_is_off(view, facts):
+    offset, source = facts.clock_offset, facts.time_source
+    ptp_step = ""
+    if source and source.must_not_run_chrony:
+        ptp_step = "Check PTP on the host: chrony does not set this clock."
+    if offset is not None and abs(offset) > MAX_CLOCK_SKEW_SECONDS:
+        skew = (
+            f"{abs(offset):.0f} s"
+            if abs(offset) < MAX_SKEW_SHOWN_IN_SECONDS
+            else text.format_duration(abs(offset))
+        )
+        skew = f"about {skew}" if facts.clock_error else skew
+        if is_local_clock_wrong(view, facts):
             yield Finding(  # identical for all hosts, so only one is kept
-                Code.LOCAL_CLOCK_OFF,
+                FindingCode.LOCAL_CLOCK_OFF,
                 "clock-here",
                 Severity.WARNING,
-                f"This machine's clock is {told} {'behind' if off > 0 else 'ahead'}.",
+                f"This machine's clock is {skew} {'behind' if offset > 0 else 'ahead'}.",
                 "All hosts agree on a different time. Backup and certificate ages depend on this clock.",
                 "Set this machine's clock.",
             )
             return
         yield Finding(
-            Code.CLOCK_OFF,
+            FindingCode.CLOCK_OFF,
             f"clock-{host.name}",
             Severity.WARNING,
-            f"{host.name}: clock is {told} {'ahead' if off > 0 else 'behind'}.",
+            f"{host.name}: clock is {skew} {'ahead' if offset > 0 else 'behind'}.",
             "Compared with this machine. Certificates and leases depend on the time.",
-            by_hand
-            or _repair(view, members, "sync it with its time server", "Check chronyc tracking on the host."),
+            ptp_step
+            or _advise_host_repair(
+                view, members, "sync it with its time server", "Check chronyc tracking on the host."
+            ),
             host.name,
             member_id=members[0].id if members else None,
         )
-    elif source is not None and source.lost:
+    elif source is not None and source.is_unsynchronized:
         if source.server:
-            has = f"has had no time server for {text.age(source.silent)}"
+            predicate = f"has had no time server for {text.format_duration(source.seconds_since_sync)}"
         else:
-            has = "has no time server"
+            predicate = "has no time server"
         yield Finding(
-            Code.NO_TIME_SERVER,
+            FindingCode.NO_TIME_SERVER,
             f"clock-{host.name}",
             Severity.WARNING,
-            f"{host.name}: clock {has}.",
+            f"{host.name}: clock {predicate}.",
             "It drifts by about a second every day or two, and etcd warns from one second on.",
-            by_hand
-            or _repair(view, members, "start or check chrony", "Check chronyc sources -v on the host."),
+            ptp_step
+            or _advise_host_repair(
+                view, members, "start or check chrony", "Check chronyc sources -v on the host."
+            ),
             host.name,
             member_id=members[0].id if members else None,
         )
 
 
-def ours_is_off(view: ClusterView, facts: HostFacts) -> bool:
+def is_local_clock_wrong(view: ClusterView, facts: HostFacts) -> bool:
     """Return whether all hosts agree with this host's clock, so that it is the local clock that is wrong."""
-    known = [h.facts.value for h in view.hosts if h.facts.value and h.facts.value.clock_offset is not None]
-    return len(known) > 1 and all(
-        one.shows_time(facts.clock_offset or 0.0, facts.clock_error) for one in known
+    with_clock = [
+        host.facts.value
+        for host in view.hosts
+        if host.facts.value and host.facts.value.clock_offset is not None
+    ]
+    return len(with_clock) > 1 and all(
+        host_facts.clock_agrees_with(facts.clock_offset or 0.0, facts.clock_error)
+        for host_facts in with_clock
     )
 
 
-def _certificates(
-    view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member], failed: tuple[str, ...]
+def _check_certificates(
+    view: ClusterView,
+    host: HostView,
+    facts: HostFacts,
+    members: Sequence[Member],
+    failed_member_keys: tuple[str, ...],
 ) -> Iterator[Finding]:
     """Report expired certificates in one finding, and those that expire soon in another.
 
     They are grouped because they are issued together. ``failed_member_keys`` are the keys of the findings
     that an expired certificate would explain.
     """
-    ends = find_overdue(facts, view.now)
-    expired = [one for one in ends if one.not_after < view.now]
+    overdue = find_overdue_certificates(facts, view.now)
+    expired = [certificate for certificate in overdue if certificate.not_after < view.now]
     if expired:
-        yield _expiry(view, host, expired, members, failed)
-    if soon := ends[len(expired) :]:
-        yield _expiry(view, host, soon, members, ())
+        yield _make_expiry_finding(view, host, expired, members, failed_member_keys)
+    if expiring_soon := overdue[len(expired) :]:
+        yield _make_expiry_finding(view, host, expiring_soon, members, ())
 
 
-def _expiry(
+def _make_expiry_finding(
     view: ClusterView,
     host: HostView,
-    ends: Sequence[Certificate],
+    certificates: Sequence[Certificate],
     members: Sequence[Member],
-    failed: tuple[str, ...],
+    failed_member_keys: tuple[str, ...],
 ) -> Finding:
     """Return one finding for ``certificates``, which are sorted by expiry and are either all expired or all
     valid.
     """
-    left = ends[0].not_after - view.now
-    expired = ends[0].not_after < view.now
-    names = [text.clean(one.path.rsplit("/", 1)[-1]) for one in ends]
-    when = f"{text.age(-left)} ago" if expired else f"in {text.age(left)}"
-    if len(ends) == 1:
-        sentence, them = f"{names[0]} {'expired' if expired else 'expires'} {when}.", "it"
+    seconds_left = certificates[0].not_after - view.now
+    expired = certificates[0].not_after < view.now
+    names = [text.sanitize(certificate.path.rsplit("/", 1)[-1]) for certificate in certificates]
+    when = (
+        f"{text.format_duration(-seconds_left)} ago"
+        if expired
+        else f"in {text.format_duration(seconds_left)}"
+    )
+    if len(certificates) == 1:
+        summary, pronoun = f"{names[0]} {'expired' if expired else 'expires'} {when}.", "it"
     else:
-        sentence = f"{len(ends)} certificates {'expired' if expired else 'expire'}, the first {when}."
-        them = "them"
-    dates = [f"{datetime.fromtimestamp(one.not_after, UTC):%Y-%m-%d %H:%M} UTC" for one in ends]
-    each = ", ".join(f"{name} {date}" for name, date in zip(names, dates, strict=True))
-    own = [member for member in members if any(secret_of(one, member.name) for one in ends)]
-    diagnose = advise_diagnosis(members[0].label) if members else ""
-    check = "Check the operator: oc describe clusteroperator etcd"
+        summary = f"{len(certificates)} certificates {'expired' if expired else 'expire'}, the first {when}."
+        pronoun = "them"
+    dates = [
+        f"{datetime.fromtimestamp(certificate.not_after, UTC):%Y-%m-%d %H:%M} UTC"
+        for certificate in certificates
+    ]
+    expiry_list = ", ".join(f"{name} {date}" for name, date in zip(names, dates, strict=True))
+    affected_members = [
+        member
+        for member in members
+        if any(get_secret_name(certificate, member.name) for certificate in certificates)
+    ]
+    diagnose_step = advise_diagnosis(members[0].label) if members else ""
+    operator_step = "Check the operator: oc describe clusteroperator etcd"
     return Finding(
-        Code.CERTIFICATE_EXPIRED if expired else Code.CERTIFICATE_EXPIRES,
+        FindingCode.CERTIFICATE_EXPIRED if expired else FindingCode.CERTIFICATE_EXPIRES,
         f"certificate-{host.name}-{names[0]}",
         Severity.CRITICAL if expired else Severity.WARNING,
-        f"{host.name}: {sentence}",
-        f"{each}. The etcd operator should renew {them} 7 months before expiry, so renewal is stuck.",
-        (diagnose if expired else "") or _repair(view, own, f"renew {them}", check),
+        f"{host.name}: {summary}",
+        f"{expiry_list}. The etcd operator should renew {pronoun} 7 months before expiry, "
+        "so renewal is stuck.",
+        (diagnose_step if expired else "")
+        or _advise_host_repair(view, affected_members, f"renew {pronoun}", operator_step),
         host.name,
-        member_id=members[0].id if members and (expired or own) else None,
-        effect_of=failed,
+        member_id=members[0].id if members and (expired or affected_members) else None,
+        effect_of=failed_member_keys,
     )
 
 
-def signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each expiring signer once, however many hosts have it."""
-    seen = (one for host in view.hosts if host.facts.value for one in host.facts.value.certificates)
-    due = sorted(
-        (one for one in seen if one.bundle and is_due(one, view.now)), key=lambda one: -one.not_after
+    certificates = (
+        certificate
+        for host in view.hosts
+        if host.facts.value
+        for certificate in host.facts.value.certificates
     )
-    for name, end in {one.signer: one.not_after for one in due}.items():
-        left = end - view.now
-        when = f"expires in {text.age(left)}" if left > 0 else f"expired {text.age(-left)} ago"
+    due = sorted(
+        (
+            certificate
+            for certificate in certificates
+            if certificate.is_ca_bundle and is_due_for_renewal(certificate, view.now)
+        ),
+        key=lambda certificate: -certificate.not_after,
+    )
+    for name, expires_at in {certificate.signer_secret: certificate.not_after for certificate in due}.items():
+        seconds_left = expires_at - view.now
+        when = (
+            f"expires in {text.format_duration(seconds_left)}"
+            if seconds_left > 0
+            else f"expired {text.format_duration(-seconds_left)} ago"
+        )
         if name == "etcd-signer":
-            stops = "members and API servers reject each other"
+            impact = "members and API servers reject each other"
         else:
-            stops = "etcd's metrics are unavailable"
-        critical = left < SIGNER_CRITICAL * 86400
+            impact = "etcd's metrics are unavailable"
+        critical = seconds_left < SIGNER_CRITICAL_DAYS * 86400
         yield Finding(
-            Code.SIGNER_EXPIRES,
+            FindingCode.SIGNER_EXPIRES,
             f"signer-{name}",
             Severity.CRITICAL if critical else Severity.WARNING,
             f"The CA {name} {when}.",
-            f"From {datetime.fromtimestamp(end, UTC):%Y-%m-%d} on, {stops}. "
+            f"From {datetime.fromtimestamp(expires_at, UTC):%Y-%m-%d} on, {impact}. "
             "No certificate is valid for longer than its CA.",
-            advise_rotation(view.api.value),
+            advise_signer_rotation(view.api.value),
             alert=Alert.SIGNER_CRITICAL if critical else Alert.SIGNER_WARNING,
         )
 
 
-RULES: tuple[Rule, ...] = (hosts, signers)
+RULES: tuple[Rule, ...] = (check_hosts, check_signers)

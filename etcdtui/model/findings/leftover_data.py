@@ -5,47 +5,51 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from etcdtui.model.cluster.etcd_versions import parse
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.text import clean, listed
+from etcdtui.text import join_with_and, sanitize
 
 # From this OpenShift version on, cluster-restore.sh moves such files away itself.
-CLEARS = (4, 23, 0)
-SHOWN = 3
+FIRST_VERSION_CLEARING_LEFTOVERS = (4, 23, 0)
+MAX_LISTED_FILES = 3
 
 
-def leftovers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report old data that a replacement, a restore or the etcd operator has left in the data directory."""
-    version = parse(view.api.value.version) if view.api.value else None
-    if version is not None and version >= CLEARS:
+    version = parse_version(view.api.value.version) if view.api.value else None
+    if version is not None and version >= FIRST_VERSION_CLEARING_LEFTOVERS:
         return
     for host in view.hosts:
         facts = host.facts.value
         # While a procedure is running on this host, the files may belong to it.
-        if facts is None or not facts.leftovers or (facts.lock is not None and not facts.lock.over):
+        if (
+            facts is None
+            or not facts.leftover_files
+            or (facts.lock is not None and not facts.lock.end_reason)
+        ):
             continue
-        paths = [f"{facts.data_directory}/{name}" for name in facts.leftovers]
-        rest = [f"{len(paths) - SHOWN} more"] if len(paths) > SHOWN else []
-        by_hand = shlex.join(("sudo", "rm", "-r", "--", *paths[:SHOWN]))
-        if facts.data_mounted:
+        paths = [f"{facts.data_directory}/{name}" for name in facts.leftover_files]
+        remainder = [f"{len(paths) - MAX_LISTED_FILES} more"] if len(paths) > MAX_LISTED_FILES else []
+        delete_command = shlex.join(("sudo", "rm", "-r", "--", *paths[:MAX_LISTED_FILES]))
+        if facts.data_is_mount_point:
             # Moving files off a separate mount would copy them to the system disk.
-            step = f"Delete what you no longer need: {clean(by_hand)}"
+            step = f"Delete what you no longer need: {sanitize(delete_command)}"
         else:
-            step = f"Move it out: {WriteKey.LEFTOVERS.shown(view.read_only)}"
+            step = f"Move it out: {WriteKey.LEFTOVERS.format_hint(view.read_only)}"
         yield Finding(
-            Code.LEFTOVER_DATA,
+            FindingCode.LEFTOVER_DATA,
             f"leftovers-{host.name}",
             Severity.WARNING,
             f"{host.name}: old data in etcd's directory would break a restore.",
-            f"cluster-restore.sh stops etcd, then fails unless {clean(facts.data_directory)} is empty. It "
-            f"contains {listed([*map(clean, paths[:SHOWN]), *rest])}.",
+            f"cluster-restore.sh stops etcd, then fails unless {sanitize(facts.data_directory)} is empty. It "
+            f"contains {join_with_and([*map(sanitize, paths[:MAX_LISTED_FILES]), *remainder])}.",
             step,
             host.name,
         )
 
 
-RULES: tuple[Rule, ...] = (leftovers,)
+RULES: tuple[Rule, ...] = (check_leftover_data,)

@@ -5,75 +5,84 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.lock import QUIET, STALE, Lock
+from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS, Lock
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.write_keys import WriteKey
 
 
-def locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each lock once, however many hosts have it."""
-    seen: dict[str, tuple[Lock, list[str]]] = {}
+    locks_by_run: dict[str, tuple[Lock, list[str]]] = {}
     for host in view.hosts:
-        held = host.facts.value.lock if host.facts.value else None
-        if held is None:
+        host_lock = host.facts.value.lock if host.facts.value else None
+        if host_lock is None:
             continue
-        name = text.clean(host.name)
+        name = text.sanitize(host.name)
         if host.link.problem is not None:
-            ago = text.age(host.facts.age(view.now))
+            ago = text.format_duration(host.facts.age(view.now))
             yield Finding(
-                Code.LOCK_UNCONFIRMED,
-                f"lock-{host.name}-{held.run}",
+                FindingCode.LOCK_UNCONFIRMED,
+                f"lock-{host.name}-{host_lock.run}",
                 Severity.ADVICE,
                 f"{name} had a lock when it was last reached, {ago} ago.",
-                held.sentence,
+                host_lock.description,
                 f"Wait until {name} responds; the lock may be gone by then.",
                 host.name,
             )
             continue
-        held = held.later(host.facts.age(view.now) or 0.0)
+        host_lock = host_lock.advance_by(host.facts.age(view.now) or 0.0)
         # The most recently refreshed copy of the lock is current.
-        known, names = seen.get(held.run, (held, []))
-        seen[held.run] = (min(known, held, key=lambda lock: lock.silent), [*names, name])
-    for run, (lock, names) in seen.items():
-        left = lock.stale or bool(lock.over)
+        freshest, host_names = locks_by_run.get(host_lock.run, (host_lock, []))
+        locks_by_run[host_lock.run] = (
+            min(freshest, host_lock, key=lambda lock: lock.seconds_since_refresh),
+            [*host_names, name],
+        )
+    for run, (lock, host_names) in locks_by_run.items():
+        is_abandoned = lock.is_stale or bool(lock.end_reason)
         yield Finding(
-            Code.LOCK_LEFT if left else Code.LOCK_HELD,
+            FindingCode.LOCK_LEFT if is_abandoned else FindingCode.LOCK_HELD,
             f"lock-{run}",
-            Severity.WARNING if left else Severity.ADVICE,
-            _headline(lock),
-            f"{lock.sentence} The lock is on {text.listed(names)}. "
+            Severity.WARNING if is_abandoned else Severity.ADVICE,
+            _summarize_lock(lock),
+            f"{lock.description} The lock is on {text.join_with_and(host_names)}. "
             "While it is held, other procedures that change the cluster are refused.",
-            _next_step(lock, view.read_only),
+            _advise_on_lock(lock, view.read_only),
         )
 
 
-def _headline(lock: Lock) -> str:
+def _summarize_lock(lock: Lock) -> str:
     if not lock.run:
-        return f"An unreadable lock has been on the cluster for {text.age(lock.age)}."
-    who, title = text.clean(lock.who, 60), text.clean(lock.title, 60)
-    if lock.stale or lock.over:
-        return f"Interrupted: “{title}” by {who}, {text.age(lock.silent)} ago."
-    return f"Running: “{title}” by {who}, for {text.age(lock.age)}."
+        return f"An unreadable lock has been on the cluster for {text.format_duration(lock.age)}."
+    owner, title = text.sanitize(lock.owner, 60), text.sanitize(lock.title, 60)
+    if lock.is_stale or lock.end_reason:
+        return f"Interrupted: “{title}” by {owner}, {text.format_duration(lock.seconds_since_refresh)} ago."
+    return f"Running: “{title}” by {owner}, for {text.format_duration(lock.age)}."
 
 
-def _next_step(lock: Lock, read_only: bool) -> str:
-    if lock.way_on is WriteKey.UNDO_RESTORE:
-        return f"Undo it ({lock.way_on.shown(read_only)}), or restore again, which takes over the lock."
-    if lock.way_on is not None:
-        go_on, abandon = lock.way_on.shown(read_only), WriteKey.ABANDON.shown(read_only)
-        if go_on == abandon:
-            return f"Continue or abandon it ({go_on})."
-        return f"Continue it ({go_on}), or abandon it ({abandon})."
-    if lock.over:
+def _advise_on_lock(lock: Lock, read_only: bool) -> str:
+    if lock.recovery_key is WriteKey.UNDO_RESTORE:
+        return (
+            f"Undo it ({lock.recovery_key.format_hint(read_only)}), or restore again, "
+            "which takes over the lock."
+        )
+    if lock.recovery_key is not None:
+        resume, abandon = lock.recovery_key.format_hint(read_only), WriteKey.ABANDON.format_hint(read_only)
+        if resume == abandon:
+            return f"Continue or abandon it ({resume})."
+        return f"Continue it ({resume}), or abandon it ({abandon})."
+    if lock.end_reason:
         return "No action needed: your next procedure takes over the lock."
-    if lock.stale:
+    if lock.is_stale:
         return "Contact its owner. Your next procedure will offer to break the lock."
-    if lock.silent > QUIET:
-        return f"Contact its owner. The lock can be broken after {text.age(STALE)} of inactivity."
+    if lock.seconds_since_refresh > LOCK_INACTIVE_SECONDS:
+        return (
+            "Contact its owner. The lock can be broken after "
+            f"{text.format_duration(LOCK_STALE_SECONDS)} of inactivity."
+        )
     return "Wait until it has finished."
 
 
-RULES: tuple[Rule, ...] = (locks,)
+RULES: tuple[Rule, ...] = (check_locks,)

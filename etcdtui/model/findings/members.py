@@ -5,82 +5,97 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.model.advice.next_step import advise_member
-from etcdtui.model.cluster.etcd_versions import landmines
-from etcdtui.model.cluster.health import ClusterHealth, Level, MemberHealth, MemberState
-from etcdtui.model.cluster.member_state import DENYING
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.guidance.hints import ReadKey, advise_diagnosis, choose_wording, format_help_command
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.write_keys import advise_repair
+from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.etcd_versions import list_known_defects
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
+from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.report import Cause, get_diagnosis
 from etcdtui.model.findings.alerts import Alert
-from etcdtui.model.findings.codes import Code
-from etcdtui.model.findings.finding import Finding, Rule, Severity, member_key, only_leaderless
-from etcdtui.model.hints import ReadKey, advise_diagnosis, name_page, pick
-from etcdtui.model.problems import Fault
-from etcdtui.model.write_keys import advise_repair
-from etcdtui.way_on import WayKind, WayOn
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import (
+    Finding,
+    Rule,
+    Severity,
+    is_only_missing_leader,
+    make_failed_member_key,
+)
+from etcdtui.model.sources.problems import Fault
 
-HOST_DOWN = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
+HOST_DOWN_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
 
 
-def failed(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each failed member. Enter on the finding opens its diagnosis."""
     for row in health.members:
-        if row.well or row.state in {MemberState.LEARNER, MemberState.ALARM}:
+        if row.is_healthy or row.state in {MemberState.LEARNER, MemberState.ALARM}:
             continue
-        if row.state is MemberState.UNKNOWN and (not row.problem or row.problem.fault is Fault.NOT_ASKED):
+        if row.state is MemberState.UNKNOWN and (not row.problem or row.problem.fault is Fault.NOT_QUERIED):
             continue  # a finding about its host explains this
-        seen = get_diagnosis(view, row.member.id)
-        way = advise_member(view, health, row)
-        sentence = f"{row.member.label}: {_describe_symptom(row)}"
-        lasted = row.lasted(view.now)
-        evidence = [row.problem.message if row.problem else "", f"Ongoing for {lasted}." if lasted else ""]
+        report = get_diagnosis(view, row.member.id)
+        action = choose_next_step(view, health, row)
+        summary = f"{row.member.label}: {_describe_symptom(row)}"
+        duration = row.format_problem_duration(view.now)
+        evidence = [
+            row.problem.message if row.problem else "",
+            f"Ongoing for {duration}." if duration else "",
+        ]
         # If it never started, the symptom says it all.
-        if seen is not None and row.member.started:
-            sentence = f"{seen.trouble}."
-            evidence += [f"Evidence: {why.rstrip('.')}." for why in seen.because[:1]]
-        mild = row.state is MemberState.UNSTARTED or (seen is not None and seen.cause is Cause.DEFRAGMENTING)
+        if report is not None and row.member.started:
+            summary = f"{report.headline}."
+            evidence += [f"Evidence: {reason.rstrip('.')}." for reason in report.reasons[:1]]
+        is_mild = row.state is MemberState.UNSTARTED or (
+            report is not None and report.cause is Cause.DEFRAGMENTING
+        )
         yield Finding(
-            Code.MEMBER_FAILED,
-            member_key(row.member),
-            Severity.WARNING if mild else Severity.CRITICAL,
-            sentence,
+            FindingCode.MEMBER_FAILED,
+            make_failed_member_key(row.member),
+            Severity.WARNING if is_mild else Severity.CRITICAL,
+            summary,
             " ".join(filter(None, evidence)),
-            _word_step(health, row, way),
+            _format_next_step(health, row, action),
             row.member.label,
             member_id=row.member.id,
-            effect_of=("quorum",) if only_leaderless(health, row) else (),
-            cause=seen.cause if seen else None,
-            way=way,
-            alert=Alert.NO_LEADER if row.state in DENYING else Alert.MEMBERS_DOWN,
+            effect_of=("quorum",) if is_only_missing_leader(health, row) else (),
+            cause=report.cause if report else None,
+            action=action,
+            alert=Alert.NO_LEADER if row.state in NO_QUORUM_STATES else Alert.MEMBERS_DOWN,
         )
 
 
-def _word_step(health: ClusterHealth, row: MemberHealth, way: WayOn) -> str:
-    if way.kind is WayKind.DIAGNOSE and row.member.learner and not row.member.started:
-        diagnose = pick("Press Enter to diagnose it.", advise_diagnosis(row.member.label))
-        return f"Start it, or remove it if no node is joining. {diagnose}"
-    if health.level is Level.NO_QUORUM and way.member_id != row.member.id:
+def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep) -> str:
+    if action.kind is NextStepKind.DIAGNOSE and row.member.learner and not row.member.started:
+        diagnose_hint = choose_wording("Press Enter to diagnose it.", advise_diagnosis(row.member.label))
+        return f"Start it, or remove it if no node is joining. {diagnose_hint}"
+    if health.level is HealthLevel.NO_QUORUM and action.member_id != row.member.id:
         return ""  # the quorum finding already gives the next step
-    at_limit = health.level is Level.DEGRADED and not health.quorum.tolerance and health.quorum.voters > 1
-    if not at_limit:
-        return way.sentence
-    step = f"Do not reboot other nodes. {way.sentence}"
-    if way.kind is WayKind.DIAGNOSE:
-        return pick(f"{way.sentence} Do not reboot other nodes.", step)
+    has_no_tolerance = (
+        health.level is HealthLevel.DEGRADED
+        and not health.quorum.fault_tolerance
+        and health.quorum.voters > 1
+    )
+    if not has_no_tolerance:
+        return action.message
+    step = f"Do not reboot other nodes. {action.message}"
+    if action.kind is NextStepKind.DIAGNOSE:
+        return choose_wording(f"{action.message} Do not reboot other nodes.", step)
     return step
 
 
 def _describe_symptom(row: MemberHealth) -> str:
     """Describe what is visibly wrong with the member, for use until the cause is known."""
-    link = row.host.link.problem if row.host else None
+    link_problem = row.host.link.problem if row.host else None
     # Through the API, any other fault may be the API server's own.
-    uses_ssh = row.host is not None and row.host.reach is Reach.SSH
-    host_down = link and link.fault in (HOST_DOWN if uses_ssh else {Fault.KUBELET})
+    uses_ssh = row.host is not None and row.host.access_method is AccessMethod.SSH
+    host_down = link_problem and link_problem.fault in (HOST_DOWN_FAULTS if uses_ssh else {Fault.KUBELET})
     fault = row.problem.fault if row.problem else None
     match row.state:
         # A refused connection shows that the host is up, even if SSH timed out.
-        case MemberState.DOWN | MemberState.SILENT if host_down and fault is not Fault.REFUSED:
+        case MemberState.DOWN | MemberState.UNRESPONSIVE if host_down and fault is not Fault.REFUSED:
             return "host unreachable, etcd not responding"
         case MemberState.DOWN if fault is Fault.UNREACHABLE:
             return "no network route to it"
@@ -88,9 +103,9 @@ def _describe_symptom(row: MemberHealth) -> str:
             return "etcd is closing connections (starting, stopping or failing)"
         case MemberState.DOWN:
             return "etcd is not running (connection refused)"
-        case MemberState.SILENT:
+        case MemberState.UNRESPONSIVE:
             return "etcd is not responding"
-        case MemberState.TLS:
+        case MemberState.TLS_ERROR:
             return "TLS handshake is failing"
         case MemberState.NO_LEADER:
             return "running, but without a leader"
@@ -105,66 +120,76 @@ def _describe_symptom(row: MemberHealth) -> str:
     return "state unknown"
 
 
-def alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report active etcd alarms, and any other errors that the members report."""
-    kinds = {kind for row in health.members if row.current and row.status for kind in row.status.alarms}
-    if "NOSPACE" in kinds:
-        full = next(row for row in health.members if row.current and row.status and row.status.alarms)
+    active_alarms = {
+        kind for row in health.members if row.is_current and row.status for kind in row.status.alarms
+    }
+    if "NOSPACE" in active_alarms:
+        alarmed_row = next(
+            row for row in health.members if row.is_current and row.status and row.status.alarms
+        )
         goal = "free space (compact, defragment, disarm the alarm)"
-        step = advise_repair(goal, view.read_only, full.member.label, row="a member")
-        way = WayOn(WayKind.REPAIR, step, full.member.id)
+        step = advise_repair(goal, view.read_only, alarmed_row.member.label, row="a member")
+        action = NextStep(NextStepKind.REPAIR, step, alarmed_row.member.id)
         yield Finding(
-            Code.ALARM_NOSPACE,
+            FindingCode.ALARM_NOSPACE,
             "alarm-nospace",
             Severity.CRITICAL,
             "Alarm NOSPACE: the database is full and etcd is rejecting writes.",
             "An alarm on one member blocks writes in the whole cluster. Check the database sizes after each "
             "step, and write a test key at the end.",
-            way.sentence,
+            action.message,
             cause=Cause.QUOTA,
-            way=way,
+            action=action,
         )
-    if "CORRUPT" in kinds:
-        corrupt = {one for row in health.members if row.status for one in row.status.corrupt_members}
-        named = [row.member.label for row in health.members if row.member.id in corrupt]
-        affected = f"The alarm names {text.listed(named)}. " if named else ""
+    if "CORRUPT" in active_alarms:
+        corrupt_ids = {
+            member_id for row in health.members if row.status for member_id in row.status.corrupt_members
+        }
+        corrupt_names = [row.member.label for row in health.members if row.member.id in corrupt_ids]
+        affected = f"The alarm names {text.join_with_and(corrupt_names)}. " if corrupt_names else ""
         yield Finding(
-            Code.ALARM_CORRUPT,
+            FindingCode.ALARM_CORRUPT,
             "alarm-corrupt",
             Severity.CRITICAL,
             "Alarm CORRUPT: members hold different data.",
             f"{affected}Take a snapshot of every member before you repair anything.",
-            f"{ReadKey.HASHES} shows which member differs. Then: {name_page('replace')}",
+            f"{ReadKey.HASHES} shows which member differs. Then: {format_help_command('replace')}",
             cause=Cause.DIVERGED,
         )
     for row in health.members:
-        errors = row.status.errors if row.current and row.status else ()
-        others = [e for e in errors if not any(word in e for word in ("NOSPACE", "CORRUPT", "no leader"))]
-        if others:
+        errors = row.status.errors if row.is_current and row.status else ()
+        other_errors = [
+            error
+            for error in errors
+            if not any(keyword in error for keyword in ("NOSPACE", "CORRUPT", "no leader"))
+        ]
+        if other_errors:
             yield Finding(
-                Code.MEMBER_ERROR,
+                FindingCode.MEMBER_ERROR,
                 f"error-{row.member.hex_id}",
                 Severity.WARNING,
-                f"{row.member.label} reports: {text.clean(others[0])}",
-                " ".join(map(text.clean, others[1:])),
+                f"{row.member.label} reports: {text.sanitize(other_errors[0])}",
+                " ".join(map(text.sanitize, other_errors[1:])),
                 advise_diagnosis(row.member.label),
                 row.member.label,
                 member_id=row.member.id,
             )
 
 
-def learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report members that do not vote yet."""
     for row in health.members:
         if row.member.learner and row.member.started:
-            behind = f"It is {text.grouped(row.lag)} entries behind." if row.lag is not None else ""
+            lag_note = f"It is {text.format_number(row.lag)} entries behind." if row.lag is not None else ""
             yield Finding(
-                Code.LEARNER,
+                FindingCode.LEARNER,
                 f"learner-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{row.member.label} is a learner and does not vote yet.",
                 (
-                    f"{behind} The etcd operator will promote it. "
+                    f"{lag_note} The etcd operator will promote it. "
                     "Without the operator, run: etcdctl member promote"
                 ).strip(),
                 "Wait until it has caught up. Do not reboot any node.",
@@ -174,18 +199,18 @@ def learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
 
 
-def versions(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report members that run different versions, which means that an update is in progress or stuck."""
     by_version: dict[str, list[str]] = {}
     for row in health.members:
-        if row.status and row.current:
+        if row.status and row.is_current:
             by_version.setdefault(row.status.version, []).append(row.member.label)
     if len(by_version) > 1:
         members_by_version = "; ".join(
-            f"{version}: {text.listed(names)}" for version, names in sorted(by_version.items())
+            f"{version}: {text.join_with_and(names)}" for version, names in sorted(by_version.items())
         )
         yield Finding(
-            Code.VERSIONS_DIFFER,
+            FindingCode.VERSIONS_DIFFER,
             "versions",
             Severity.WARNING,
             "Members run different versions of etcd.",
@@ -194,52 +219,55 @@ def versions(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
 
 
-def known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the most serious known defect of each running version."""
-    running = {row.status.version for row in health.members if row.status and row.current}
-    operated = view.api.value is not None and view.api.value.etcd_operator
-    for version in sorted(running):
-        known = landmines(version)
-        if not known:
+    running_versions = {row.status.version for row in health.members if row.status and row.is_current}
+    has_operator = view.api.value is not None and view.api.value.has_etcd_operator
+    for version in sorted(running_versions):
+        version_defects = list_known_defects(version)
+        if not version_defects:
             continue
-        worst, more = known[0], len(known) - 1
-        defects = [worst.issue] if worst.issue else []
-        if more:
-            defects.append(f"{text.counted(more, 'other known defect')} in this version")
-        evidence = [f"{'; '.join(defects)}."] if defects else []
-        if operated:
+        worst, other_count = version_defects[0], len(version_defects) - 1
+        notes = [worst.issue] if worst.issue else []
+        if other_count:
+            notes.append(f"{text.format_count(other_count, 'other known defect')} in this version")
+        evidence = [f"{'; '.join(notes)}."] if notes else []
+        if has_operator:
             evidence.append("etcd is updated as part of OpenShift.")
         yield Finding(
-            Code.ETCD_DEFECT,
+            FindingCode.ETCD_DEFECT,
             f"defect-{version}",
             Severity.ADVICE,
-            f"etcd {text.clean(version, 20)}: {worst.summary}.",
+            f"etcd {text.sanitize(version, 20)}: {worst.summary}.",
             " ".join(evidence),
             worst.advice,
         )
 
 
-def clusters_disagree(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_split_brain(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report members that belong to different clusters, or follow different leaders."""
-    ids: dict[int, list[str]] = {}
+    names_by_cluster_id: dict[int, list[str]] = {}
     for row in health.members:
-        if row.status and row.current and row.status.cluster_id:
-            ids.setdefault(row.status.cluster_id, []).append(row.member.label)
-    if len(ids) > 1:
-        members_by_id = "; ".join(f"{cid:x}: {text.listed(names)}" for cid, names in ids.items())
+        if row.status and row.is_current and row.status.cluster_id:
+            names_by_cluster_id.setdefault(row.status.cluster_id, []).append(row.member.label)
+    if len(names_by_cluster_id) > 1:
+        members_by_id = "; ".join(
+            f"{cluster_id:x}: {text.join_with_and(names)}"
+            for cluster_id, names in names_by_cluster_id.items()
+        )
         yield Finding(
-            Code.CLUSTER_IDS_DIFFER,
+            FindingCode.CLUSTER_IDS_DIFFER,
             "cluster-ids",
             Severity.CRITICAL,
             "Members belong to different clusters.",
             f"{members_by_id}. One of them was restored or bootstrapped on its own.",
             "Stop the separate member before clients write to both.",
         )
-    leaders = {row.status.leader_id for row in health.members if row.status and row.current}
+    leaders = {row.status.leader_id for row in health.members if row.status and row.is_current}
     leaders.discard(0)
     if len(leaders) > 1:
         yield Finding(
-            Code.LEADERS_DIFFER,
+            FindingCode.LEADERS_DIFFER,
             "leaders",
             Severity.WARNING,
             "Members report different leaders.",
@@ -249,10 +277,10 @@ def clusters_disagree(view: ClusterView, health: ClusterHealth) -> Iterator[Find
 
 
 RULES: tuple[Rule, ...] = (
-    failed,
-    alarms,
-    learners,
-    versions,
-    known_defects,
-    clusters_disagree,
+    check_failed_members,
+    check_alarms,
+    check_learners,
+    check_version_skew,
+    check_known_defects,
+    check_split_brain,
 )

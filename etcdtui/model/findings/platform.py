@@ -5,44 +5,53 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.model.advice.departures import leaving
-from etcdtui.model.advice.unsettled import advise_guard_on
-from etcdtui.model.cluster.health import ClusterHealth, Level
-from etcdtui.model.cluster.operator_status import difference_to_etcd
-from etcdtui.model.cluster.platform import OPERATORS, ApiFacts, OperatorWord
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.findings.codes import Code
-from etcdtui.model.findings.finding import NO_NETWORK, Finding, Rule, Severity, failed_members, member_key
-from etcdtui.model.hints import advise_diagnosis, pick
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.guidance.hints import advise_diagnosis, choose_wording
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.departures import find_departures
+from etcdtui.model.advice.open_items import advise_enabling_quorum_guard
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.operator_status import count_operator_discrepancy
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, OperatorMemberReport
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import (
+    NO_NETWORK_KEY,
+    Finding,
+    Rule,
+    Severity,
+    list_failed_members,
+    make_failed_member_key,
+)
+from etcdtui.model.sources.problems import Fault, Problem
 
-_SILENT = frozenset({Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE, Fault.DROPPED})
+_NO_RESPONSE_FAULTS = frozenset({Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE, Fault.DROPPED})
 
 
-def api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report an API that does not respond, rejects the login, or is not authenticated."""
     problem = view.api.problem if view.api_configured else None
     facts = view.api.value
     if problem is not None:
-        since = ""
-        if view.api.since is not None:
-            since = f" Ongoing for {text.age(view.now - view.api.since)}."
-        silent = problem.fault in _SILENT
+        duration_note = ""
+        if view.api.failing_since is not None:
+            duration_note = f" Ongoing for {text.format_duration(view.now - view.api.failing_since)}."
+        is_unresponsive = problem.fault in _NO_RESPONSE_FAULTS
         yield Finding(
-            Code.API_UNAVAILABLE,
+            FindingCode.API_UNAVAILABLE,
             "api",
             Severity.WARNING,
-            "The Kubernetes API is not responding." if silent else _refusal(problem),
-            problem.message + since,
-            (silent and _without_api(view)) or problem.hint or _still_works(view),
+            "The Kubernetes API is not responding." if is_unresponsive else _describe_api_refusal(problem),
+            problem.message + duration_note,
+            (is_unresponsive and _advise_ssh_fallback(view))
+            or problem.hint
+            or _advise_working_without_api(view),
             # The "quorum" finding exists only while quorum is lost.
-            effect_of=("quorum", NO_NETWORK) if silent else (),
+            effect_of=("quorum", NO_NETWORK_KEY) if is_unresponsive else (),
         )
     if facts is not None and not facts.authenticated:
         yield Finding(
-            Code.API_UNAUTHENTICATED,
+            FindingCode.API_UNAUTHENTICATED,
             "api-unauthenticated",
             Severity.WARNING,
             "The Kubernetes API is not authenticated: its responses could be forged.",
@@ -51,200 +60,215 @@ def api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
 
 
-def operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report degraded and progressing operators, and check the etcd operator's report on the members."""
-    facts = view.api.current(view.now, FRESH_API) if view.api_configured else None
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) if view.api_configured else None
     if facts is None:
         return
     for operator in facts.operators:
-        name = text.clean(operator.name)
+        name = text.sanitize(operator.name)
         if operator.degraded or not operator.available:
             yield Finding(
-                Code.OPERATOR_DEGRADED,
+                FindingCode.OPERATOR_DEGRADED,
                 f"operator-{operator.name}",
                 Severity.WARNING,
                 f"Operator {name} is {'degraded' if operator.degraded else 'not available'}.",
-                text.clean(operator.message),
-                f"{pick('Press Enter for details, or run', 'More')}: oc describe clusteroperator {name}",
+                text.sanitize(operator.message),
+                f"{choose_wording('Press Enter for details, or run', 'More')}: "
+                f"oc describe clusteroperator {name}",
                 operator.name,
-                effect_of=_behind_operator(facts, health, operator.name),
+                effect_of=_list_degraded_operator_causes(facts, health, operator.name),
             )
-        elif operator.progressing and operator.name in OPERATORS:
+        elif operator.progressing and operator.name in CONTROL_PLANE_OPERATORS:
             yield Finding(
-                Code.OPERATOR_PROGRESSING,
+                FindingCode.OPERATOR_PROGRESSING,
                 f"rolling-{operator.name}",
                 Severity.ADVICE,
                 f"Operator {name} is rolling out.",
-                f"{text.clean(operator.message)} cluster-backup.sh refuses to run during a rollout, "
+                f"{text.sanitize(operator.message)} cluster-backup.sh refuses to run during a rollout, "
                 "because the parts of a backup might not match.".strip(),
                 "Wait until it has finished before you back up or reboot.",
                 operator.name,
             )
-    if facts.guard_off:
+    if facts.quorum_guard_off:
         yield Finding(
-            Code.QUORUM_GUARD_OFF,
+            FindingCode.QUORUM_GUARD_OFF,
             "guard",
             Severity.WARNING,
             "The etcd quorum guard is off. A rollout can break quorum.",
             "It is turned off in the etcd operator's unsupportedConfigOverrides. This is expected while a "
             "member is being replaced.",
-            advise_guard_on(health, view.read_only),
+            advise_enabling_quorum_guard(health, view.read_only),
         )
-    if facts.word and health.source == "etcd":
-        yield from _operator_disagrees(view, health, facts.word)
-    for missing in facts.missing:
-        yield Finding(Code.API_INCOMPLETE, f"api-{missing}", Severity.ADVICE, text.clean(missing))
+    if facts.member_report and health.source == "etcd":
+        yield from _check_operator_report(view, health, facts.member_report)
+    for missing in facts.unreadable_parts:
+        yield Finding(FindingCode.API_INCOMPLETE, f"api-{missing}", Severity.ADVICE, text.sanitize(missing))
 
 
-def _behind_operator(facts: ApiFacts, health: ClusterHealth, name: str) -> tuple[str, ...]:
+def _list_degraded_operator_causes(facts: ApiFacts, health: ClusterHealth, name: str) -> tuple[str, ...]:
     """Return the keys of the findings that would explain a degraded operator.
 
     Any failed member explains the etcd operator. For the other control plane operators, the member's node
     must be down too. A node that is down and has no member explains all of them.
     """
-    down = {node.name for node in facts.nodes if not node.ready}
-    failed = tuple(
-        member_key(row.member)
-        for row in failed_members(health)
-        if name == "etcd" or (name in OPERATORS and row.member.name in down)
+    down_nodes = {node.name for node in facts.nodes if not node.ready}
+    failed_member_keys = tuple(
+        make_failed_member_key(row.member)
+        for row in list_failed_members(health)
+        if name == "etcd" or (name in CONTROL_PLANE_OPERATORS and row.member.name in down_nodes)
     )
-    without = name in OPERATORS and down - {row.member.name for row in health.members}
-    return (*failed, "voters") if without else failed
+    down_without_member = name in CONTROL_PLANE_OPERATORS and down_nodes - {
+        row.member.name for row in health.members
+    }
+    return (*failed_member_keys, "voters") if down_without_member else failed_member_keys
 
 
-def _operator_disagrees(view: ClusterView, health: ClusterHealth, word: OperatorWord) -> Iterator[Finding]:
+def _check_operator_report(
+    view: ClusterView, health: ClusterHealth, report: OperatorMemberReport
+) -> Iterator[Finding]:
     """Report the operator's member count if it differs from what etcd itself reports."""
-    off = difference_to_etcd(word, health)
-    if health.level is not Level.UNKNOWN and not off:
+    discrepancy = count_operator_discrepancy(report, health)
+    if health.level is not HealthLevel.UNKNOWN and not discrepancy:
         return
-    itself = f"etcd itself reports {health.quorum.healthy} of {health.quorum.voters} healthy."
-    if health.level is Level.UNKNOWN:
-        itself = "The operator depends on the API, so its status stops updating without quorum."
-    if off >= 0:
+    detail = f"etcd itself reports {health.quorum.healthy} of {health.quorum.voters} healthy."
+    if health.level is HealthLevel.UNKNOWN:
+        detail = "The operator depends on the API, so its status stops updating without quorum."
+    if discrepancy >= 0:
         step = "The operator's status may lag behind etcd."
     else:
         step = "Trust etcd itself. If this lasts for minutes, read the operator's log."
     yield Finding(
-        Code.OPERATOR_DISAGREES,
+        FindingCode.OPERATOR_DISAGREES,
         "operator-disagrees",
         Severity.ADVICE,
-        f"The etcd operator reports {word.available} of {word.members} members available.",
-        f"“{text.clean(word.message)}” {itself}",
+        f"The etcd operator reports {report.available} of {report.members} members available.",
+        f"“{text.sanitize(report.message)}” {detail}",
         step,
-        effect_of=tuple(member_key(row.member) for row in failed_members(health)) if off > 0 else (),
+        effect_of=tuple(make_failed_member_key(row.member) for row in list_failed_members(health))
+        if discrepancy > 0
+        else (),
     )
 
 
-def nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report nodes that are not Ready, are going down or have no member, and pods that are waiting."""
-    facts = view.api.current(view.now, FRESH_API)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None or not facts.nodes:
         return
     members = {row.member.name: row.member for row in health.members if row.member.name}
-    names = {node.name for node in facts.nodes}
-    if members and members.keys() != names:
-        extra, lacking = sorted(members.keys() - names), sorted(names - members.keys())
-        told = []
-        if extra:
-            told.append(f"Members without a node: {text.listed(list(map(text.clean, extra)))}.")
-        if lacking:
-            node_list = text.listed(list(map(text.clean, lacking)))
-            told.append(f"Nodes without a member: {node_list}.")
+    node_names = {node.name for node in facts.nodes}
+    if members and members.keys() != node_names:
+        without_node, without_member = (
+            sorted(members.keys() - node_names),
+            sorted(node_names - members.keys()),
+        )
+        details = []
+        if without_node:
+            details.append(
+                f"Members without a node: {text.join_with_and(list(map(text.sanitize, without_node)))}."
+            )
+        if without_member:
+            node_list = text.join_with_and(list(map(text.sanitize, without_member)))
+            details.append(f"Nodes without a member: {node_list}.")
         yield Finding(
-            Code.NODES_DIFFER,
+            FindingCode.NODES_DIFFER,
             "nodes",
             Severity.WARNING,
             "The member list does not match the control plane nodes.",
-            " ".join(told),
-            f"Normal while a member is being replaced.{pick(' Press Enter for details.', '')}",
-            effect_of=("voters",) if not extra else (),
+            " ".join(details),
+            f"Normal while a member is being replaced.{choose_wording(' Press Enter for details.', '')}",
+            effect_of=("voters",) if not without_node else (),
         )
     for node in facts.nodes:
         if not node.ready:
             member = members.get(node.name)
             yield Finding(
-                Code.NODE_NOT_READY,
+                FindingCode.NODE_NOT_READY,
                 f"node-{node.name}",
                 Severity.WARNING,
-                f"Node {text.clean(node.name)} is not Ready.",
-                text.clean(node.reason),
-                advise_diagnosis(member.label) if member else pick("Press Enter to see why.", ""),
+                f"Node {text.sanitize(node.name)} is not Ready.",
+                text.sanitize(node.reason),
+                advise_diagnosis(member.label) if member else choose_wording("Press Enter to see why.", ""),
                 node.name,
                 member_id=member.id if member else None,
-                effect_of=(member_key(member),) if member else ("voters",),
+                effect_of=(make_failed_member_key(member),) if member else ("voters",),
             )
         elif node.disk_pressure:
             yield Finding(
-                Code.NODE_DISK_PRESSURE,
+                FindingCode.NODE_DISK_PRESSURE,
                 f"pressure-{node.name}",
                 Severity.WARNING,
-                f"Node {text.clean(node.name)} has disk pressure: its kubelet evicts pods.",
+                f"Node {text.sanitize(node.name)} has disk pressure: its kubelet evicts pods.",
                 "By default, etcd shares that disk.",
                 "Free up space over SSH: sudo du -xhd2 /var | sort -h | tail",
                 node.name,
             )
-    for one in leaving(facts):
+    for departure in find_departures(facts):
         yield Finding(
-            Code.NODE_LEAVING,
-            f"leaving-{one.node}",
+            FindingCode.NODE_LEAVING,
+            f"leaving-{departure.node}",
             Severity.ADVICE,
-            one.reason,
+            departure.reason,
             "Do not take another control plane node down in the meantime.",
-            one.step,
-            one.node,
+            departure.next_step,
+            departure.node,
         )
     for pod in facts.pods:
         if pod.waiting:
             member = members.get(pod.node)
             yield Finding(
-                Code.POD_WAITING,
+                FindingCode.POD_WAITING,
                 f"pod-{pod.name}",
                 Severity.WARNING,
-                f"Pod {text.clean(pod.name)}: {text.clean(pod.waiting)}, "
-                f"{text.counted(pod.restarts, 'restart')}.",
+                f"Pod {text.sanitize(pod.name)}: {text.sanitize(pod.waiting)}, "
+                f"{text.format_count(pod.restarts, 'restart')}.",
                 f"{pod.ready} of {pod.containers} containers ready.",
                 advise_diagnosis(member.label) if member else "",
                 pod.node,
                 member_id=member.id if member else None,
-                effect_of=(member_key(member),) if member else (),
+                effect_of=(make_failed_member_key(member),) if member else (),
             )
 
 
-def _refusal(problem: Problem) -> str:
+def _describe_api_refusal(problem: Problem) -> str:
     """Explain why the API cannot be used, if it did respond or was never contacted."""
     if problem.fault is Fault.LOGIN:
         return "The Kubernetes API does not accept this login."
-    if problem.fault is Fault.RIGHTS:
+    if problem.fault is Fault.PERMISSION:
         return "This login may not read the cluster through the Kubernetes API."
-    return text.clean(problem.message, 200)
+    return text.sanitize(problem.message, 200)
 
 
-def _still_works(view: ClusterView) -> str:
-    ssh = any(host.reach is Reach.SSH for host in view.hosts)
-    works = "Everything that uses SSH still works." if ssh else ""
-    return f"{pick('Press Enter for details.', '')} {works}".strip()
+def _advise_working_without_api(view: ClusterView) -> str:
+    has_ssh = any(host.access_method is AccessMethod.SSH for host in view.hosts)
+    ssh_note = "Everything that uses SSH still works." if has_ssh else ""
+    return f"{choose_wording('Press Enter for details.', '')} {ssh_note}".strip()
 
 
-def _without_api(view: ClusterView) -> str:
+def _advise_ssh_fallback(view: ClusterView) -> str:
     """Return the next step if some hosts were accessible only through the API, or "" if SSH works for all."""
-    lost = [host.name for host in view.hosts if host.reach is not Reach.SSH]
-    if not lost:
+    api_only_hosts = [host.name for host in view.hosts if host.access_method is not AccessMethod.SSH]
+    if not api_only_hosts:
         return ""
-    return f"No other access to {text.listed(lost)}. Get “ssh core@{lost[0]}” working."
+    return (
+        f"No other access to {text.join_with_and(api_only_hosts)}. "
+        f"Get “ssh core@{api_only_hosts[0]}” working."
+    )
 
 
-def certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
-    facts = view.api.current(view.now, FRESH_API)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is not None and facts.pending_csrs:
         yield Finding(
-            Code.CSRS_PENDING,
+            FindingCode.CSRS_PENDING,
             "csrs",
             Severity.WARNING,
-            f"{text.counted(facts.pending_csrs, 'certificate request')} pending.",
+            f"{text.format_count(facts.pending_csrs, 'certificate request')} pending.",
             "A node joins when its CSRs are approved: first the client, then the serving certificate.",
-            f"Review and approve them: {WriteKey.REQUESTS.shown(view.read_only)}",
+            f"Review and approve them: {WriteKey.CERTIFICATE_REQUESTS.format_hint(view.read_only)}",
         )
 
 
-RULES: tuple[Rule, ...] = (api, operators, nodes, certificate_requests)
+RULES: tuple[Rule, ...] = (check_api, check_operators, check_nodes, check_certificate_requests)

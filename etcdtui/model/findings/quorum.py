@@ -5,168 +5,177 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.model.advice.quorum_return import advise_recovery
-from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND, is_guard_blocking, write_node_deletion
-from etcdtui.model.cluster.health import ClusterHealth, Level, MemberState, advise_access
+from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, format_node_deletion_command, is_guard_blocking
+from etcdtui.model.advice.quorum_recovery import advise_quorum_recovery
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState, advise_on_api_access
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.cluster.topology import keeper
+from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    NO_HOST,
-    NO_NETWORK,
+    NO_HOST_KEY,
+    NO_NETWORK_KEY,
     Finding,
     Rule,
     Severity,
-    failed_members,
-    member_key,
+    list_failed_members,
+    make_failed_member_key,
 )
-from etcdtui.model.hints import ReadKey
-from etcdtui.model.write_keys import WriteKey
 
 
-def quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the state of the whole cluster, unless it is healthy."""
-    other = keeper(view)
-    if health.level is Level.NO_QUORUM:
-        way = advise_recovery(view, health)
+    manager = find_external_manager(view)
+    if health.level is HealthLevel.NO_QUORUM:
+        action = advise_quorum_recovery(view, health)
         yield Finding(
-            Code.QUORUM_LOST,
+            FindingCode.QUORUM_LOST,
             "quorum",
             Severity.CRITICAL,
             "Quorum lost: etcd is rejecting writes and the API is down.",
-            health.sentence + (f" Seen from {view.speaking}." if view.speaking else ""),
-            way.sentence,
-            member_id=way.member_id,
-            way=way,
+            health.summary + (f" Seen from {view.query_host}." if view.query_host else ""),
+            action.message,
+            member_id=action.member_id,
+            action=action,
             alert=Alert.INSUFFICIENT_MEMBERS,
         )
-    elif health.level is Level.UNKNOWN and other is not None and other.hosted:
+    elif health.level is HealthLevel.UNKNOWN and manager is not None and manager.is_hosted:
         yield Finding(
-            Code.HOSTED,
+            FindingCode.HOSTED,
             "unknown",
             Severity.WARNING,
             "etcd is not in this cluster.",
-            health.sentence,
-            other.hint,
+            health.summary,
+            manager.hint,
         )
-    elif health.level is Level.UNKNOWN:
+    elif health.level is HealthLevel.UNKNOWN:
         yield Finding(
-            Code.STATE_UNKNOWN,
+            FindingCode.STATE_UNKNOWN,
             "unknown",
             Severity.CRITICAL,
             "The state of etcd is unknown.",
-            health.sentence,
-            advise_access(view) or "First restore access to a host or the API; see the other findings.",
-            effect_of=(NO_HOST, NO_NETWORK),
+            health.summary,
+            advise_on_api_access(view)
+            or "First restore access to a host or the API; see the other findings.",
+            effect_of=(NO_HOST_KEY, NO_NETWORK_KEY),
         )
-    elif health.nodes:
-        yield _fewer_members_than_nodes(view, health)
-    elif _at_the_limit(health):
-        names = text.listed([row.member.label for row in failed_members(health)])
+    elif health.expected_members:
+        yield _make_missing_members_finding(view, health)
+    elif _has_no_fault_tolerance(health):
+        names = text.join_with_and([row.member.label for row in list_failed_members(health)])
         yield Finding(
-            Code.NO_TOLERANCE,
+            FindingCode.NO_TOLERANCE,
             "tolerance",
             Severity.WARNING,
             "One more failure will lose quorum.",
-            health.sentence,
+            health.summary,
             f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
-            effect_of=tuple(member_key(row.member) for row in failed_members(health)),
+            effect_of=tuple(make_failed_member_key(row.member) for row in list_failed_members(health)),
         )
 
 
-def _fewer_members_than_nodes(view: ClusterView, health: ClusterHealth) -> Finding:
-    tolerates = health.quorum.tolerance
-    limit = f"{_failures(tolerates)} tolerated" if tolerates else "one failure loses quorum"
-    members = text.counted(health.quorum.voters, "member")
-    step, more = _next_member(view, health)
+def _make_missing_members_finding(view: ClusterView, health: ClusterHealth) -> Finding:
+    tolerance = health.quorum.fault_tolerance
+    tolerance_note = (
+        f"{_format_failure_count(tolerance)} tolerated" if tolerance else "one failure loses quorum"
+    )
+    member_count = text.format_count(health.quorum.voters, "member")
+    step, further_advice = _advise_adding_members(view, health)
     return Finding(
-        Code.MEMBERS_MISSING,
+        FindingCode.MEMBERS_MISSING,
         "voters",
         Severity.WARNING,
-        f"{members} for {health.nodes} control plane nodes: {limit}.",
-        " ".join((health.sentence, *more, f"Before any reboot: {ReadKey.MAINTENANCE}.")),
+        f"{member_count} for {health.expected_members} control plane nodes: {tolerance_note}.",
+        " ".join((health.summary, *further_advice, f"Before any reboot: {ReadKey.MAINTENANCE}.")),
         step,
     )
 
 
-def _next_member(view: ClusterView, health: ClusterHealth) -> tuple[str, tuple[str, ...]]:
+def _advise_adding_members(view: ClusterView, health: ClusterHealth) -> tuple[str, tuple[str, ...]]:
     """Return the step that adds the missing members, and any further advice."""
     learners = [row.member.label for row in health.members if row.member.learner]
     if any(row.member.learner and not row.member.started for row in health.members):
         return "Start the learner, or remove it if no node is joining. Do not reboot nodes.", ()
     if learners:
-        return f"Wait for {text.listed(learners)} to catch up and vote. Do not reboot any node.", ()
-    if (other := keeper(view)) and other.recovery:
-        return other.recovery, ()
+        return f"Wait for {text.join_with_and(learners)} to catch up and vote. Do not reboot any node.", ()
+    if (manager := find_external_manager(view)) and manager.recovery_hint:
+        return manager.recovery_hint, ()
     facts = view.api.value
     if facts is None:
         if _has_operator_files(view):
             return "Make the API reachable: the etcd operator adds the members through it.", ()
         return "Add a member on the other nodes: etcdctl member add", ()
-    return _next_member_by_api(view, health, facts)
+    return _advise_adding_members_from_api(view, health, facts)
 
 
 def _has_operator_files(view: ClusterView) -> bool:
     """Return whether any host has the backup script, which OpenShift's etcd operator installs."""
-    return any(host.facts.value is not None and host.facts.value.backup_script for host in view.hosts)
+    return any(host.facts.value is not None and host.facts.value.has_backup_script for host in view.hosts)
 
 
-def _next_member_by_api(
+def _advise_adding_members_from_api(
     view: ClusterView, health: ClusterHealth, facts: ApiFacts
 ) -> tuple[str, tuple[str, ...]]:
-    members = {row.member.name for row in health.members if row.member.listed}
+    member_names = {row.member.name for row in health.members if row.member.listed}
     # Without a member list, any node may be the one that has a member.
-    without = [node for node in facts.nodes if members and node.name not in members]
-    names = text.listed([text.clean(node.name) for node in without]) or "the other nodes"
-    replaced = "If another host has taken a node's place, delete that node."
-    approve = WriteKey.REQUESTS.shown(view.read_only)
-    if down := [node.name for node in without if not node.ready]:
-        dead = text.listed(list(map(text.clean, down)))
-        rebuild = f"Then rebuild {dead} with empty disks, and approve the CSRs ({approve})."
-        why = "The operator keeps waiting for a node that is down. A rebuilt host cannot reuse its old Node."
-        delete_command = write_node_deletion(facts, down[0])
-        step = f"If {text.clean(down[0])} is gone for good, delete it: {delete_command}"
-        return step, (why, rebuild)
-    if not facts.etcd_operator:
-        return f"Add a member on {names}: etcdctl member add", (replaced,)
+    nodes_without_member = [node for node in facts.nodes if member_names and node.name not in member_names]
+    names = (
+        text.join_with_and([text.sanitize(node.name) for node in nodes_without_member]) or "the other nodes"
+    )
+    replaced_hint = "If another host has taken a node's place, delete that node."
+    approve = WriteKey.CERTIFICATE_REQUESTS.format_hint(view.read_only)
+    if down_nodes := [node.name for node in nodes_without_member if not node.ready]:
+        down_names = text.join_with_and(list(map(text.sanitize, down_nodes)))
+        rebuild_hint = f"Then rebuild {down_names} with empty disks, and approve the CSRs ({approve})."
+        reason = (
+            "The operator keeps waiting for a node that is down. A rebuilt host cannot reuse its old Node."
+        )
+        delete_command = format_node_deletion_command(facts, down_nodes[0])
+        step = f"If {text.sanitize(down_nodes[0])} is gone for good, delete it: {delete_command}"
+        return step, (reason, rebuild_hint)
+    if not facts.has_etcd_operator:
+        return f"Add a member on {names}: etcdctl member add", (replaced_hint,)
     if is_guard_blocking(facts, health) and health.quorum.voters < len(facts.nodes):
-        why = f"The quorum guard is keeping the etcd operator from adding {names}."
-        return f"Turn the quorum guard off until all vote: {GUARD_OFF_COMMAND}", (why,)
+        reason = f"The quorum guard is keeping the etcd operator from adding {names}."
+        return f"Turn the quorum guard off until all vote: {GUARD_OFF_COMMAND}", (reason,)
     if health.quorum.voters >= len(facts.nodes):
-        missing = text.counted(health.nodes - len(facts.nodes), "missing node")
-        return f"Build the {missing} with empty disks, then approve the CSRs: {approve}", ()
-    return f"Wait for the etcd operator to add {names}. Do not reboot any node.", (replaced,)
+        missing_nodes = text.format_count(health.expected_members - len(facts.nodes), "missing node")
+        return f"Build the {missing_nodes} with empty disks, then approve the CSRs: {approve}", ()
+    return f"Wait for the etcd operator to add {names}. Do not reboot any node.", (replaced_hint,)
 
 
-def _at_the_limit(health: ClusterHealth) -> bool:
+def _has_no_fault_tolerance(health: ClusterHealth) -> bool:
     """Return whether one more failure would lose quorum. Return False while some members have not been
     queried.
     """
-    if health.level is not Level.DEGRADED or health.quorum.tolerance or health.quorum.voters < 2:
+    if health.level is not HealthLevel.DEGRADED or health.quorum.fault_tolerance or health.quorum.voters < 2:
         return False
     return not any(row.state is MemberState.UNKNOWN for row in health.members if not row.member.learner)
 
 
-def _failures(number: int) -> str:
-    return text.counted(number, "failure")
+def _format_failure_count(count: int) -> str:
+    return text.format_count(count, "failure")
 
 
-def calm(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_all_healthy(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report that all members are healthy."""
-    if health.level is Level.HEALTHY and health.source == "etcd" and health.leader is not None:
-        tolerated = health.quorum.tolerance
-        other = keeper(view)
-        failures = _failures(tolerated) if tolerated else "no failure"
-        usual = f"The cluster tolerates {failures}."
+    if health.level is HealthLevel.HEALTHY and health.source == "etcd" and health.leader is not None:
+        tolerated = health.quorum.fault_tolerance
+        manager = find_external_manager(view)
+        failures = _format_failure_count(tolerated) if tolerated else "no failure"
+        tolerance_note = f"The cluster tolerates {failures}."
         yield Finding(
-            Code.HEALTHY,
+            FindingCode.HEALTHY,
             "good",
             Severity.GOOD,
-            f"{health.sentence} Leader: {health.leader.member.label}.",
-            f"{other.failure.capitalize()}." if other and other.failure else usual,
+            f"{health.summary} Leader: {health.leader.member.label}.",
+            f"{manager.failure_handling.capitalize()}."
+            if manager and manager.failure_handling
+            else tolerance_note,
         )
 
 
-RULES: tuple[Rule, ...] = (quorum, calm)
+RULES: tuple[Rule, ...] = (check_quorum, check_all_healthy)

@@ -9,203 +9,247 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.guidance.hints import advise_diagnosis, choose_wording, format_diagnosis_hint, format_key_hint
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
-from etcdtui.model.cluster.measurements.latency import RTT_ALERT
-from etcdtui.model.cluster.measurements.slowness import READS_ALERT, WRITES_ALERT, get_metrics
-from etcdtui.model.cluster.view import FRESH_METRICS, ClusterView
+from etcdtui.model.cluster.measurements.latency import RTT_ALERT_SECONDS
+from etcdtui.model.cluster.measurements.slowness import (
+    READ_ALERT_SECONDS,
+    WRITE_ALERT_SECONDS,
+    get_recent_metrics,
+)
+from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.alerts import Alert
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
-    SLOW_DISK,
+    SLOW_DISK_KEY,
     Finding,
     Rule,
     Severity,
-    bottleneck_key,
-    member_key,
-    slow_key,
+    make_bottleneck_key,
+    make_failed_member_key,
+    make_slow_member_key,
 )
-from etcdtui.model.hints import advise_diagnosis, name_diagnosis, name_key, pick
-from etcdtui.model.members import DiskMetrics, Timing
+from etcdtui.model.membership.members import DiskMetrics, Timing
 
-ELECTIONS = "elections"  # the key of the finding about leader changes
+ELECTIONS_KEY = "elections"  # the key of the finding about leader changes
 # The thresholds of OpenShift's alerts. The alerts wait for minutes; here, a minimum number of samples rules
 # out a single stall.
-CHANGES_ALERT, CHANGES_WITHIN = 5, 600.0
-PROBES = 6
-FAILED_SHARE, CALLS_PER_SECOND, PROPOSALS_PER_SECOND, FAILURES = 0.1, 2.0, 5.0, 50
+MAX_LEADER_CHANGES, LEADER_CHANGE_WINDOW_SECONDS = 5, 600.0
+MIN_PEER_PROBES = 6
+FAILED_REQUEST_FRACTION, MIN_CALLS_PER_SECOND, FAILED_PROPOSALS_PER_SECOND, MIN_FAILURES = 0.1, 2.0, 5.0, 50
 # A stream that its client closes, as happens in a rollout, may be counted as failed.
-STREAMS = ("Watch", "LeaseKeepAlive")
+STREAMING_METHODS = ("Watch", "LeaseKeepAlive")
 
 
-def find_elections(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_leader_changes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report frequent leader changes if a majority has seen them.
 
     One member's count is not enough, because a member that loses its connection counts extra changes.
     """
-    counted = sorted((_count_changes(view, row) for row in health.members), reverse=True)
-    changes, seconds = counted[len(counted) // 2] if counted else (0, 0.0)
-    if changes > CHANGES_ALERT:
+    counts = sorted((_count_leader_changes(view, row) for row in health.members), reverse=True)
+    changes, seconds = counts[len(counts) // 2] if counts else (0, 0.0)
+    if changes > MAX_LEADER_CHANGES:
         yield Finding(
-            Code.LEADER_CHANGES,
-            ELECTIONS,
+            FindingCode.LEADER_CHANGES,
+            ELECTIONS_KEY,
             Severity.WARNING,
-            f"{changes} leader changes within the last {text.age(seconds)}.",
+            f"{changes} leader changes within the last {text.format_duration(seconds)}.",
             "Writes are delayed during each election. Unless leadership was moved on purpose, the leader's "
             "heartbeats arrived late because of a slow disk, too little CPU, or the network.",
-            _advise_profile(),
+            _advise_profiling(),
             effect_of=("quorum",),
             alert=Alert.LEADER_CHANGES,
         )
 
 
-def _count_changes(view: ClusterView, row: MemberHealth) -> tuple[int, float]:
+def _count_leader_changes(view: ClusterView, row: MemberHealth) -> tuple[int, float]:
     """Return how many leader changes the member has seen recently, and over how many seconds."""
-    metrics = row.endpoint.metrics.current(view.now, FRESH_METRICS) if row.endpoint else None
+    metrics = row.endpoint.metrics.get_if_fresh(view.now, METRICS_MAX_AGE_SECONDS) if row.endpoint else None
     if row.endpoint is None or metrics is None or metrics.leader_changes is None:
         return 0, 0.0
-    points = list(row.endpoint.change_history)
+    points = list(row.endpoint.leader_change_history)
     if metrics.started:
         facts = row.host.facts.value if row.host else None
         offset = (facts.clock_offset if facts else None) or 0.0
         # its first leader does not count as a change
         points.append((metrics.started - offset, 1))
-    recent = [(count, view.now - at) for at, count in points if 0 <= view.now - at <= CHANGES_WITHIN]
+    recent = [
+        (count, view.now - timestamp)
+        for timestamp, count in points
+        if 0 <= view.now - timestamp <= LEADER_CHANGE_WINDOW_SECONDS
+    ]
     count, seconds = min(recent, default=(metrics.leader_changes, 0.0))
     return metrics.leader_changes - count, seconds
 
 
-def find_slow_peers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report all slow round trips between members in one finding.
 
     etcd itself answers the probe, so a busy peer looks the same as a slow network.
     """
-    slow = [
-        (peer.timing.median, row, other)
-        for row, metrics in _list_measured(view, health)
+    slow_links = [
+        (peer.timing.median, row, peer_row)
+        for row, metrics in _list_voters_with_metrics(view, health)
         for peer in metrics.peers
-        if peer.timing.count >= PROBES and peer.timing.median > RTT_ALERT
-        if (other := health.member(peer.member_id)) is not None
+        if peer.timing.count >= MIN_PEER_PROBES and peer.timing.median > RTT_ALERT_SECONDS
+        if (peer_row := health.find_member(peer.member_id)) is not None
     ]
-    if not slow:
+    if not slow_links:
         return
-    worst, row, other = max(slow, key=lambda pair: pair[0])
-    each = ", ".join(f"{a.member.label} to {b.member.label} {text.milliseconds(t)} ms" for t, a, b in slow)
+    worst_seconds, row, peer_row = max(slow_links, key=lambda link: link[0])
+    link_list = ", ".join(
+        f"{source.member.label} to {target.member.label} {text.format_milliseconds(seconds)} ms"
+        for seconds, source, target in slow_links
+    )
     yield Finding(
-        Code.NETWORK_SLOW,
+        FindingCode.NETWORK_SLOW,
         "rtt",
         Severity.WARNING,
-        f"{row.member.label} to {other.member.label}: a round trip takes {text.milliseconds(worst)} ms.",
-        f"Medians: {each}. The limit is {RTT_ALERT * 1000:.0f} ms. "
+        f"{row.member.label} to {peer_row.member.label}: "
+        f"a round trip takes {text.format_milliseconds(worst_seconds)} ms.",
+        f"Medians: {link_list}. The limit is {RTT_ALERT_SECONDS * 1000:.0f} ms. "
         "The cause is the network, or too little CPU at either end.",
         advise_diagnosis(row.member.label),
         row.member.label,
         member_id=row.member.id,
         effect_of=(
-            *(key(one.member) for one in (other, row) for key in (member_key, bottleneck_key, slow_key)),
-            ELECTIONS,
+            *(
+                make_key(end.member)
+                for end in (peer_row, row)
+                for make_key in (make_failed_member_key, make_bottleneck_key, make_slow_member_key)
+            ),
+            ELECTIONS_KEY,
         ),
         alert=Alert.PEERS_SLOW,
     )
 
 
-def find_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report slow client reads and writes, as timed by etcd."""
-    measured = _list_measured(view, health)
-    for kind, limit, alert, timings in (
-        ("reads", READS_ALERT, Alert.READS_SLOW, [(row, now.reads) for row, now in measured]),
-        ("writes", WRITES_ALERT, Alert.WRITES_SLOW, [(row, now.writes) for row, now in measured]),
+    measured = _list_voters_with_metrics(view, health)
+    for kind, threshold, alert, timings in (
+        ("reads", READ_ALERT_SECONDS, Alert.READS_SLOW, [(row, metrics.reads) for row, metrics in measured]),
+        (
+            "writes",
+            WRITE_ALERT_SECONDS,
+            Alert.WRITES_SLOW,
+            [(row, metrics.writes) for row, metrics in measured],
+        ),
     ):
-        slow = [(row, timing) for row, timing in timings if _exceeds(timing, limit)]
+        slow = [(row, timing) for row, timing in timings if _exceeds_threshold(timing, threshold)]
         if slow:
-            row, timing = max(slow, key=lambda one: one[1].tail)
+            row, timing = max(slow, key=lambda entry: entry[1].tail)
             yield Finding(
-                Code.REQUESTS_SLOW,
+                FindingCode.REQUESTS_SLOW,
                 f"requests-{kind}",
                 Severity.WARNING,
                 f"{row.member.label}: slow client {kind}, p99 {timing.tail:.1f} s.",
-                f"Measured over {text.grouped(timing.count)} {kind}; the limit is {limit:.0f} s. "
+                f"Measured over {text.format_number(timing.count)} {kind}; the limit is {threshold:.0f} s. "
                 "The cause is a slow disk, too little CPU, the network, or large requests.",
                 advise_diagnosis(row.member.label),
                 row.member.label,
                 member_id=row.member.id,
-                effect_of=_list_causes(health),
+                effect_of=_list_cause_keys(health),
                 alert=alert,
             )
 
 
-def _exceeds(timing: Timing, limit: float) -> bool:
+def _exceeds_threshold(timing: Timing, threshold: float) -> bool:
     """Return whether the requests are slower than ``threshold``.
 
     With few requests the median is used, because those that waited for a single election would dominate the
     p99.
     """
-    return (timing.count >= 500 and timing.tail > limit) or (timing.count >= 20 and timing.median > limit)
+    return (timing.count >= 500 and timing.tail > threshold) or (
+        timing.count >= 20 and timing.median > threshold
+    )
 
 
-def find_failures(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report failing requests and failing proposals, each for the member that has the most."""
-    measured = [(row, now, now.window) for row, now in _list_measured(view, health) if now.window]
+    measured = [
+        (row, metrics, metrics.window)
+        for row, metrics in _list_voters_with_metrics(view, health)
+        if metrics.window
+    ]
     failing = [
         (row, calls, window)
-        for row, now, window in measured
-        for calls in now.calls
-        if calls.method not in STREAMS
-        and calls.failed >= max(FAILURES, calls.count * FAILED_SHARE)
-        and calls.count / window > CALLS_PER_SECOND
+        for row, metrics, window in measured
+        for calls in metrics.calls
+        if calls.method not in STREAMING_METHODS
+        and calls.failed >= max(MIN_FAILURES, calls.count * FAILED_REQUEST_FRACTION)
+        and calls.count / window > MIN_CALLS_PER_SECOND
     ]
     if failing:
-        row, calls, window = max(failing, key=lambda one: one[1].failed)
-        method = text.clean(calls.method, 24)
+        row, calls, window = max(failing, key=lambda entry: entry[1].failed)
+        method = text.sanitize(calls.method, 24)
         yield Finding(
-            Code.REQUESTS_FAIL,
+            FindingCode.REQUESTS_FAIL,
             "requests-fail",
             Severity.WARNING,
             f"{row.member.label}: {calls.failed / calls.count:.0%} of {method} requests are failing.",
-            f"{text.grouped(calls.failed)} of {text.grouped(calls.count)} in the last {text.age(window)}.",
-            f"Read the errors in its log ({name_key('press l on the member', ':logs')}).",
+            f"{text.format_number(calls.failed)} of {text.format_number(calls.count)} in the last "
+            f"{text.format_duration(window)}.",
+            f"Read the errors in its log ({format_key_hint('press l on the member', ':logs')}).",
             row.member.label,
-            effect_of=("alarm-nospace", "alarm-corrupt", *_list_causes(health)),
+            effect_of=("alarm-nospace", "alarm-corrupt", *_list_cause_keys(health)),
             alert=Alert.REQUESTS_FAIL,
         )
-    dropping = [
-        (row, now.failed_proposals, window)
-        for row, now, window in measured
-        if now.failed_proposals >= max(FAILURES, window * PROPOSALS_PER_SECOND)
+    failing_proposals = [
+        (row, metrics.failed_proposals, window)
+        for row, metrics, window in measured
+        if metrics.failed_proposals >= max(MIN_FAILURES, window * FAILED_PROPOSALS_PER_SECOND)
     ]
-    if dropping:
-        row, failed, window = max(dropping, key=lambda one: one[1])
+    if failing_proposals:
+        row, failed, window = max(failing_proposals, key=lambda entry: entry[1])
         yield Finding(
-            Code.PROPOSALS_FAIL,
+            FindingCode.PROPOSALS_FAIL,
             "proposals-fail",
             Severity.WARNING,
-            f"{row.member.label}: {text.grouped(failed)} proposals failed in the last {text.age(window)}.",
+            f"{row.member.label}: {text.format_number(failed)} proposals failed in the last "
+            f"{text.format_duration(window)}.",
             "These writes were not committed. The cause is a missing leader, a slow disk, too little CPU, "
             "or the network.",
-            _advise_profile(),
+            _advise_profiling(),
             row.member.label,
-            effect_of=(*_list_causes(health), "requests-fail"),
+            effect_of=(*_list_cause_keys(health), "requests-fail"),
             alert=Alert.PROPOSALS_FAIL,
         )
 
 
-def _list_measured(view: ClusterView, health: ClusterHealth) -> list[tuple[MemberHealth, DiskMetrics]]:
+def _list_voters_with_metrics(
+    view: ClusterView, health: ClusterHealth
+) -> list[tuple[MemberHealth, DiskMetrics]]:
     """Return the voting members with their recent metrics.
 
     Members that are not voting have a finding of their own, and a learner rejects requests.
     """
-    return [(row, now) for row in health.members if row.votes and (now := get_metrics(view, row))]
+    return [
+        (row, metrics)
+        for row in health.members
+        if row.is_voting and (metrics := get_recent_metrics(view, row))
+    ]
 
 
-def _list_causes(health: ClusterHealth) -> tuple[str, ...]:
-    members = [key(row.member) for key in (bottleneck_key, slow_key) for row in health.members]
-    return ("quorum", SLOW_DISK, *members, ELECTIONS)
+def _list_cause_keys(health: ClusterHealth) -> tuple[str, ...]:
+    member_keys = [
+        make_key(row.member)
+        for make_key in (make_bottleneck_key, make_slow_member_key)
+        for row in health.members
+    ]
+    return ("quorum", SLOW_DISK_KEY, *member_keys, ELECTIONS_KEY)
 
 
-RULES: tuple[Rule, ...] = (find_elections, find_slow_peers, find_slow_requests, find_failures)
+RULES: tuple[Rule, ...] = (
+    check_leader_changes,
+    check_peer_latency,
+    check_slow_requests,
+    check_failed_requests,
+)
 
 
-def _advise_profile() -> str:
-    return pick(
+def _advise_profiling() -> str:
+    return choose_wording(
         "Press Enter on a member to measure disks, CPUs, network and clients.",
-        f"Measure disks, CPUs, network and clients: {name_diagnosis('a member')}",
+        f"Measure disks, CPUs, network and clients: {format_diagnosis_hint('a member')}",
     )

@@ -4,53 +4,54 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdtui.model.advice.unsettled import (
-    describe_dead_target,
+from etcdtui.model.advice.open_items import (
+    describe_blocked_rollout,
     describe_restore_pod,
     find_restore_pods,
-    is_revision_due,
+    is_revision_pending,
 )
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.restore_pod import RestorePod
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 
 
-def report_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    conditions = " This requires deleting any nodes that are gone and turning the quorum guard off."
+def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    requirements = " This requires deleting any nodes that are gone and turning the quorum guard off."
     for node, kind in find_restore_pods(view).items():
-        item = describe_restore_pod(node, kind)
+        status = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
         yield Finding(
-            Code.RESTORE_POD,
+            FindingCode.RESTORE_POD,
             f"restore-pod-{node}",
             Severity.CRITICAL if endangers_others else Severity.WARNING,
-            f"{item.state}.",
-            f"The etcd operator will replace it in its next rollout.{conditions if health.nodes else ''}",
-            item.step,
+            f"{status.state}.",
+            "The etcd operator will replace it in its next "
+            f"rollout.{requirements if health.expected_members else ''}",
+            status.next_step,
             node,
         )
 
 
-def report_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    facts = view.api.current(view.now, FRESH_API)
+def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return
-    if item := describe_dead_target(view, facts):
+    if status := describe_blocked_rollout(view, facts):
         yield Finding(
-            Code.ROLLOUT_STUCK,
+            FindingCode.ROLLOUT_STUCK,
             "rollout-stuck",
             Severity.WARNING,
-            f"{item.state[:1].upper()}{item.state[1:]}.",
+            f"{status.state[:1].upper()}{status.state[1:]}.",
             "The etcd operator does not skip a node.",
-            item.step,
-            facts.installing,
+            status.next_step,
+            facts.installing_node,
             effect_of=("voters",),
         )
-    elif not facts.nodes_behind and is_revision_due(view, facts.revision_voters):
+    elif not facts.nodes_behind and is_revision_pending(view, facts.revision_voters):
         yield Finding(
-            Code.ROLLOUT_DUE,
+            FindingCode.ROLLOUT_DUE,
             "rollout-due",
             Severity.ADVICE,
             "An etcd rollout is still pending.",
@@ -61,4 +62,4 @@ def report_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
         )
 
 
-RULES: tuple[Rule, ...] = (report_restore_pods, report_rollout)
+RULES: tuple[Rule, ...] = (check_restore_pods, check_rollout)

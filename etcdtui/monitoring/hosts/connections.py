@@ -6,56 +6,58 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from etcdtui.config.clusters import ClusterConfig, Host, SshOptions
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.monitoring.command_log import CommandLog
 from etcdtui.remote.runner import Runner
 
 if TYPE_CHECKING:
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.api_client import ApiClient
 
-Connect = Callable[[Host, SshOptions], Runner]
+RunnerFactory = Callable[[ConfiguredHost, SshOptions], Runner]
 
 
-def is_local(host: Host) -> bool:
+def is_local(host: ConfiguredHost) -> bool:
     """Return whether ``host`` is the machine on which this program runs."""
     return host.address == "local"
 
 
-def connect(host: Host, options: SshOptions) -> Runner:
+def create_host_runner(host: ConfiguredHost, options: SshOptions) -> Runner:
     """Return an SSH runner for the host, or a local one for the address "local", without connecting."""
     if is_local(host):
         from etcdtui.remote.local import LocalRunner
 
         return LocalRunner(host.name)
-    from etcdtui.remote.ssh.config import resolve
-    from etcdtui.remote.ssh.runner import SshRunner
+    from etcdtui.remote.ssh.config import resolve_target
+    from etcdtui.remote.ssh.ssh_runner import SshRunner
 
-    return SshRunner(resolve(host, options))
+    return SshRunner(resolve_target(host, options))
 
 
-class ApiWay:
+class SharedApiClient:
     """A shared API client that logs in on first use, and again whenever its kubeconfig changes."""
 
     def __init__(self, config: ClusterConfig, log: CommandLog) -> None:
         self._config, self._log = config, log
         self._lock = threading.Lock()
-        self._api: Api | None = None
+        self._api: ApiClient | None = None
         self._closed = False
 
-    def get(self) -> Api:
+    def get(self) -> ApiClient:
         """Return the logged-in client. Raises ConfigError if no API is configured, and the errors of
-        ``Api.load``.
+        ``ApiClient.load``.
         """
         if self._config.kubeconfig is None:
             raise ConfigError(
                 f"No API is configured for {self._config.name}.", "Set its kubeconfig in clusters.toml."
             )
-        from etcdtui.remote.kubernetes.api import Api  # kubernetes is slow to import, and may not be needed
+        from etcdtui.remote.kubernetes.api_client import (
+            ApiClient,  # kubernetes is slow to import, and may not be needed
+        )
 
         with self._lock:
             if self._api is None:
-                self._api = Api(
+                self._api = ApiClient(
                     self._config.kubeconfig or None,
                     self._config.context,
                     self._log,
@@ -65,7 +67,7 @@ class ApiWay:
             # for a login: either it sees the client, or its flag is seen here.
             if self._closed:
                 raise Unreachable(f"The connection to the API of {self._config.name} has been closed.")
-            if self._api.changed or not self._api.server:
+            if self._api.is_kubeconfig_changed or not self._api.server:
                 self._api.load()
             return self._api
 

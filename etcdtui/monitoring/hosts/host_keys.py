@@ -6,22 +6,22 @@ import threading
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from etcdtui.config.clusters import Host, SshOptions
+from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import HostKeyUnknown
 
 
-class HostKeys:
+class UnknownHostKeys:
     """The unknown SSH host key of each host. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._unknown: dict[str, HostKeyUnknown] = {}  # by host name
 
-    def unknown(self) -> Sequence[HostKeyUnknown]:
+    def list_keys(self) -> Sequence[HostKeyUnknown]:
         with self._lock:
             return tuple(self._unknown.values())
 
-    def heard(self, host: str, key: HostKeyUnknown | None) -> None:
+    def record_key(self, host: str, key: HostKeyUnknown | None) -> None:
         """Record the unknown key of ``host``. Pass None to remove it once the key is known or the host is
         gone.
         """
@@ -31,19 +31,25 @@ class HostKeys:
             else:
                 self._unknown[host] = key
 
-    def trust(self, key: HostKeyUnknown, host_of: Callable[[str], Host | None], options: SshOptions) -> None:
+    def trust(
+        self, key: HostKeyUnknown, find_host: Callable[[str], ConfiguredHost | None], options: SshOptions
+    ) -> None:
         """Append the key to the first known_hosts file that ssh_config or our configuration sets for its
         host.
 
         Raises ConfigError.
         """
-        from etcdtui.remote.ssh.config import resolve
-        from etcdtui.remote.ssh.known_hosts import trust
+        from etcdtui.remote.ssh.config import resolve_target
+        from etcdtui.remote.ssh.known_hosts import trust_host_key
 
         with self._lock:
-            named = [name for name, k in self._unknown.items() if k.line == key.line]
-        host = host_of(named[0]) if named else None
-        files = resolve(host, options).known_hosts if host else ()
-        trust(key, Path(files[0] if files else "~/.ssh/known_hosts").expanduser())
+            host_names = [name for name, unknown_key in self._unknown.items() if unknown_key.line == key.line]
+        host = find_host(host_names[0]) if host_names else None
+        files = resolve_target(host, options).known_hosts if host else ()
+        trust_host_key(key, Path(files[0] if files else "~/.ssh/known_hosts").expanduser())
         with self._lock:
-            self._unknown = {name: k for name, k in self._unknown.items() if k.line != key.line}
+            self._unknown = {
+                name: unknown_key
+                for name, unknown_key in self._unknown.items()
+                if unknown_key.line != key.line
+            }

@@ -4,8 +4,15 @@ from __future__ import annotations
 
 import threading
 
-from etcdtui.config.clusters import ClusterConfig, Host
-from etcdtui.monitoring.hosts.discovery import Identity, KnownHost, found_host, identity_of, loopback, twins
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
+from etcdtui.monitoring.hosts.discovery import (
+    HostIdentity,
+    KnownHost,
+    find_duplicate_hosts,
+    get_host_identity,
+    is_loopback,
+    make_discovered_host,
+)
 from etcdtui.openshift.host.host_output import HostAccess
 
 
@@ -14,52 +21,54 @@ class HostRegistry:
 
     def __init__(self, config: ClusterConfig) -> None:
         self._config = config
-        self._by_api = config.kubeconfig is not None and config.reach != "ssh"
-        self._configured = frozenset(host.name for host in config.hosts)
+        self._can_use_api = config.kubeconfig is not None and config.reach != "ssh"
+        self._configured_names = frozenset(host.name for host in config.hosts)
         self._lock = threading.Lock()
-        self._hosts: dict[str, Host] = {}
-        self._identities: dict[str, Identity] = {}
-        self._twins: dict[str, str] = {}  # discovered name -> canonical name
+        self._hosts: dict[str, ConfiguredHost] = {}
+        self._identities: dict[str, HostIdentity] = {}
+        self._aliases: dict[str, str] = {}  # discovered name -> canonical name
 
-    def add(self, host: Host) -> None:
+    def add(self, host: ConfiguredHost) -> None:
         with self._lock:
             self._hosts[host.name] = host
 
-    def kept(self, name: str) -> str:
+    def get_canonical_name(self, name: str) -> str:
         """Return the name under which the host called ``name`` is registered."""
         with self._lock:
-            return self._twins.get(name, name)
+            return self._aliases.get(name, name)
 
-    def host(self, name: str) -> Host | None:
+    def get_host(self, name: str) -> ConfiguredHost | None:
         with self._lock:
-            return self._hosts.get(self._twins.get(name, name))
+            return self._hosts.get(self._aliases.get(name, name))
 
-    def hosts(self) -> tuple[Host, ...]:
+    def list_hosts(self) -> tuple[ConfiguredHost, ...]:
         with self._lock:
             return tuple(self._hosts.values())
 
-    def find(self, name: str, address: str) -> Host | str | None:
+    def resolve_discovered_host(self, name: str, address: str) -> ConfiguredHost | str | None:
         """Resolve a discovered name to a new Host, or to the name of the known host that it refers to.
 
         Return None if the name was resolved before, or if another host has its address. Raises
         UnexpectedOutput for anything that cannot be a host name.
         """
-        host = found_host(name, address, self._config)
+        host = make_discovered_host(name, address, self._config)
         with self._lock:
-            if name in self._hosts or name in self._twins:
+            if name in self._hosts or name in self._aliases:
                 return None
-            known = self._known()
-            same = twins([*known, KnownHost(name, host.address, True)]).get(name)
-            if same is None:
+            known_hosts = self._list_known_hosts()
+            canonical_name = find_duplicate_hosts([*known_hosts, KnownHost(name, host.address, True)]).get(
+                name
+            )
+            if canonical_name is None:
                 # With forwarded ports several nodes share an address, and only the API can tell them apart.
-                taken = any(other.has(host.address) for other in known)
-                if taken and not (self._by_api and loopback(host.address)):
+                address_is_taken = any(other.has_address(host.address) for other in known_hosts)
+                if address_is_taken and not (self._can_use_api and is_loopback(host.address)):
                     return None
                 return host
-            self._twins[name] = same
-            return same
+            self._aliases[name] = canonical_name
+            return canonical_name
 
-    def identified(self, name: str, access: HostAccess) -> dict[str, str]:
+    def record_identity(self, name: str, access: HostAccess) -> dict[str, str]:
         """Record a host's identity, and remove the discovered hosts that turn out to be duplicates.
 
         Return a mapping from each duplicate's name to its canonical name.
@@ -67,17 +76,20 @@ class HostRegistry:
         with self._lock:
             if name not in self._hosts:
                 return {}
-            self._identities[name] = identity_of(access)
-            same = twins(self._known())
-            self._twins.update(same)
-            for gone in same:
-                del self._hosts[gone]
-            return same
+            self._identities[name] = get_host_identity(access)
+            duplicates = find_duplicate_hosts(self._list_known_hosts())
+            self._aliases.update(duplicates)
+            for duplicate in duplicates:
+                del self._hosts[duplicate]
+            return duplicates
 
-    def _known(self) -> list[KnownHost]:
+    def _list_known_hosts(self) -> list[KnownHost]:
         return [
             KnownHost(
-                host.name, host.address, host.name not in self._configured, self._identities.get(host.name)
+                host.name,
+                host.address,
+                host.name not in self._configured_names,
+                self._identities.get(host.name),
             )
             for host in self._hosts.values()
         ]

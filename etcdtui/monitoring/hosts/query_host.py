@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from etcdtui.errors import Unreachable
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.runner import Runner
@@ -24,7 +24,7 @@ class QueryHost:
     runner: Runner
     access: HostAccess
     sudo: tuple[str, ...]
-    turn: int
+    generation: int
 
 
 class QueryHostSelector:
@@ -35,30 +35,32 @@ class QueryHostSelector:
         self._on_change = on_change
         self._preferred = ""
         self._lock = threading.Lock()
-        self._able: dict[str, tuple[Runner, HostAccess, tuple[str, ...]]] = {}
-        self._chosen: QueryHost | None = None
-        self._turn = 0
+        self._candidates: dict[str, tuple[Runner, HostAccess, tuple[str, ...]]] = {}
+        self._selected: QueryHost | None = None
+        self._generation = 0
 
-    def prefer(self, host: str) -> None:
+    def set_preferred_host(self, host: str) -> None:
         """Prefer this host, normally the one from the last run, whenever it is usable."""
         with self._lock:
             self._preferred = host
 
-    def chosen(self) -> QueryHost:
+    def get_selected_host(self) -> QueryHost:
         """Return the selected host. Raises Unreachable if there is none."""
         with self._lock:
-            if self._chosen is None:
+            if self._selected is None:
                 raise Unreachable(
                     "No control plane host can be used to query etcd.", "See the findings for each host."
                 )
-            return self._chosen
+            return self._selected
 
-    def usable(self) -> tuple[QueryHost, ...]:
+    def list_usable_hosts(self) -> tuple[QueryHost, ...]:
         """Return every host that can query etcd now."""
         with self._lock:
-            return tuple(QueryHost(host, *self._able[host], self._turn) for host in self._ranked())
+            return tuple(
+                QueryHost(host, *self._candidates[host], self._generation) for host in self._rank_candidates()
+            )
 
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
+    def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
         """Return a host other than ``avoid`` that has etcdctl, and the command prefix for it.
 
         Hosts with a healthy member are preferred, because etcdctl runs in the member's container. After that,
@@ -67,70 +69,82 @@ class QueryHostSelector:
         The commands are shown now but run later, so they contain no container ID, which a rollout would
         change. Raises Unreachable if there is no such host.
         """
-        well = {row.host.name for row in judge(self._state.view()).members if row.well and row.host}
+        healthy_hosts = {
+            row.host.name
+            for row in assess_cluster_health(self._state.view()).members
+            if row.is_healthy and row.host
+        }
         with self._lock:
-            chosen = self._chosen.host if self._chosen else ""
-            for host in sorted(self._ranked(), key=lambda name: (name not in well, name != chosen)):
-                _, access, sudo = self._able[host]
-                if access.can_etcdctl and host != avoid:
-                    return host, access.client(sudo).lasting
+            selected = self._selected.host if self._selected else ""
+            for host in sorted(
+                self._rank_candidates(), key=lambda name: (name not in healthy_hosts, name != selected)
+            ):
+                _, access, sudo = self._candidates[host]
+                if access.can_run_etcdctl and host != avoid:
+                    return host, access.make_client_access(sudo).with_container_lookup
         raise Unreachable(
             "No control plane host with etcdctl can be reached.", "See the findings for each host."
         )
 
-    def http_port(self, url: str) -> int | None:
+    def find_http_port(self, url: str) -> int | None:
         """Return the HTTP-only port of the etcd at ``url``, according to the manifest on its own host."""
         view = self._state.view()
         members = view.members.value.members if view.members.value else ()
-        own = next((view.host_of(member) for member in members if url in member.client_urls), None)
+        own_host = next(
+            (view.find_member_host(member) for member in members if url in member.client_urls), None
+        )
         with self._lock:
-            return self._able[own.name][1].http_port if own and own.name in self._able else None
+            return (
+                self._candidates[own_host.name][1].http_port
+                if own_host and own_host.name in self._candidates
+                else None
+            )
 
-    def able(self, host: str, runner: Runner, access: HostAccess, sudo: tuple[str, ...]) -> None:
+    def add_candidate(self, host: str, runner: Runner, access: HostAccess, sudo: tuple[str, ...]) -> None:
         """Add a host that responds and can query etcd."""
         with self._lock:
-            self._able[host] = (runner, access, sudo)
-            stays = self._chosen is not None and not (
-                self._chosen.host == host and self._chosen.access != access
+            self._candidates[host] = (runner, access, sudo)
+            keeps_selection = self._selected is not None and not (
+                self._selected.host == host and self._selected.access != access
             )
-            if stays and self._chosen is not None:
-                self._state.query_host(self._chosen.host, len(self._able))
-        if not stays:
-            self._choose()
+            if keeps_selection and self._selected is not None:
+                self._state.set_query_host(self._selected.host, len(self._candidates))
+        if not keeps_selection:
+            self._select_host()
 
-    def unable(self, host: str) -> None:
+    def remove_candidate(self, host: str) -> None:
         """Remove a host that is unreachable or cannot query etcd."""
         with self._lock:
-            if self._able.pop(host, None) is None:
+            if self._candidates.pop(host, None) is None:
                 return
-            query_host = self._chosen
+            query_host = self._selected
             if query_host is not None and query_host.host != host:
-                self._state.query_host(query_host.host, len(self._able))
+                self._state.set_query_host(query_host.host, len(self._candidates))
                 return
-        self._choose()
+        self._select_host()
 
-    def another(self, seen: Container[str]) -> bool:
+    def select_untried_host(self, tried: Container[str]) -> bool:
         """Select a host that is not in ``tried``. Return False if there is none."""
         with self._lock:
-            unseen = [host for host in self._ranked() if host not in seen]
-            if not unseen:
+            untried = [host for host in self._rank_candidates() if host not in tried]
+            if not untried:
                 return False
-            self._preferred = unseen[0]
-        self._choose()
+            self._preferred = untried[0]
+        self._select_host()
         return True
 
-    def _ranked(self) -> list[str]:
+    def _rank_candidates(self) -> list[str]:
         """Return the usable hosts. Those that can keep a pipe open come before etcdctl-only hosts."""
-        return sorted(self._able, key=lambda host: (not self._able[host][1].can_pipe, host))
+        return sorted(self._candidates, key=lambda host: (not self._candidates[host][1].can_open_pipe, host))
 
-    def _choose(self) -> None:
+    def _select_host(self) -> None:
         with self._lock:
-            if not self._able:
-                self._chosen = None
+            if not self._candidates:
+                self._selected = None
             else:
-                host = self._preferred if self._preferred in self._able else self._ranked()[0]
-                self._turn += 1
-                self._chosen = QueryHost(host, *self._able[host], self._turn)
+                host = self._preferred if self._preferred in self._candidates else self._rank_candidates()[0]
+                self._generation += 1
+                self._selected = QueryHost(host, *self._candidates[host], self._generation)
             # Do this under the lock, so that an older choice never overwrites a newer one.
-            self._state.query_host(self._chosen.host if self._chosen else "", len(self._able))
+            self._state.set_query_host(self._selected.host if self._selected else "", len(self._candidates))
         self._on_change()

@@ -15,48 +15,52 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from etcdtui.config.clusters import Host
+from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import CommandFailed, EtcdTuiError, Forbidden, NotFound, UnexpectedOutput
-from etcdtui.model.backups.file_names import safe
-from etcdtui.model.backups.host_files import FoundFile
+from etcdtui.model.backups.file_names import make_safe_name
+from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.listing import (
-    ARRIVING,
-    LARGEST,
+    MAX_MANIFEST_BYTES,
+    WRITE_IDLE_SECONDS,
     ManifestReading,
+    build_backup_copies,
     is_manifest,
     parse_manifest,
-    sets_in,
 )
-from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind
-from etcdtui.model.backups.origin import identify
-from etcdtui.model.cluster.backup_inventory import identity_of
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind
+from etcdtui.model.backups.origin import identify_origin
+from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.connections import is_local
-from etcdtui.monitoring.problems import problem_of
+from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.host.backup_manifests import AT_ONCE, manifests_script, parse_manifests
+from etcdtui.openshift.host.backup_manifests import (
+    MANIFESTS_PER_COMMAND,
+    build_manifests_script,
+    parse_manifests,
+)
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
-from etcdtui.stores.base import Store, StoreFault
+from etcdtui.stores.base import BackupStore, StoreFault
 
-SHOW_EVERY = 2.0  # seconds between updates of the view while manifests are being read
-READ_TIMEOUT = 12.0  # seconds for one batch of manifests from a host
-AGAIN = 30.0  # Seconds until a store is polled again if it failed or has unreadable manifests.
-OpenStore = Callable[[], "Store"]
+PUBLISH_INTERVAL = 2.0  # seconds between updates of the view while manifests are being read
+MANIFEST_READ_TIMEOUT = 12.0  # seconds for one batch of manifests from a host
+STORE_RETRY_INTERVAL = 30.0  # Seconds until a store is polled again if it failed or has unreadable manifests.
+OpenStore = Callable[[], BackupStore]
 
 
 class LocationWatcher(Watcher):
     """The base class for watchers of one backup location."""
 
-    def __init__(self, place: Location, state: ClusterState) -> None:
-        super().__init__(f"backups in {place.label}", state)
-        self.place = place
-        state.add_place(place)
+    def __init__(self, location: Location, state: ClusterState) -> None:
+        super().__init__(f"backups in {location.label}", state)
+        self.location = location
+        state.add_location(location)
 
-    def failed(self, error: EtcdTuiError) -> None:
-        self.state.place_failed(self.place, problem_of(error))
+    def record_error(self, error: EtcdTuiError) -> None:
+        self.state.record_listing_failure(self.location, make_problem(error))
 
 
 class LocalBackupsWatcher(LocationWatcher):
@@ -70,44 +74,53 @@ class LocalBackupsWatcher(LocationWatcher):
     period = 5.0
 
     def __init__(
-        self, folder: Path, state: ClusterState, *, on_host: bool = False, former: Sequence[Path] = ()
+        self,
+        directory: Path,
+        state: ClusterState,
+        *,
+        on_host: bool = False,
+        former_directories: Sequence[Path] = (),
     ) -> None:
-        super().__init__(replace(HERE, on_host=on_host), state)
-        self._folder = folder
-        self._former = former
+        super().__init__(replace(LOCAL_MACHINE, on_host=on_host), state)
+        self._directory = directory
+        self._former_directories = former_directories
         # directory -> (mtime in ns, backups)
-        self._known: dict[Path, tuple[int, tuple[BackupCopy, ...]]] = {}
+        self._cache: dict[Path, tuple[int, tuple[BackupCopy, ...]]] = {}
 
-    def round(self) -> None:
+    def poll(self) -> None:
         now = self.state.clock()
-        known = {} if self.poked else self._known
+        cached = {} if self.poll_was_requested else self._cache
         try:
-            found = self._list_backups(self._folder, known, now)
+            listings = self._list_backups(self._directory, cached, now)
         except OSError as exc:
             raise EtcdTuiError(
-                f"Cannot list the local backups in {exc.filename or self._folder}: {exc.strerror or exc}.",
+                f"Cannot list the local backups in {exc.filename or self._directory}: {exc.strerror or exc}.",
                 "Fix the directory, or set another one in clusters.toml.",
             ) from exc
-        for former in self._former:
+        for former_directory in self._former_directories:
             with suppress(OSError):  # an error here must not hide the cluster's own directory
-                found |= self._list_backups(former, known, now)
-        self._known = found
-        cluster = identity_of(self.state.view())
+                listings |= self._list_backups(former_directory, cached, now)
+        self._cache = listings
+        cluster = get_cluster_identity(self.state.view())
         copies = [
             copy
-            for folder in sorted(found, key=lambda path: path.name, reverse=True)
-            for copy in found[folder][1]
-            if folder.parent == self._folder or identify(copy.manifest, cluster).foreign is False
+            for directory in sorted(listings, key=lambda path: path.name, reverse=True)
+            for copy in listings[directory][1]
+            if directory.parent == self._directory
+            or identify_origin(copy.manifest, cluster).is_foreign is False
         ]
-        self.state.place_found(self.place, tuple(copies))
+        self.state.record_listing(self.location, tuple(copies))
 
     def _list_backups(
-        self, parent: Path, known: Mapping[Path, tuple[int, tuple[BackupCopy, ...]]], now: float
+        self, parent: Path, cached: Mapping[Path, tuple[int, tuple[BackupCopy, ...]]], now: float
     ) -> dict[Path, tuple[int, tuple[BackupCopy, ...]]]:
-        folders = self._folders(parent)
-        return {folder: self._looked(folder, at, known.get(folder), now) for folder, at in folders.items()}
+        directories = self._list_directories(parent)
+        return {
+            directory: self._scan_if_changed(directory, mtime_ns, cached.get(directory), now)
+            for directory, mtime_ns in directories.items()
+        }
 
-    def _folders(self, parent: Path) -> dict[Path, int]:
+    def _list_directories(self, parent: Path) -> dict[Path, int]:
         """Return the backup directories in ``parent``, each with its mtime in nanoseconds."""
         try:
             with os.scandir(parent) as entries:
@@ -119,31 +132,38 @@ class LocalBackupsWatcher(LocationWatcher):
         except FileNotFoundError:
             return {}
 
-    def _looked(
-        self, folder: Path, changed: int, known: tuple[int, tuple[BackupCopy, ...]] | None, now: float
+    def _scan_if_changed(
+        self, directory: Path, mtime_ns: int, cached: tuple[int, tuple[BackupCopy, ...]] | None, now: float
     ) -> tuple[int, tuple[BackupCopy, ...]]:
-        quiet = now - changed / 1e9 > ARRIVING
-        if known is not None and known[0] == changed and quiet and all(_unchanged(p) for p in known[1]):
-            return known
-        return changed, list_folder(self.place, folder, now)
+        is_quiet = now - mtime_ns / 1e9 > WRITE_IDLE_SECONDS
+        if (
+            cached is not None
+            and cached[0] == mtime_ns
+            and is_quiet
+            and all(_is_copy_unchanged(copy) for copy in cached[1])
+        ):
+            return cached
+        return mtime_ns, list_backup_directory(self.location, directory, now)
 
 
-def list_folder(place: Location, folder: Path, now: float) -> tuple[BackupCopy, ...]:
+def list_backup_directory(location: Location, directory: Path, now: float) -> tuple[BackupCopy, ...]:
     """Return the backups in one local directory. Raises OSError."""
     files = []
     try:
-        with os.scandir(folder) as entries:
+        with os.scandir(directory) as entries:
             for entry in entries:
-                seen = entry.stat(follow_symlinks=False)
-                if stat.S_ISREG(seen.st_mode):
-                    mode = stat.S_IMODE(seen.st_mode)
+                file_stat = entry.stat(follow_symlinks=False)
+                if stat.S_ISREG(file_stat.st_mode):
+                    mode = stat.S_IMODE(file_stat.st_mode)
                     files.append(
-                        FoundFile("here", str(folder), entry.name, seen.st_size, seen.st_mtime, mode)
+                        ListedFile(
+                            "here", str(directory), entry.name, file_stat.st_size, file_stat.st_mtime, mode
+                        )
                     )
     except FileNotFoundError:
         return ()
-    read = {file: _read_manifest(folder / file.name) for file in files if is_manifest(file)}
-    return sets_in(place, files, read, now)
+    readings = {file: _read_local_manifest(directory / file.name) for file in files if is_manifest(file)}
+    return build_backup_copies(location, files, readings, now)
 
 
 class StoreWatcher(LocationWatcher):
@@ -153,55 +173,57 @@ class StoreWatcher(LocationWatcher):
 
     def __init__(self, name: str, cluster: str, open_store: OpenStore, state: ClusterState) -> None:
         super().__init__(Location(LocationKind.STORE, name), state)
-        self._folder = safe(cluster)
-        self._open = open_store
-        self._store: Store | None = None
-        self._read: dict[FoundFile, ManifestReading] = {}
-        self._again: set[FoundFile] = set()  # manifests that could not be read in the last poll
+        self._prefix = make_safe_name(cluster)
+        self._open_store = open_store
+        self._store: BackupStore | None = None
+        self._manifests: dict[ListedFile, ManifestReading] = {}
+        self._failed_manifests: set[ListedFile] = set()  # manifests that could not be read in the last poll
 
-    def round(self) -> None:
+    def poll(self) -> None:
         if self._store is None:
-            self._store = self._open()
-        files = self._files(self._store)
-        manifests = sorted(filter(is_manifest, files), key=lambda f: f.directory, reverse=True)
-        known = self._read.keys() - self._again
-        self._read = {file: self._read[file] for file in manifests if file in known}
-        self._again.clear()
-        shown = time.monotonic()
+            self._store = self._open_store()
+        files = self._list_files(self._store)
+        manifests = sorted(filter(is_manifest, files), key=lambda file: file.directory, reverse=True)
+        cached = self._manifests.keys() - self._failed_manifests
+        self._manifests = {file: self._manifests[file] for file in manifests if file in cached}
+        self._failed_manifests.clear()
+        published_at = time.monotonic()
         for file in manifests:
             if self.closed.is_set():
                 return
-            if file in self._read:
+            if file in self._manifests:
                 continue
-            if time.monotonic() - shown > SHOW_EVERY:
-                self._show(files)
-                shown = time.monotonic()
+            if time.monotonic() - published_at > PUBLISH_INTERVAL:
+                self._publish_listing(files)
+                published_at = time.monotonic()
             try:
-                self._read[file] = parse_manifest(
-                    _object(self._store, f"{file.directory}/{file.name}"), file.name
+                self._manifests[file] = parse_manifest(
+                    _read_stored_manifest(self._store, f"{file.directory}/{file.name}"), file.name
                 )
             except NotFound:
                 files.remove(file)
             # affects only this manifest
             except (StoreFault, Forbidden, UnexpectedOutput) as error:
-                self._read[file] = ManifestReading(trouble=error.message)
-                self._again.add(file)
-        self._show(files)
-        self.period = AGAIN if self._again else type(self).period
+                self._manifests[file] = ManifestReading(error=error.message)
+                self._failed_manifests.add(file)
+        self._publish_listing(files)
+        self.period = STORE_RETRY_INTERVAL if self._failed_manifests else type(self).period
 
-    def failed(self, error: EtcdTuiError) -> None:
-        self._store, self.period = None, AGAIN
-        super().failed(error)
+    def record_error(self, error: EtcdTuiError) -> None:
+        self._store, self.period = None, STORE_RETRY_INTERVAL
+        super().record_error(error)
 
-    def _files(self, store: Store) -> list[FoundFile]:
-        found = []
-        for stored in store.list(self._folder):
+    def _list_files(self, store: BackupStore) -> list[ListedFile]:
+        files = []
+        for stored in store.list(self._prefix):
             directory, _, name = stored.name.rpartition("/")
-            found.append(FoundFile(self.place.name, directory, name, stored.size, stored.modified or 0.0))
-        return found
+            files.append(ListedFile(self.location.name, directory, name, stored.size, stored.modified or 0.0))
+        return files
 
-    def _show(self, files: Sequence[FoundFile]) -> None:
-        self.state.place_found(self.place, sets_in(self.place, files, self._read, self.state.clock()))
+    def _publish_listing(self, files: Sequence[ListedFile]) -> None:
+        self.state.record_listing(
+            self.location, build_backup_copies(self.location, files, self._manifests, self.state.clock())
+        )
 
 
 class HostManifestsWatcher(Watcher):
@@ -210,69 +232,75 @@ class HostManifestsWatcher(Watcher):
     period = 2.0
 
     def __init__(
-        self, state: ClusterState, runner: Callable[[str], Runner], layout_of: Callable[[str], Layout]
+        self, state: ClusterState, get_runner: Callable[[str], Runner], get_layout: Callable[[str], Layout]
     ) -> None:
         super().__init__("manifests on hosts", state)
-        self._runner = runner
-        self._layout_of = layout_of
-        self._read: dict[str, dict[FoundFile, ManifestReading]] = defaultdict(dict)
-        self._tried: dict[str, float | None] = {}  # by host
-        self._shown: dict[str, tuple[FoundFile, ...]] = {}  # by host
+        self._get_runner = get_runner
+        self._get_layout = get_layout
+        self._manifests: dict[str, dict[ListedFile, ManifestReading]] = defaultdict(dict)
+        self._last_tried_listing_at: dict[str, float | None] = {}  # by host
+        self._published_files: dict[str, tuple[ListedFile, ...]] = {}  # by host
 
-    def round(self) -> None:
+    def poll(self) -> None:
         for host in self.state.view().hosts:
-            facts, read = host.facts.value, self._read[host.name]
+            facts, readings = host.facts.value, self._manifests[host.name]
             if facts is None:
                 continue
             manifests = [file for file in facts.backups if is_manifest(file)]
-            missing = [file for file in manifests if file not in read]
-            shown = self._shown.get(host.name) is facts.backups
-            self._shown[host.name] = facts.backups
-            if missing and host.link.problem is None and self._tried.get(host.name) != host.facts.at:
-                self._tried[host.name] = host.facts.at
-                if not self._ask(host.name, sorted(missing, key=lambda f: f.name, reverse=True)):
+            missing = [file for file in manifests if file not in readings]
+            is_published = self._published_files.get(host.name) is facts.backups
+            self._published_files[host.name] = facts.backups
+            if (
+                missing
+                and host.link.problem is None
+                and self._last_tried_listing_at.get(host.name) != host.facts.read_at
+            ):
+                self._last_tried_listing_at[host.name] = host.facts.read_at
+                if not self._fetch_manifests(
+                    host.name, sorted(missing, key=lambda file: file.name, reverse=True)
+                ):
                     continue
-            elif shown:
+            elif is_published:
                 continue
-            self._read[host.name] = {file: read[file] for file in manifests if file in read}
-            self._show(host.name, facts)
+            self._manifests[host.name] = {file: readings[file] for file in manifests if file in readings}
+            self._publish_listing(host.name, facts)
 
-    def failed(self, error: EtcdTuiError) -> None:
+    def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing. The next listing triggers a retry, and an unreachable host is reported elsewhere."""
 
-    def _ask(self, host: str, files: Sequence[FoundFile]) -> bool:
+    def _fetch_manifests(self, host: str, files: Sequence[ListedFile]) -> bool:
         """Read manifests from a host. If that fails, record the problem and return False."""
-        place, layout = Location(LocationKind.HOST, host), self._layout_of(host)
-        for start in range(0, len(files), AT_ONCE):
-            some = files[start : start + AT_ONCE]
-            argv = manifests_script(layout, [f"{file.directory}/{file.name}" for file in some])
+        location, layout = Location(LocationKind.HOST, host), self._get_layout(host)
+        for start in range(0, len(files), MANIFESTS_PER_COMMAND):
+            batch = files[start : start + MANIFESTS_PER_COMMAND]
+            argv = build_manifests_script(layout, [f"{file.directory}/{file.name}" for file in batch])
             try:
-                done = self._runner(host).run(argv, timeout=READ_TIMEOUT)
-                if not done.ok:
+                completed = self._get_runner(host).run(argv, timeout=MANIFEST_READ_TIMEOUT)
+                if not completed.ok:
                     raise CommandFailed(
-                        f"Cannot read the backup manifests on {host}: {done.reason}.",
+                        f"Cannot read the backup manifests on {host}: {completed.reason}.",
                         argv=argv,
-                        status=done.status,
+                        status=completed.status,
                     )
             except EtcdTuiError as error:
                 if not self.closed.is_set():
-                    self.state.place_failed(place, problem_of(error))
+                    self.state.record_listing_failure(location, make_problem(error))
                 return False
-            for file, raw in zip(some, parse_manifests(done.stdout), strict=False):
+            for file, raw in zip(batch, parse_manifests(completed.stdout), strict=False):
                 if raw is not None:
-                    self._read[host][file] = parse_manifest(raw, file.name)
+                    self._manifests[host][file] = parse_manifest(raw, file.name)
         return True
 
-    def _show(self, host: str, facts: HostFacts) -> None:
+    def _publish_listing(self, host: str, facts: HostFacts) -> None:
         """Record the host's backups that have a manifest. The others are known from the file listing."""
-        place, read = Location(LocationKind.HOST, host), self._read[host]
-        now = self.state.clock() + facts.clock.ahead  # the host's clock, which dates its files
-        sets = sets_in(place, facts.backups, read, now) if read else ()
-        with_manifest = tuple(p for p in sets if p.manifest is not None or p.trouble)
-        self.state.place_found(place, with_manifest)
+        location, readings = Location(LocationKind.HOST, host), self._manifests[host]
+        now = self.state.clock() + facts.clock.seconds_ahead  # the host's clock, which dates its files
+        copies = build_backup_copies(location, facts.backups, readings, now) if readings else ()
+        with_manifest = tuple(copy for copy in copies if copy.manifest is not None or copy.manifest_error)
+        self.state.record_listing(location, with_manifest)
 
 
-class Places:
+class BackupWatchers:
     """The watchers of all backup locations.
 
     ``fast_watchers`` start immediately, whereas ``store_watchers`` may be slow to start.
@@ -282,68 +310,72 @@ class Places:
         self,
         state: ClusterState,
         locations: BackupLocations,
-        runner: Callable[[str], Runner],
-        layout_of: Callable[[str], Layout],
-        hosts: Sequence[Host] = (),
+        get_runner: Callable[[str], Runner],
+        get_layout: Callable[[str], Layout],
+        hosts: Sequence[ConfiguredHost] = (),
     ) -> None:
         on_host = any(is_local(host) for host in hosts)
-        self._manifests = HostManifestsWatcher(state, runner, layout_of)
-        self._former = locations.former_folders
-        self._local = LocalBackupsWatcher(locations.folder, state, on_host=on_host, former=self._former)
-        self.near: tuple[Watcher, ...] = (self._local, self._manifests)
-        self.stores: tuple[Watcher, ...] = tuple(
+        self._manifest_watcher = HostManifestsWatcher(state, get_runner, get_layout)
+        self._former_directories = locations.former_directories
+        self._local_watcher = LocalBackupsWatcher(
+            locations.directory, state, on_host=on_host, former_directories=self._former_directories
+        )
+        self.fast_watchers: tuple[Watcher, ...] = (self._local_watcher, self._manifest_watcher)
+        self.store_watchers: tuple[Watcher, ...] = tuple(
             StoreWatcher(store.name, locations.cluster, store.open, state) for store in locations.stores
         )
 
-    def identify_again(self) -> None:
+    def recheck_backup_origins(self) -> None:
         """Poll the former directories again after the members changed, as they determine whose the backups
         there are.
         """
-        if self._former:
-            self._local.poke()
+        if self._former_directories:
+            self._local_watcher.request_poll()
 
-    def lists(self, watcher: Watcher) -> bool:
+    def is_location_watcher(self, watcher: Watcher) -> bool:
         return isinstance(watcher, LocationWatcher)
 
-    def reads(self, watcher: Watcher) -> bool:
-        return watcher is self._manifests
+    def is_manifest_watcher(self, watcher: Watcher) -> bool:
+        return watcher is self._manifest_watcher
 
-    def own(self, watcher: Watcher) -> bool:
-        return self.lists(watcher) or self.reads(watcher)
+    def includes(self, watcher: Watcher) -> bool:
+        return self.is_location_watcher(watcher) or self.is_manifest_watcher(watcher)
 
 
-def _unchanged(placed: BackupCopy) -> bool:
+def _is_copy_unchanged(copy: BackupCopy) -> bool:
     """Return whether the copy is complete and its files have the same size and mtime as before.
 
     The files themselves are checked because truncating one does not change the directory's mtime.
     """
-    if not placed.complete:
+    if not copy.is_complete:
         return False
-    for file in placed.set.files:
+    for file in copy.file_set.files:
         try:
-            seen = os.stat(Path(placed.set.directory, placed.stored_name(file)), follow_symlinks=False)
+            file_stat = os.stat(
+                Path(copy.file_set.directory, copy.get_stored_name(file)), follow_symlinks=False
+            )
         except OSError:
             return False
-        if (seen.st_size, seen.st_mtime) != (file.size, file.modified):
+        if (file_stat.st_size, file_stat.st_mtime) != (file.size, file.modified):
             return False
     return True
 
 
-def _read_manifest(path: Path) -> ManifestReading:
+def _read_local_manifest(path: Path) -> ManifestReading:
     try:
         fd = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
         with open(fd, "rb") as file:
-            return parse_manifest(file.read(LARGEST + 1), path.name)
+            return parse_manifest(file.read(MAX_MANIFEST_BYTES + 1), path.name)
     except OSError as exc:
-        return ManifestReading(trouble=f"{path} cannot be read: {exc.strerror or exc}.")
+        return ManifestReading(error=f"{path} cannot be read: {exc.strerror or exc}.")
 
 
-def _object(store: Store, name: str) -> bytes:
+def _read_stored_manifest(store: BackupStore, name: str) -> bytes:
     """Read an object, stopping just past the size limit for manifests. Raises the store's errors."""
-    found = bytearray()
-    with store.read_back(name) as blocks:
+    data = bytearray()
+    with store.open_object(name) as blocks:
         for block in blocks:
-            found += block
-            if len(found) > LARGEST:
+            data += block
+            if len(data) > MAX_MANIFEST_BYTES:
                 break
-    return bytes(found)
+    return bytes(data)

@@ -11,37 +11,37 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError, TimedOut, TlsFailed, UnexpectedOutput, Unreachable
-from etcdtui.etcd import gateway_api as gateway
+from etcdtui.etcd import gateway_api
 from etcdtui.etcd.gateway_api import GatewayError
 from etcdtui.etcd.http1 import NoGateway
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
-from etcdtui.model.cluster.view import EndpointView, Transport
-from etcdtui.model.members import EndpointStatus, MemberList
-from etcdtui.model.problems import Fault, Problem
+from etcdtui.model.cluster.view import EndpointTransport, EndpointView
+from etcdtui.model.membership.members import EndpointStatus, MemberList
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.etcdctl import ask_etcdctl
-from etcdtui.monitoring.gateway_connection import client_port, gateway_ports, open_pipe
+from etcdtui.monitoring.etcdctl import query_with_etcdctl
+from etcdtui.monitoring.gateway_connection import get_client_port, list_gateway_ports, open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
-from etcdtui.monitoring.problems import problem_of
-from etcdtui.monitoring.saved_inventory import Memory
+from etcdtui.monitoring.problems import make_problem
+from etcdtui.monitoring.saved_inventory import SavedClusterState
 from etcdtui.monitoring.watchers.late_read import LateRead
 from etcdtui.monitoring.watchers.member_metrics import MemberMetrics
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-PATIENCE = 1.0  # Seconds without a response after which a member counts as unresponsive.
-SLOWEST = 3.0  # The same for a member that has recently responded late, and so is merely slow.
-GIVE_UP = 8.0  # without a response for this long, a new pipe is opened
-INDEXES = 4  # kept to distinguish lag from load
-MEMBERS_EVERY = 3.0  # seconds
-GATEWAY_AGAIN = 60.0  # Seconds of polling with etcdctl before the gateway is tried again.
-SHORTEST = 0.0001  # so that no latency is shown as zero
+RESPONSE_TIMEOUT = 1.0  # Seconds without a response after which a member counts as unresponsive.
+MAX_RESPONSE_TIMEOUT = 3.0  # The same for a member that has recently responded late, and so is merely slow.
+RECONNECT_AFTER_SECONDS = 8.0  # without a response for this long, a new pipe is opened
+MAX_RAFT_INDEX_SAMPLES = 4  # kept to distinguish lag from load
+MEMBER_LIST_INTERVAL = 3.0  # seconds
+GATEWAY_RETRY_INTERVAL = 60.0  # Seconds of polling with etcdctl before the gateway is tried again.
+MIN_LATENCY_SECONDS = 0.0001  # so that no latency is shown as zero
 
-Told = Callable[[MemberList, bool], None]
+MemberListCallback = Callable[[MemberList, bool], None]
 """A callback that receives every member list, and whether the reporting member has a leader."""
 
 
-class HostSilent(EtcdTuiError):
+class QueryHostFailed(EtcdTuiError):
     """The query host failed, so the state of the member itself is unknown."""
 
 
@@ -55,340 +55,360 @@ class EndpointWatcher(Watcher):
         url: str,
         state: ClusterState,
         selector: QueryHostSelector,
-        told: Told,
-        alive: Callable[[str], bool],
-        memory: Memory | None = None,
+        on_member_list: MemberListCallback,
+        is_host_responding: Callable[[str], bool],
+        saved_state: SavedClusterState | None = None,
     ) -> None:
         super().__init__(f"endpoint {url}", state)
         self.url = url
         self._selector = selector
-        self._told = told
-        self._alive = alive
+        self._on_member_list = on_member_list
+        self._is_host_responding = is_host_responding
         self._pipe: GatewayPipe | None = None
-        self._late: LateRead | None = None  # a quorum read that is still pending
-        self._turn = -1
-        self._host = ""  # the query host of the current poll
-        self._patience = PATIENCE
-        self._silent_since: float | None = None
-        self._leader = True
-        self._learner = False
-        self._metrics = MemberMetrics(url, state, memory)
-        self._next_members = 0.0
+        self._late_read: LateRead | None = None  # a quorum read that is still pending
+        self._generation = -1
+        self._query_host_name = ""  # the query host of the current poll
+        self._timeout = RESPONSE_TIMEOUT
+        self._unresponsive_since: float | None = None
+        self._has_leader = True
+        self._is_learner = False
+        self._metrics = MemberMetrics(url, state, saved_state)
+        self._next_member_list_at = 0.0
         self._port = 0  # port of the open pipe
-        self._without: tuple[int, ...] = ()
-        self._again = 0.0  # monotonic
+        self._ports_without_gateway: tuple[int, ...] = ()
+        self._next_gateway_retry_at = 0.0  # monotonic
 
-    def turn(self) -> None:
+    def switch_query_host(self) -> None:
         """Close the old pipe immediately and poll again, because the query host has changed."""
         self.release()
-        self.poke()
+        self.request_poll()
 
-    def round(self) -> None:
-        query_host = self._selector.chosen()
-        self.period, self._host = 1.0, query_host.host
-        if query_host.turn != self._turn:
+    def poll(self) -> None:
+        query_host = self._selector.get_selected_host()
+        self.period, self._query_host_name = 1.0, query_host.host
+        if query_host.generation != self._generation:
             self.release()
-            self._turn, self._silent_since, self._without = query_host.turn, None, ()
+            self._generation, self._unresponsive_since, self._ports_without_gateway = (
+                query_host.generation,
+                None,
+                (),
+            )
         try:
-            if query_host.access.can_pipe:
-                if self._ask_gateway(query_host):
+            if query_host.access.can_open_pipe:
+                if self._poll_via_gateway(query_host):
                     return
-                if not query_host.access.can_etcdctl:
-                    raise HostSilent(
+                if not query_host.access.can_run_etcdctl:
+                    raise QueryHostFailed(
                         f"{query_host.host} cannot query {self.url}: no HTTP port responds, "
                         "and the host has no etcdctl.",
                         "Open etcd's HTTP port between the control plane nodes.",
                     )
         except TimedOut:
-            self._silent_since = self._silent_since or time.monotonic()
-            self._blame(query_host)
+            self._unresponsive_since = self._unresponsive_since or time.monotonic()
+            self._require_working_query_host(query_host)
             raise
         except EtcdTuiError as error:
-            self._drop()
+            self._close_pipe()
             if isinstance(error, Unreachable):
-                self._blame(query_host)
+                self._require_working_query_host(query_host)
             raise
-        self._ask_etcdctl(query_host)
+        self._poll_via_etcdctl(query_host)
 
-    def _blame(self, query_host: QueryHost) -> None:
+    def _require_working_query_host(self, query_host: QueryHost) -> None:
         """Raise QueryHostFailed if it was the query host that failed, and not the member."""
-        if not (self._alive(query_host.host) and self._still_chosen()):
-            raise HostSilent(f"{query_host.host} stopped responding while querying {self.url}.")
+        if not (self._is_host_responding(query_host.host) and self._is_query_host_current()):
+            raise QueryHostFailed(f"{query_host.host} stopped responding while querying {self.url}.")
 
-    def failed(self, error: EtcdTuiError) -> None:
-        if self._another_chosen():
+    def record_error(self, error: EtcdTuiError) -> None:
+        if self._was_query_host_replaced():
             return  # the new query host is about to be used
-        problem = problem_of(error)
-        if isinstance(error, HostSilent) or not self._still_chosen():
-            problem = Problem(Fault.NOT_ASKED, problem.message, problem.hint)
+        problem = make_problem(error)
+        if isinstance(error, QueryHostFailed) or not self._is_query_host_current():
+            problem = Problem(Fault.NOT_QUERIED, problem.message, problem.hint)
         now = self.state.clock()
 
-        def change(endpoint: EndpointView) -> EndpointView:
-            changed = replace(
+        def update(endpoint: EndpointView) -> EndpointView:
+            updated = replace(
                 endpoint,
-                asked_through=self._host,
-                status=endpoint.status.failed(problem, now),
-                reads=endpoint.reads.failed(problem, now),
+                query_host=self._query_host_name,
+                status=endpoint.status.with_problem(problem, now),
+                reads=endpoint.reads.with_problem(problem, now),
             )
-            if problem.fault is Fault.NOT_ASKED and not endpoint.linearizable.samples:
-                return changed  # it was never queried, so there is no gap to record
+            if problem.fault is Fault.NOT_QUERIED and not endpoint.linearizable.samples:
+                return updated  # it was never queried, so there is no gap to record
             return replace(
-                changed,
-                linearizable=endpoint.linearizable.then(None),
-                serializable=endpoint.serializable.then(None),
+                updated,
+                linearizable=endpoint.linearizable.with_sample(None),
+                serializable=endpoint.serializable.with_sample(None),
             )
 
-        self.state.endpoint(self.url, change)
+        self.state.update_endpoint(self.url, update)
 
     def release(self) -> None:
-        held: tuple[GatewayPipe | LateRead | None, ...] = (self._pipe, self._late)
-        self._pipe = self._late = None
-        for one in held:
-            if one is not None:
-                one.close()
+        connections: tuple[GatewayPipe | LateRead | None, ...] = (self._pipe, self._late_read)
+        self._pipe = self._late_read = None
+        for connection in connections:
+            if connection is not None:
+                connection.close()
 
     # polling via the gateway
 
-    def _ask_gateway(self, query_host: QueryHost) -> bool:
+    def _poll_via_gateway(self, query_host: QueryHost) -> bool:
         """Poll over the open connection, or else over a new one. Return False if etcdctl is needed."""
         pipe = self._pipe
-        if pipe is not None and (pipe.usable or pipe.outstanding):
+        if pipe is not None and (pipe.is_usable or pipe.pending_count):
             try:
-                if pipe.outstanding:
-                    self._wait_for_late_member(pipe)
+                if pipe.pending_count:
+                    self._drain_overdue_responses(pipe)
                 else:
-                    self._exchange(pipe, query_host)
+                    self._send_requests(pipe, query_host)
                 return True
             except TimedOut:
                 raise
             except (NoGateway, Unreachable):
                 # A closed connection does not reveal the cause, so connect again to find it.
-                if not self._still_chosen():
+                if not self._is_query_host_current():
                     raise
-        ports = gateway_ports(self.url, self._selector.http_port(self.url))
-        if ports == self._without and time.monotonic() < self._again:
+        ports = list_gateway_ports(self.url, self._selector.find_http_port(self.url))
+        if ports == self._ports_without_gateway and time.monotonic() < self._next_gateway_retry_at:
             return False
-        if any(self._answers(query_host, port) for port in ports):
+        if any(self._try_gateway_port(query_host, port) for port in ports):
             return True
-        self._without, self._again = ports, time.monotonic() + GATEWAY_AGAIN
+        self._ports_without_gateway, self._next_gateway_retry_at = (
+            ports,
+            time.monotonic() + GATEWAY_RETRY_INTERVAL,
+        )
         return False
 
-    def _answers(self, query_host: QueryHost, port: int) -> bool:
+    def _try_gateway_port(self, query_host: QueryHost, port: int) -> bool:
         """Poll over a new connection to ``port``. Return False if there is no gateway on it.
 
         That says nothing about etcd. The same goes for an HTTP-only port that refuses the connection or times
         out, which may be due to another release or a firewall.
         """
-        self._drop()
-        pipe = self._pipe = self._open(query_host, port)
+        self._close_pipe()
+        pipe = self._pipe = self._open_pipe(query_host, port)
         self._port = port
         try:
-            self._exchange(pipe, query_host)
+            self._send_requests(pipe, query_host)
             return True
         except NoGateway:
             pass
         except (Unreachable, TlsFailed, UnexpectedOutput):
-            if pipe.warm or port == client_port(self.url):
+            if pipe.is_warm or port == get_client_port(self.url):
                 raise
-            self._blame(query_host)
-        self._drop()
+            self._require_working_query_host(query_host)
+        self._close_pipe()
         return False
 
-    def _open(self, query_host: QueryHost, port: int) -> GatewayPipe:
+    def _open_pipe(self, query_host: QueryHost, port: int) -> GatewayPipe:
         try:
-            return open_pipe(query_host, self.url, port)
+            return open_gateway_pipe(query_host, self.url, port)
         except EtcdTuiError as error:
-            raise HostSilent(error.message, error.hint) from error
+            raise QueryHostFailed(error.message, error.hint) from error
 
-    def _exchange(self, pipe: GatewayPipe, query_host: QueryHost) -> None:
-        if not pipe.warm:
+    def _send_requests(self, pipe: GatewayPipe, query_host: QueryHost) -> None:
+        if not pipe.is_warm:
             # The first response includes the TLS handshake, so it is not timed.
-            for _ in pipe.ask([gateway.version()], self._patience):
+            for _ in pipe.send_requests([gateway_api.make_version_request()], self._timeout):
                 pass
         now = time.monotonic()
-        requests = [gateway.serializable_read(), gateway.status()]
-        ask_members = now >= self._next_members
-        if ask_members:
-            requests.append(gateway.member_list())
+        requests = [gateway_api.make_serializable_read_request(), gateway_api.make_status_request()]
+        include_member_list = now >= self._next_member_list_at
+        if include_member_list:
+            requests.append(gateway_api.make_member_list_request())
         # A linearizable read that is known to hang would only hide the member's own data.
-        ask_quorum = self._leader and not self._learner and not self._owed
-        if ask_quorum:
-            requests.append(gateway.linearizable_read())
+        include_quorum_read = self._has_leader and not self._is_learner and not self._has_pending_read
+        if include_quorum_read:
+            requests.append(gateway_api.make_linearizable_read_request())
         times: dict[int, float] = {}
-        listed: MemberList | None = None
-        own: Problem | None = None
+        member_list: MemberList | None = None
+        read_problem: Problem | None = None
         # This request needs no disk
-        first = [gateway.unknown_page()] if self._metrics.in_doubt else []
+        diskless_requests = [gateway_api.make_ping_request()] if self._metrics.seems_slow else []
         try:
-            for answer in pipe.ask([*first, *requests], self._patience):
-                index = answer.index - len(first)
+            for reply in pipe.send_requests([*diskless_requests, *requests], self._timeout):
+                index = reply.index - len(diskless_requests)
                 if index < 0:
-                    round_trip = self.state.way_to(query_host.host) or 0.0
-                    self._metrics.note_diskless(answer.seconds - round_trip)
+                    round_trip = self.state.get_min_round_trip(query_host.host) or 0.0
+                    self._metrics.record_diskless_latency(reply.seconds - round_trip)
                     continue
-                times[index] = answer.seconds
+                times[index] = reply.seconds
                 try:
                     if index == 0:
-                        gateway.check_read(answer.response)
+                        gateway_api.check_read_response(reply.response)
                     elif index == 1:
-                        self._told_status(gateway.parse_status(answer.response), self._port)
-                    elif ask_members and index == 2:
-                        listed = gateway.parse_member_list(answer.response)
+                        self._record_status(gateway_api.parse_status(reply.response), self._port)
+                    elif include_member_list and index == 2:
+                        member_list = gateway_api.parse_member_list(reply.response)
                     else:
-                        gateway.check_read(answer.response)
+                        gateway_api.check_read_response(reply.response)
                 except GatewayError as error:
                     if index == 1:
                         raise
-                    own = error.problem
+                    read_problem = error.problem
         except TimedOut:
-            if ask_quorum and len(times) == len(requests) - 1:
-                self._quorum_is_late(pipe, query_host.host)
+            if include_quorum_read and len(times) == len(requests) - 1:
+                self._hand_off_late_read(pipe, query_host.host)
             else:
                 raise
-        self._silent_since = None
-        if listed is not None:
-            self._next_members = now + MEMBERS_EVERY
-            self._told(listed, self._leader)
-        last = len(requests) - 1
+        self._unresponsive_since = None
+        if member_list is not None:
+            self._next_member_list_at = now + MEMBER_LIST_INTERVAL
+            self._on_member_list(member_list, self._has_leader)
+        last_index = len(requests) - 1
         # Responses arrive in order, so the quorum's share is the time since the previous response.
-        on_top = times[last] - times[last - 1] if ask_quorum and last in times else None
-        if on_top is not None:
-            self._took(times[last])
-        self._told_reads(query_host, times.get(0), on_top, own)
-        if self._metrics.due and pipe.usable and not self._metrics.ask(pipe, self._patience):
-            self._drop()
+        quorum_seconds = (
+            times[last_index] - times[last_index - 1] if include_quorum_read and last_index in times else None
+        )
+        if quorum_seconds is not None:
+            self._adapt_timeout(times[last_index])
+        self._record_read_times(query_host, times.get(0), quorum_seconds, read_problem)
+        if self._metrics.is_due and pipe.is_usable and not self._metrics.fetch(pipe, self._timeout):
+            self._close_pipe()
 
-    def _told_status(self, status: EndpointStatus, port: int) -> None:
-        self._leader, self._learner = status.leader_id != 0, status.learner
+    def _record_status(self, status: EndpointStatus, port: int) -> None:
+        self._has_leader, self._is_learner = status.leader_id != 0, status.learner
         now = self.state.clock()
-        self.state.endpoint(
+        self.state.update_endpoint(
             self.url,
-            lambda e: replace(
-                e,
+            lambda endpoint: replace(
+                endpoint,
                 member_id=status.member_id,
-                asked_through=self._host,
-                status=e.status.good(status, now),
-                way=Transport.PIPE,
+                query_host=self._query_host_name,
+                status=endpoint.status.with_value(status, now),
+                transport=EndpointTransport.PIPE,
                 port=port,
-                indexes=(*e.indexes, (now, status.raft_index))[-INDEXES:],
+                raft_index_history=(*endpoint.raft_index_history, (now, status.raft_index))[
+                    -MAX_RAFT_INDEX_SAMPLES:
+                ],
             ),
         )
 
-    def _told_reads(
-        self, query_host: QueryHost, own: float | None, on_top: float | None, refused: Problem | None
+    def _record_read_times(
+        self,
+        query_host: QueryHost,
+        local_seconds: float | None,
+        quorum_seconds: float | None,
+        read_problem: Problem | None,
     ) -> None:
-        way = self.state.way_to(query_host.host) or 0.0
-        serializable = None if own is None else max(SHORTEST, own - way)
+        round_trip = self.state.get_min_round_trip(query_host.host) or 0.0
+        serializable = None if local_seconds is None else max(MIN_LATENCY_SECONDS, local_seconds - round_trip)
         linearizable: float | None = None
-        if on_top is not None and not refused and serializable is not None:
-            linearizable = serializable + on_top
+        if quorum_seconds is not None and not read_problem and serializable is not None:
+            linearizable = serializable + quorum_seconds
         now = self.state.clock()
-        self._metrics.note_read(serializable)
+        self._metrics.record_read_latency(serializable)
 
-        def change(endpoint: EndpointView) -> EndpointView:
+        def update(endpoint: EndpointView) -> EndpointView:
             reads = endpoint.reads
             if linearizable is not None:
-                reads = reads.good(ReadTimes(linearizable, serializable, way), now)
-            elif refused is not None:
-                reads = reads.failed(refused, now)
-            elif not self._leader:
+                reads = reads.with_value(ReadTimes(linearizable, serializable, round_trip), now)
+            elif read_problem is not None:
+                reads = reads.with_problem(read_problem, now)
+            elif not self._has_leader:
                 no_leader = Problem(Fault.NO_LEADER, "No leader, so quorum reads are not possible.")
-                reads = reads.failed(no_leader, now)
-            elif self._owed:
-                late = f"No quorum read completed within {self._patience:.2g} s."
-                reads = reads.failed(Problem(Fault.NO_QUORUM_READ, late), now)
+                reads = reads.with_problem(no_leader, now)
+            elif self._has_pending_read:
+                message = f"No quorum read completed within {self._timeout:.2g} s."
+                reads = reads.with_problem(Problem(Fault.NO_QUORUM_READ, message), now)
             return replace(
                 endpoint,
                 reads=reads,
-                linearizable=endpoint.linearizable.then(linearizable),
-                serializable=endpoint.serializable.then(serializable),
+                linearizable=endpoint.linearizable.with_sample(linearizable),
+                serializable=endpoint.serializable.with_sample(serializable),
             )
 
-        self.state.endpoint(self.url, change)
+        self.state.update_endpoint(self.url, update)
 
     # late responses
 
     @property
-    def _owed(self) -> bool:
-        late = self._late
-        return late is not None and not late.over
+    def _has_pending_read(self) -> bool:
+        late_read = self._late_read
+        return late_read is not None and not late_read.is_finished
 
-    def _quorum_is_late(self, pipe: GatewayPipe, host: str) -> None:
+    def _hand_off_late_read(self, pipe: GatewayPipe, host: str) -> None:
         """Leave the pipe to a LateRead, so that the next poll uses a new one."""
 
-        def told(late: LateRead, seconds: float) -> None:
-            self._took(seconds)
-            way = self.state.way_to(host) or 0.0
+        def record_late_read(late_read: LateRead, seconds: float) -> None:
+            self._adapt_timeout(seconds)
+            round_trip = self.state.get_min_round_trip(host) or 0.0
             now = self.state.clock()
-            times = ReadTimes(max(SHORTEST, seconds - way), None, way)
+            times = ReadTimes(max(MIN_LATENCY_SECONDS, seconds - round_trip), None, round_trip)
             # Finish it under the state's lock, so that it cannot overwrite a later read.
-            self.state.endpoint(
-                self.url, lambda e: replace(e, reads=e.reads.good(times, now)) if late.end() else e
+            self.state.update_endpoint(
+                self.url,
+                lambda endpoint: (
+                    replace(endpoint, reads=endpoint.reads.with_value(times, now))
+                    if late_read.finish()
+                    else endpoint
+                ),
             )
 
-        self._pipe, self._late = None, LateRead(pipe, told)
+        self._pipe, self._late_read = None, LateRead(pipe, record_late_read)
 
-    def _wait_for_late_member(self, pipe: GatewayPipe) -> None:
+    def _drain_overdue_responses(self, pipe: GatewayPipe) -> None:
         """Discard overdue responses, and allow more time for the next ones, because the member is merely
         slow.
         """
         try:
-            for answer in pipe.more(PATIENCE):
-                self._took(answer.seconds)
+            for reply in pipe.receive_responses(RESPONSE_TIMEOUT):
+                self._adapt_timeout(reply.seconds)
         except TimedOut:
-            began = self._silent_since or time.monotonic()
-            if time.monotonic() - began > GIVE_UP:
-                self._drop()
-                self._silent_since = None
+            unresponsive_since = self._unresponsive_since or time.monotonic()
+            if time.monotonic() - unresponsive_since > RECONNECT_AFTER_SECONDS:
+                self._close_pipe()
+                self._unresponsive_since = None
             raise
-        self.poke()
+        self.request_poll()
 
-    def _took(self, seconds: float) -> None:
+    def _adapt_timeout(self, seconds: float) -> None:
         """Adapt the timeout to how long the latest response took."""
-        self._patience = min(SLOWEST, max(PATIENCE, 2 * seconds))
+        self._timeout = min(MAX_RESPONSE_TIMEOUT, max(RESPONSE_TIMEOUT, 2 * seconds))
 
-    def _still_chosen(self) -> bool:
+    def _is_query_host_current(self) -> bool:
         """Return whether the query host of this poll is still the selected one."""
         try:
-            return self._selector.chosen().turn == self._turn
+            return self._selector.get_selected_host().generation == self._generation
         except EtcdTuiError:
             return False
 
-    def _another_chosen(self) -> bool:
+    def _was_query_host_replaced(self) -> bool:
         try:
-            return self._selector.chosen().turn != self._turn
+            return self._selector.get_selected_host().generation != self._generation
         except EtcdTuiError:
             return False
 
-    def _drop(self) -> None:
+    def _close_pipe(self) -> None:
         pipe, self._pipe = self._pipe, None
         if pipe is not None:
             pipe.close()
 
     # polling via etcdctl
 
-    def _ask_etcdctl(self, query_host: QueryHost) -> None:
+    def _poll_via_etcdctl(self, query_host: QueryHost) -> None:
         self.period = 5.0
         try:
-            answers = ask_etcdctl(query_host, self.url)
+            reading = query_with_etcdctl(query_host, self.url)
         except EtcdTuiError:
-            self._without = ()  # the member may come back with another release
+            self._ports_without_gateway = ()  # the member may come back with another release
             raise
-        if answers.members is not None:
-            self._told(answers.members, answers.status.leader_id != 0)
+        if reading.members is not None:
+            self._on_member_list(reading.members, reading.status.leader_id != 0)
         now = self.state.clock()
-        self.state.endpoint(
+        self.state.update_endpoint(
             self.url,
-            lambda e: replace(
-                e,
-                member_id=answers.status.member_id,
-                asked_through=self._host,
-                way=Transport.ETCDCTL,
+            lambda endpoint: replace(
+                endpoint,
+                member_id=reading.status.member_id,
+                query_host=self._query_host_name,
+                transport=EndpointTransport.ETCDCTL,
                 port=None,
-                status=e.status.good(answers.status, now),
-                reads=e.reads.good(ReadTimes(answers.took, None), now)
-                if answers.problem is None
-                else e.reads.failed(answers.problem, now),
+                status=endpoint.status.with_value(reading.status, now),
+                reads=endpoint.reads.with_value(ReadTimes(reading.duration, None), now)
+                if reading.problem is None
+                else endpoint.reads.with_problem(reading.problem, now),
                 # The pipe's latencies are outdated, and etcdctl's times are not comparable with them.
                 linearizable=LatencySeries(),
                 serializable=LatencySeries(),

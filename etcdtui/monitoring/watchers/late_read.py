@@ -7,10 +7,10 @@ import threading
 from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd import gateway_api as gateway
+from etcdtui.etcd import gateway_api
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-QUORUM_GIVES_UP = 9.0  # seconds; etcd itself gives up on a read after about 7
+LATE_READ_TIMEOUT = 9.0  # seconds; etcd itself gives up on a read after about 7
 
 log = logging.getLogger(__name__)
 
@@ -23,34 +23,36 @@ class LateRead:
     poll tries again.
     """
 
-    def __init__(self, pipe: GatewayPipe, told: Callable[[LateRead, float], None]) -> None:
-        self._pipe, self._told = pipe, told
-        self._over = threading.Event()
-        threading.Thread(target=self._wait, name=f"late read {pipe.endpoint}", daemon=True).start()
+    def __init__(self, pipe: GatewayPipe, on_response: Callable[[LateRead, float], None]) -> None:
+        self._pipe, self._on_response = pipe, on_response
+        self._finished = threading.Event()
+        threading.Thread(
+            target=self._wait_for_response, name=f"late read {pipe.endpoint}", daemon=True
+        ).start()
 
     @property
-    def over(self) -> bool:
-        return self._over.is_set()
+    def is_finished(self) -> bool:
+        return self._finished.is_set()
 
-    def end(self) -> bool:
+    def finish(self) -> bool:
         """End the wait because the response has arrived.
 
         Return False if the wait had already ended, in which case the response no longer counts.
         """
-        counts = not self.over
-        self._over.set()
-        return counts
+        was_waiting = not self.is_finished
+        self._finished.set()
+        return was_waiting
 
     def close(self) -> None:
         """Stop waiting. Safe to call from any thread, and more than once."""
-        self._over.set()
+        self._finished.set()
         self._pipe.close()
 
-    def _wait(self) -> None:
+    def _wait_for_response(self) -> None:
         try:
-            for answer in self._pipe.more(QUORUM_GIVES_UP):
-                gateway.check_read(answer.response)
-                self._told(self, answer.seconds)
+            for reply in self._pipe.receive_responses(LATE_READ_TIMEOUT):
+                gateway_api.check_read_response(reply.response)
+                self._on_response(self, reply.seconds)
         except EtcdTuiError:
             pass
         except Exception:  # our own bugs must not show up as a traceback on the screen

@@ -7,91 +7,118 @@ from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import gateway_api
-from etcdtui.etcd.metrics import Scrape, between, has_restarted, scrape
+from etcdtui.etcd.metrics import Scrape, compute_disk_metrics, has_restarted, parse_scrape
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.cluster.measurements.slowness import is_suspect
-from etcdtui.model.cluster.member_state import SLOW_READ
-from etcdtui.model.members import DiskMetrics
+from etcdtui.model.cluster.measurements.slowness import has_signs_of_slowness
+from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
+from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.disk_history import Points
-from etcdtui.monitoring.problems import problem_of
-from etcdtui.monitoring.saved_inventory import Memory
+from etcdtui.monitoring.problems import make_problem
+from etcdtui.monitoring.saved_inventory import SavedClusterState
+from etcdtui.monitoring.trend_history import Points
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
-EVERY = 10.0  # seconds between two scrapes
+SCRAPE_INTERVAL = 10.0  # seconds between two scrapes
 # For this long every poll scrapes, because a one-off `status` cannot wait for the next interval.
-FIRST = 5.0
-WINDOW = 30.0  # with a shorter window, findings would come and go
-PEERS_FROM, PEERS_WINDOW = 120.0, 300.0  # etcd probes its peers only every 30 s
+WARM_UP_SECONDS = 5.0
+METRICS_WINDOW_SECONDS = 30.0  # with a shorter window, findings would come and go
+MIN_PEER_WINDOW_SECONDS, MAX_PEER_WINDOW_SECONDS = 120.0, 300.0  # etcd probes its peers only every 30 s
 
 
 class MemberMetrics:
     """Collects the metrics of one member. It is not thread-safe, and belongs to the watcher of ``url``."""
 
-    def __init__(self, url: str, state: ClusterState, memory: Memory | None) -> None:
-        self._url, self._state, self._memory = url, state, memory
+    def __init__(self, url: str, state: ClusterState, saved_state: SavedClusterState | None) -> None:
+        self._url, self._state, self._saved_state = url, state, saved_state
         self._scrapes: list[Scrape] = []
-        self._next = self._doubt_ends = 0.0  # monotonic
+        self._next_scrape_at = self._seems_slow_until = 0.0  # monotonic
 
     @property
-    def due(self) -> bool:
-        return time.monotonic() >= self._next
+    def is_due(self) -> bool:
+        return time.monotonic() >= self._next_scrape_at
 
     @property
-    def in_doubt(self) -> bool:
+    def seems_slow(self) -> bool:
         """Whether the member has seemed slow recently, so requests that need no disk are worth timing."""
-        return time.monotonic() < self._doubt_ends
+        return time.monotonic() < self._seems_slow_until
 
-    def note_read(self, seconds: float | None) -> None:
-        if seconds is not None and seconds > SLOW_READ:
-            self._doubt_ends = time.monotonic() + WINDOW
+    def record_read_latency(self, seconds: float | None) -> None:
+        if seconds is not None and seconds > SLOW_READ_SECONDS:
+            self._seems_slow_until = time.monotonic() + METRICS_WINDOW_SECONDS
 
-    def note_diskless(self, seconds: float) -> None:
-        self._state.endpoint(self._url, lambda e: replace(e, diskless=e.diskless.then(max(0.0, seconds))))
+    def record_diskless_latency(self, seconds: float) -> None:
+        self._state.update_endpoint(
+            self._url,
+            lambda endpoint: replace(endpoint, diskless=endpoint.diskless.with_sample(max(0.0, seconds))),
+        )
 
-    def ask(self, pipe: GatewayPipe, patience: float) -> bool:
+    def fetch(self, pipe: GatewayPipe, timeout: float) -> bool:
         """Scrape the metrics. Return False on failure, which does not make the member unhealthy."""
-        self._next = time.monotonic() + EVERY
+        self._next_scrape_at = time.monotonic() + SCRAPE_INTERVAL
         now = self._state.clock()
         try:
-            for answer in pipe.ask([gateway_api.metrics()], patience):
-                self.add(scrape(gateway_api.parse_metrics(answer.response), time.monotonic()), now)
+            for reply in pipe.send_requests([gateway_api.make_metrics_request()], timeout):
+                self.add_scrape(
+                    parse_scrape(gateway_api.parse_metrics(reply.response), time.monotonic()), now
+                )
         except EtcdTuiError as error:
-            problem = problem_of(error)
-            self._state.endpoint(self._url, lambda e: replace(e, metrics=e.metrics.failed(problem, now)))
+            problem = make_problem(error)
+            self._state.update_endpoint(
+                self._url,
+                lambda endpoint: replace(endpoint, metrics=endpoint.metrics.with_problem(problem, now)),
+            )
             return False
         return True
 
-    def add(self, new: Scrape, now: float) -> None:
+    def add_scrape(self, latest: Scrape, now: float) -> None:
         """Compute the metrics up to this scrape, and write them to the state."""
-        kept = [s for s in self._scrapes if new.taken - s.taken <= PEERS_WINDOW and not has_restarted(s, new)]
-        self._scrapes = [*kept, new]
-        oldest = kept[0] if kept else None
-        span = new.taken - self._scrapes[0].taken
-        before = next((one for one in reversed(kept) if new.taken - one.taken >= WINDOW), oldest)
-        known = between(before, new, oldest if span >= PEERS_FROM else None)
-        self._next = time.monotonic() + (EVERY if span >= FIRST else 0.0)
-        if is_suspect(known):
-            self._doubt_ends = time.monotonic() + WINDOW
-        changes, sizes = self._save(known, now)
-        self._state.endpoint(
+        recent = [
+            earlier
+            for earlier in self._scrapes
+            if latest.taken_at - earlier.taken_at <= MAX_PEER_WINDOW_SECONDS
+            and not has_restarted(earlier, latest)
+        ]
+        self._scrapes = [*recent, latest]
+        oldest = recent[0] if recent else None
+        span = latest.taken_at - self._scrapes[0].taken_at
+        window_start = next(
+            (
+                candidate
+                for candidate in reversed(recent)
+                if latest.taken_at - candidate.taken_at >= METRICS_WINDOW_SECONDS
+            ),
+            oldest,
+        )
+        metrics = compute_disk_metrics(
+            window_start, latest, oldest if span >= MIN_PEER_WINDOW_SECONDS else None
+        )
+        self._next_scrape_at = time.monotonic() + (SCRAPE_INTERVAL if span >= WARM_UP_SECONDS else 0.0)
+        if has_signs_of_slowness(metrics):
+            self._seems_slow_until = time.monotonic() + METRICS_WINDOW_SECONDS
+        leader_changes, sizes = self._save_trends(metrics, now)
+        self._state.update_endpoint(
             self._url,
-            lambda e: replace(
-                e,
-                metrics=e.metrics.good(known, now),
-                diskless=e.diskless if self.in_doubt else LatencySeries(),
-                change_history=changes,
+            lambda endpoint: replace(
+                endpoint,
+                metrics=endpoint.metrics.with_value(metrics, now),
+                diskless=endpoint.diskless if self.seems_slow else LatencySeries(),
+                leader_change_history=leader_changes,
                 size_history=sizes,
             ),
         )
 
-    def _save(self, known: DiskMetrics, now: float) -> tuple[Points, Points]:
+    def _save_trends(self, metrics: DiskMetrics, now: float) -> tuple[Points, Points]:
         """Save the leader changes and the database size, and return both histories across runs."""
-        status = next((e.status.value for e in self._state.view().endpoints if e.url == self._url), None)
-        if self._memory is None or status is None or known.leader_changes is None:
+        status = next(
+            (endpoint.status.value for endpoint in self._state.view().endpoints if endpoint.url == self._url),
+            None,
+        )
+        if self._saved_state is None or status is None or metrics.leader_changes is None:
             return (), ()
-        member = format(status.member_id, "x")
+        member_key = format(status.member_id, "x")
         return (
-            self._memory.changes.note(f"{member} {known.started}", now, known.leader_changes),
-            self._memory.sizes.note(member, now, status.db_size),
+            self._saved_state.leader_changes.add_sample(
+                f"{member_key} {metrics.started}", now, metrics.leader_changes
+            ),
+            self._saved_state.database_sizes.add_sample(member_key, now, status.db_size),
         )

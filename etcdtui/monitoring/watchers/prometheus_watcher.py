@@ -10,58 +10,58 @@ from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, EtcdTuiError, Forbidden, PodMissing, UnexpectedOutput, Unreachable
-from etcdtui.model.cluster.measurements.history import Figure, History, Series
-from etcdtui.model.cluster.measurements.recorded import HOUR, STEPS, Recorded
+from etcdtui.model.cluster.measurements.history import GraphMetric, MetricHistory, Series
+from etcdtui.model.cluster.measurements.prometheus_data import HOUR, STEP_SECONDS_BY_SPAN, PrometheusData
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.problems import problem_of
+from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.watchers.watcher import Watcher
 
 if TYPE_CHECKING:
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.api_client import ApiClient
     from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
-EVERY = 30.0  # seconds
+ALERT_POLL_INTERVAL = 30.0  # seconds
 # Used if access is denied or Prometheus is missing, because each attempt appears in the cluster's audit log.
-SELDOM = 300.0
-SOON = 1.0  # Used until the API has responded. These polls send no request.
+UNAVAILABLE_POLL_INTERVAL = 300.0
+WAITING_FOR_API_INTERVAL = 1.0  # Used until the API has responded. These polls send no request.
 
 
 class PrometheusWatcher(Watcher):
     """Polls Prometheus. It reads only the time span that is on display, and rereads it every two steps."""
 
-    def __init__(self, config: ClusterConfig, state: ClusterState, api: Callable[[], Api]) -> None:
+    def __init__(self, config: ClusterConfig, state: ClusterState, get_api: Callable[[], ApiClient]) -> None:
         super().__init__("prometheus", state)
-        self._config, self._api = config, api
+        self._config, self._get_api = config, get_api
         self._runners: list[PodRunner] = []  # the one that responded last comes first
-        self._recorded = Recorded()
+        self._data = PrometheusData()
         self._span = HOUR
-        self._asked: object = None  # (span, time slot, members) of the last history query
+        self._last_query_key: object = None  # (span, time slot, members) of the last history query
 
-    def look_back(self, seconds: float) -> None:
+    def set_history_span(self, seconds: float) -> None:
         """Set how many seconds of history to read, or 0 for none."""
-        before, self._span = self._span, seconds and max(seconds, HOUR)
-        if self._span not in (0, before):
-            self.poke()
+        previous, self._span = self._span, seconds and max(seconds, HOUR)
+        if self._span not in (0, previous):
+            self.request_poll()
 
-    def round(self) -> None:
+    def poll(self) -> None:
         view = self.state.view()
-        self.period = SELDOM
+        self.period = UNAVAILABLE_POLL_INTERVAL
         if self._config.kubeconfig is None:
             raise ConfigError("Prometheus is not queried without a kubeconfig.")
         if self._config.reach == "ssh":
             raise ConfigError('Prometheus is not queried with reach = "ssh".')
-        self.period = SOON
+        self.period = WAITING_FOR_API_INTERVAL
         if view.api.problem is not None:
             raise Unreachable("Prometheus is queried through the API, which is failing.")
         if view.api.value is not None:
-            self.period = EVERY
+            self.period = ALERT_POLL_INTERVAL
             self._read_alerts()
             if span := self._span:
-                self._read_span(span)
+                self._refresh_history(span)
 
-    def failed(self, error: EtcdTuiError) -> None:
-        alerts = self._recorded.alerts.failed(problem_of(error), self.state.clock())
-        self._publish(replace(self._recorded, alerts=alerts))
+    def record_error(self, error: EtcdTuiError) -> None:
+        alerts = self._data.alerts.with_problem(make_problem(error), self.state.clock())
+        self._publish(replace(self._data, alerts=alerts))
 
     def release(self) -> None:
         for runner in self._runners:
@@ -69,67 +69,78 @@ class PrometheusWatcher(Watcher):
 
     def _read_alerts(self) -> None:
         """Read the firing alerts from whichever replica responds."""
-        from etcdtui.openshift.prometheus import CONTAINER, NAMESPACE, PODS, ask_alerts, parse_alerts
-        from etcdtui.remote.kubernetes.exec import Container
+        from etcdtui.openshift.prometheus import (
+            CONTAINER,
+            NAMESPACE,
+            PODS,
+            build_alerts_command,
+            parse_alerts,
+        )
+        from etcdtui.remote.kubernetes.pod_exec import ExecTarget
         from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
         self._runners = self._runners or [
-            PodRunner(Container(pod, NAMESPACE, pod, CONTAINER), self._api) for pod in PODS
+            PodRunner(ExecTarget(pod, NAMESPACE, pod, CONTAINER), self._get_api) for pod in PODS
         ]
         failures = []
         for _ in PODS:
             try:
-                alerts = parse_alerts(self._run(ask_alerts()))
+                alerts = parse_alerts(self._run_query(build_alerts_command()))
             except Forbidden as exc:
-                self.period = SELDOM
+                self.period = UNAVAILABLE_POLL_INTERVAL
                 raise Forbidden(f"Prometheus needs the pods/exec permission in {NAMESPACE}.") from exc
             except (Unreachable, UnexpectedOutput) as exc:
                 failures.append(exc)
                 self._runners = self._runners[::-1]
             else:
-                reading = self._recorded.alerts.good(alerts, self.state.clock())
-                return self._publish(replace(self._recorded, alerts=reading))
+                reading = self._data.alerts.with_value(alerts, self.state.clock())
+                return self._publish(replace(self._data, alerts=reading))
         for failure in failures:
             if not isinstance(failure, PodMissing):
                 raise failure
-        self.period = SELDOM
+        self.period = UNAVAILABLE_POLL_INTERVAL
         raise PodMissing(f"Prometheus is not running in {NAMESPACE}.")
 
-    def _read_span(self, span: float) -> None:
-        view, reading = self.state.view(), self._recorded.get_span(span)
+    def _refresh_history(self, span: float) -> None:
+        view, reading = self.state.view(), self._data.get_history(span)
         members = view.members.value.members if view.members.value else ()
-        by_id = {f"{member.id:x}": member.label for member in members}
-        before, self._asked = self._asked, (span, view.now // (2 * STEPS[span]), by_id)
-        if self._asked == before and not self.poked:
+        labels_by_id = {f"{member.id:x}": member.label for member in members}
+        previous, self._last_query_key = (
+            self._last_query_key,
+            (span, view.now // (2 * STEP_SECONDS_BY_SPAN[span]), labels_by_id),
+        )
+        if self._last_query_key == previous and not self.poll_was_requested:
             return
         try:
-            reading = reading.good(self._read_history(span, view.now, by_id), view.now)
+            reading = reading.with_value(self._read_history(span, view.now, labels_by_id), view.now)
         except EtcdTuiError as error:
-            reading = reading.failed(problem_of(error), view.now)
-        self._publish(replace(self._recorded, spans={**self._recorded.spans, span: reading}))
+            reading = reading.with_problem(make_problem(error), view.now)
+        self._publish(replace(self._data, history_by_span={**self._data.history_by_span, span: reading}))
 
-    def _read_history(self, span: float, end: float, by_id: Mapping[str, str]) -> History:
+    def _read_history(self, span: float, end: float, labels_by_id: Mapping[str, str]) -> MetricHistory:
         from etcdtui.openshift import prometheus
 
-        series: dict[tuple[Figure, str], Series] = {}
-        for figure in prometheus.FIGURES:
-            found = prometheus.parse_figure(self._run(prometheus.ask_figure(figure, span, end)), span, by_id)
-            series |= {(figure, name): one for name, one in found.items()}
+        series: dict[tuple[GraphMetric, str], Series] = {}
+        for metric in prometheus.AVAILABLE_METRICS:
+            by_member = prometheus.parse_metric(
+                self._run_query(prometheus.build_metric_command(metric, span, end)), span, labels_by_id
+            )
+            series |= {(metric, name): member_series for name, member_series in by_member.items()}
         if not series:
             raise UnexpectedOutput("Prometheus has no etcd metrics.")
-        elections = prometheus.parse_elections(self._run(prometheus.ask_elections(span, end)))
-        return History(series).add_events(elections)
+        elections = prometheus.parse_elections(self._run_query(prometheus.build_elections_command(span, end)))
+        return MetricHistory(series).add_events(elections)
 
-    def _run(self, argv: Sequence[str]) -> bytes:
-        from etcdtui.openshift.prometheus import LIMIT, TIMEOUT
+    def _run_query(self, argv: Sequence[str]) -> bytes:
+        from etcdtui.openshift.prometheus import MAX_RESPONSE_BYTES, QUERY_TIMEOUT
 
         runner = self._runners[0]
-        done = runner.run(argv, timeout=TIMEOUT, limit=LIMIT)
-        if not done.ok:
-            raise Unreachable(f"Prometheus in {runner.host} is not responding: {done.reason}.")
-        return done.stdout
+        completed = runner.run(argv, timeout=QUERY_TIMEOUT, limit=MAX_RESPONSE_BYTES)
+        if not completed.ok:
+            raise Unreachable(f"Prometheus in {runner.host} is not responding: {completed.reason}.")
+        return completed.stdout
 
-    def _publish(self, recorded: Recorded) -> None:
-        if recorded != self._recorded:
-            self._recorded = recorded
-            self.state.set_recorded(recorded)
+    def _publish(self, data: PrometheusData) -> None:
+        if data != self._data:
+            self._data = data
+            self.state.set_prometheus_data(data)

@@ -13,8 +13,8 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 
-PATIENCE = 15.0  # seconds
-PAUSE = 30.0  # seconds after a failure
+QUERY_TIMEOUT = 15.0  # seconds
+RETRY_INTERVAL = 30.0  # seconds after a failure
 
 
 class StoredVersionWatcher(Watcher):
@@ -24,30 +24,38 @@ class StoredVersionWatcher(Watcher):
 
     period = 2.0
 
-    def __init__(self, state: ClusterState, selector: QueryHostSelector, on_told: Callable[[], None]) -> None:
+    def __init__(
+        self, state: ClusterState, selector: QueryHostSelector, on_version_read: Callable[[], None]
+    ) -> None:
         super().__init__("cluster version", state)
         self._selector = selector
-        self._on_told = on_told
-        self._due = 0.0
+        self._on_version_read = on_version_read
+        self._next_attempt_at = 0.0
 
-    def round(self) -> None:
+    def poll(self) -> None:
         view = self.state.view()
         api = view.api.value
         if api is not None and api.cluster_id:
             self.closed.set()
             return
-        awaited = view.api_configured and api is None and view.api.problem is None
-        endpoint = view.best_endpoint()
-        if awaited or endpoint is None or (time.monotonic() < self._due and not self.poked):
+        is_api_pending = view.api_configured and api is None and view.api.problem is None
+        endpoint = view.choose_best_endpoint()
+        if (
+            is_api_pending
+            or endpoint is None
+            or (time.monotonic() < self._next_attempt_at and not self.poll_was_requested)
+        ):
             return
-        self._due = time.monotonic() + PAUSE
-        query_host = self._selector.chosen()
-        argv = cluster_version.argv(query_host.access.client(query_host.sudo).lasting, endpoint.url)
-        done = query_host.runner.run(argv, timeout=PATIENCE)
-        if done.ok:
-            self.state.stored_openshift(cluster_version.parse_printed(done.out()))
+        self._next_attempt_at = time.monotonic() + RETRY_INTERVAL
+        query_host = self._selector.get_selected_host()
+        argv = cluster_version.make_read_command(
+            query_host.access.make_client_access(query_host.sudo).with_container_lookup, endpoint.url
+        )
+        completed = query_host.runner.run(argv, timeout=QUERY_TIMEOUT)
+        if completed.ok:
+            self.state.set_stored_openshift(cluster_version.parse_etcdctl_output(completed.stdout_text()))
             self.closed.set()
-            self._on_told()
+            self._on_version_read()
 
-    def failed(self, error: EtcdTuiError) -> None:
+    def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing. The query is retried later, and the saved version applies until then."""

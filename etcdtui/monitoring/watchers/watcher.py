@@ -22,62 +22,62 @@ class Watcher(ABC):
         self.name = name
         self.state = state
         self.closed = threading.Event()
-        self.poked = False  # whether the current poll was requested or scheduled
-        self._poked = threading.Event()
+        self.poll_was_requested = False  # whether the current poll was requested or scheduled
+        self._poll_requested = threading.Event()
         # Ensures that a request comes either before or after the start of a poll, never during it.
-        self._starting = threading.Lock()
-        self._thread = threading.Thread(target=self._loop, name=name, daemon=True)
+        self._poll_start_lock = threading.Lock()
+        self._thread = threading.Thread(target=self._poll_loop, name=name, daemon=True)
 
     def start(self) -> None:
-        self.state.source_here(self)
+        self.state.register_source(self)
         self._thread.start()
 
-    def poke(self) -> float:
+    def request_poll(self) -> float:
         """Request an immediate poll. It starts after the monotonic time that is returned."""
-        with self._starting:
-            self._poked.set()
+        with self._poll_start_lock:
+            self._poll_requested.set()
             return time.monotonic()
 
     def close(self) -> None:
         """Stop polling. Calls in progress are interrupted by ``release``."""
         self.closed.set()
-        self._poked.set()
+        self._poll_requested.set()
         self.release()
 
     @abstractmethod
-    def round(self) -> None:
+    def poll(self) -> None:
         """Query the source once. An EtcdTuiError is passed to ``record_error``."""
 
     @abstractmethod
-    def failed(self, error: EtcdTuiError) -> None:
+    def record_error(self, error: EtcdTuiError) -> None:
         """Record the error instead of a value."""
 
     def release(self) -> None:  # noqa: B027 - most watchers hold nothing
         """Close whatever a blocked poll is waiting for. This is called from another thread."""
 
-    def _loop(self) -> None:
-        due = time.monotonic()
+    def _poll_loop(self) -> None:
+        next_poll_at = time.monotonic()
         while not self.closed.is_set():
-            with self._starting:
-                self.poked = self._poked.is_set()
-                self._poked.clear()
-                began = time.monotonic()
-            error = self._attempt()
+            with self._poll_start_lock:
+                self.poll_was_requested = self._poll_requested.is_set()
+                self._poll_requested.clear()
+                started_at = time.monotonic()
+            error = self._try_poll()
             if error is not None and not self.closed.is_set():
                 log.info("%s: %s", self.name, error)
-                self._record(error)
-            self.state.round_done(self, began)
-            due = max(due + self.period, time.monotonic() + 0.05)
-            self._poked.wait(max(0.0, due - time.monotonic()))
-            if self._poked.is_set():
-                due = time.monotonic()
-        self.state.source_gone(self)
+                self._record_error_safely(error)
+            self.state.record_poll_finished(self, started_at)
+            next_poll_at = max(next_poll_at + self.period, time.monotonic() + 0.05)
+            self._poll_requested.wait(max(0.0, next_poll_at - time.monotonic()))
+            if self._poll_requested.is_set():
+                next_poll_at = time.monotonic()
+        self.state.unregister_source(self)
         self.release()
 
-    def _attempt(self) -> EtcdTuiError | None:
+    def _try_poll(self) -> EtcdTuiError | None:
         """Poll once, and return the error, if any. Not even a bug in etcdtui stops a watcher."""
         try:
-            self.round()
+            self.poll()
         except EtcdTuiError as error:
             return error
         except Exception as error:
@@ -85,8 +85,8 @@ class Watcher(ABC):
             return EtcdTuiError(f"{self.name}: bug in etcdtui: {error!r}.")
         return None
 
-    def _record(self, error: EtcdTuiError) -> None:
+    def _record_error_safely(self, error: EtcdTuiError) -> None:
         try:
-            self.failed(error)
+            self.record_error(error)
         except Exception:
             log.exception("watcher %s cannot record %s", self.name, error)

@@ -8,40 +8,54 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 
-from etcdtui.model.cluster.measurements.profile import AccountRequests, Audit, Resource
-from etcdtui.openshift.json_values import moment
+from etcdtui.model.cluster.measurements.profile import AccountRequests, AuditSample, ResourceScope
+from etcdtui.openshift.json_values import parse_timestamp
 from etcdtui.openshift.paths import Layout
-from etcdtui.shell import script
-from etcdtui.text import clean
+from etcdtui.shell import load_script
+from etcdtui.text import sanitize
 
-PATH = "/var/log/kube-apiserver/audit.log"
-TAIL = 16 << 20  # of each log: about 15,000 events
-SPAN = 300.0  # before the newest event
-MISSING = 3
-_KEPT = 200
+AUDIT_LOG_PATH = "/var/log/kube-apiserver/audit.log"
+TAIL_BYTES = 16 << 20  # of each log: about 15,000 events
+WINDOW_SECONDS = 300.0  # before the newest event
+MISSING_LOG_EXIT_CODE = 3
+_MAX_ROWS = 200
 
 
 def build_audit_script(layout: Layout) -> tuple[str, ...]:
-    return (*layout.sudo, "sh", "-c", script("look/audit"), "etcdtui-audit", layout.at(PATH), str(TAIL))
+    return (
+        *layout.sudo,
+        "sh",
+        "-c",
+        load_script("probe/audit"),
+        "etcdtui-audit",
+        layout.resolve(AUDIT_LOG_PATH),
+        str(TAIL_BYTES),
+    )
 
 
-def parse_audit(outputs: Iterable[bytes], now: float, unread: tuple[str, ...] = ()) -> Audit:
+def parse_audit(outputs: Iterable[bytes], now: float, unread: tuple[str, ...] = ()) -> AuditSample:
     """Sum up list and write requests by account, verb and resource, the most time-consuming first."""
     events = []
     for line in (line for output in outputs for line in output.decode("utf-8", "replace").split("\n")):
-        words = line.split(" ", 5)
-        if len(words) == 6 and (began := moment(words[0])) and (ended := moment(words[1])):
-            events.append((ended, max(0.0, ended - began), (words[5], *words[2:5])))
-    newest = max((ended for ended, _, _ in events), default=0.0)
-    events = [event for event in events if event[0] >= newest - SPAN]
-    counts = Counter(kind for _, _, kind in events)
+        fields = line.split(" ", 5)
+        if (
+            len(fields) == 6
+            and (started := parse_timestamp(fields[0]))
+            and (finished := parse_timestamp(fields[1]))
+        ):
+            events.append((finished, max(0.0, finished - started), (fields[5], *fields[2:5])))
+    newest = max((finished for finished, _, _ in events), default=0.0)
+    events = [event for event in events if event[0] >= newest - WINDOW_SECONDS]
+    counts = Counter(group for _, _, group in events)
     seconds: dict[tuple[str, ...], float] = defaultdict(float)
-    for _, took, kind in events:
-        seconds[kind] += took
+    for _, duration, group in events:
+        seconds[group] += duration
     requests = []
-    for kind in sorted(counts, key=lambda one: (-seconds[one], -counts[one]))[:_KEPT]:
-        account, verb, resource, namespace = ("" if word == "-" else clean(word, 200) for word in kind)
+    for group in sorted(counts, key=lambda key: (-seconds[key], -counts[key]))[:_MAX_ROWS]:
+        account, verb, resource, namespace = ("" if value == "-" else sanitize(value, 200) for value in group)
         requests.append(
-            AccountRequests(account, verb, Resource(resource, namespace), counts[kind], seconds[kind])
+            AccountRequests(account, verb, ResourceScope(resource, namespace), counts[group], seconds[group])
         )
-    return Audit(now, newest - min((ended for ended, _, _ in events), default=0.0), tuple(requests), unread)
+    return AuditSample(
+        now, newest - min((finished for finished, _, _ in events), default=0.0), tuple(requests), unread
+    )

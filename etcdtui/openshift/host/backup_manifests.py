@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdtui.model.backups.listing import LARGEST
+from etcdtui.model.backups.listing import MAX_MANIFEST_BYTES
 from etcdtui.openshift.paths import Layout
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 
-AT_ONCE = 20
+MANIFESTS_PER_COMMAND = 20
 
-_READ = script("backup/manifests")
+_READ_SCRIPT = load_script("backup/manifests")
 
 
-def manifests_script(layout: Layout, paths: Sequence[str]) -> tuple[str, ...]:
+def build_manifests_script(layout: Layout, paths: Sequence[str]) -> tuple[str, ...]:
     """Return the command that prints these files. Pass at most ``MANIFESTS_PER_COMMAND`` paths."""
-    return (*layout.sudo, "sh", "-c", _READ, "etcdtui-manifests", str(LARGEST + 1), *paths)
+    return (*layout.sudo, "sh", "-c", _READ_SCRIPT, "etcdtui-manifests", str(MAX_MANIFEST_BYTES + 1), *paths)
 
 
 def parse_manifests(output: bytes) -> list[bytes | None]:

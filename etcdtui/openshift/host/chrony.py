@@ -9,24 +9,24 @@ from typing import Final
 
 from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.openshift.paths import Layout
-from etcdtui.text import age, clean
+from etcdtui.text import format_duration, sanitize
 
 UNIT = "chronyd.service"
-_OFF = re.compile(r"([\d.]{1,30}) seconds (fast|slow)")
-_SOURCE = re.compile(r"([0-9A-F]{8}) \((.*)\)")
-_NONE, _LOCAL = "00000000", "7F7F0101"  # reference IDs: no source yet; the host's own clock
-_HEARD = "%a %b %d %H:%M:%S %Y"
+_OFFSET_PATTERN = re.compile(r"([\d.]{1,30}) seconds (fast|slow)")
+_SOURCE_PATTERN = re.compile(r"([0-9A-F]{8}) \((.*)\)")
+_NO_SOURCE_ID, _LOCAL_CLOCK_ID = "00000000", "7F7F0101"  # reference IDs: no source yet; the host's own clock
+_REF_TIME_FORMAT = "%a %b %d %H:%M:%S %Y"
 
 
-def tracking(layout: Layout) -> tuple[str, ...]:
+def build_tracking_command(layout: Layout) -> tuple[str, ...]:
     return (*layout.sudo, "chronyc", "-n", "tracking")
 
 
-def step_clock(layout: Layout) -> tuple[str, ...]:
+def build_makestep_command(layout: Layout) -> tuple[str, ...]:
     return (*layout.sudo, "chronyc", "makestep")
 
 
-def restart(layout: Layout) -> tuple[str, ...]:
+def build_restart_command(layout: Layout) -> tuple[str, ...]:
     """Return the command that restarts chronyd. As configured by OpenShift, it corrects a large offset on
     start.
     """
@@ -38,29 +38,44 @@ def parse_tracking(text: str, now: float | None = None) -> TimeSource:
     fields = dict(
         (key.strip(), value.strip()) for key, _, value in (line.partition(":") for line in text.splitlines())
     )
-    source, off = _SOURCE.match(fields.get("Reference ID", "")), _OFF.match(fields.get("System time", ""))
+    source, offset_match = (
+        _SOURCE_PATTERN.match(fields.get("Reference ID", "")),
+        _OFFSET_PATTERN.match(fields.get("System time", "")),
+    )
     synchronised = fields.get("Leap status", "") != "Not synchronised"
-    reference = source[1] if source and synchronised else _NONE
-    name = clean(source[2] or reference, 100) if source and reference not in (_NONE, _LOCAL) else ""
+    reference = source[1] if source and synchronised else _NO_SOURCE_ID
+    name = (
+        sanitize(source[2] or reference, 100)
+        if source and reference not in (_NO_SOURCE_ID, _LOCAL_CLOCK_ID)
+        else ""
+    )
     try:
-        offset = float(off[1]) * (1 if off[2] == "fast" else -1) if off else None
+        offset = float(offset_match[1]) * (1 if offset_match[2] == "fast" else -1) if offset_match else None
     except ValueError:
         offset = None
     try:
-        heard = calendar.timegm(time.strptime(fields.get("Ref time (UTC)", ""), _HEARD))
+        last_update = calendar.timegm(time.strptime(fields.get("Ref time (UTC)", ""), _REF_TIME_FORMAT))
     except ValueError:
-        heard = None
-    silent = max(0.0, now - heard) if name and now is not None and heard is not None else None
+        last_update = None
+    silent_seconds = (
+        max(0.0, now - last_update) if name and now is not None and last_update is not None else None
+    )
     disabled = fields.get("Unit", "").startswith(("disabled", "masked"))
-    instead: Final = "PTP" if "phc2sys" in fields else "local" if reference == _LOCAL else ""
-    return TimeSource(name, offset, silent, instead, disabled)
+    alternative_source: Final = (
+        "PTP" if "phc2sys" in fields else "local" if reference == _LOCAL_CLOCK_ID else ""
+    )
+    return TimeSource(name, offset, silent_seconds, alternative_source, disabled)
 
 
-def in_words(source: TimeSource) -> str:
+def describe_time_source(source: TimeSource) -> str:
     """Return a clause that says what sets the clock."""
     if not source.server:
-        return "chrony follows its own clock" if source.instead == "local" else "chrony has no time server"
-    if source.lost:
-        return f"chrony has not heard from {source.server} for {age(source.silent)}"
-    off = "" if source.offset is None else f", {abs(source.offset):.1f} s off"
-    return f"chrony follows {source.server}{off}"
+        return (
+            "chrony follows its own clock"
+            if source.alternative_source == "local"
+            else "chrony has no time server"
+        )
+    if source.is_unsynchronized:
+        return f"chrony has not heard from {source.server} for {format_duration(source.seconds_since_sync)}"
+    offset = "" if source.offset is None else f", {abs(source.offset):.1f} s off"
+    return f"chrony follows {source.server}{offset}"

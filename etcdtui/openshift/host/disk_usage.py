@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdtui.openshift.paths import Layout
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 
-_USAGE = script("repair/disk_usage")
-_FOLDERS = 40
+_USAGE_SCRIPT = load_script("repair/disk_usage")
+_MAX_DIRECTORIES = 40
 
 
 @dataclass(frozen=True, slots=True)
-class Usage:
+class PathSize:
     """A path with its size in bytes."""
 
     path: str
@@ -27,37 +27,44 @@ class DiskUsage:
     the largest ones, without overlaps.
     """
 
-    old: tuple[Usage, ...] = ()
-    folders: tuple[Usage, ...] = ()
+    old_member_data: tuple[PathSize, ...] = ()
+    directories: tuple[PathSize, ...] = ()
 
 
-def usage_script(layout: Layout) -> tuple[str, ...]:
+def build_usage_script(layout: Layout) -> tuple[str, ...]:
     """Return the command whose output ``parse_usage`` reads. It takes at most half a minute."""
-    arguments = (layout.at(layout.data), layout.at("/var"))
-    return (*layout.sudo, "sh", "-c", _USAGE, "etcdtui-disk-usage", *arguments)
+    arguments = (layout.resolve(layout.data), layout.resolve("/var"))
+    return (*layout.sudo, "sh", "-c", _USAGE_SCRIPT, "etcdtui-disk-usage", *arguments)
 
 
 def parse_usage(lines: tuple[str, ...]) -> DiskUsage:
-    told: dict[str, list[Usage]] = {"old": [], "folder": []}
+    sizes_by_keyword: dict[str, list[PathSize]] = {"old": [], "folder": []}
     for line in lines:
-        word, _, rest = line.partition(" ")
-        number, _, path = rest.partition("\t")
-        if word in told and number.isdecimal() and path.startswith("/"):
-            told[word].append(Usage(path, int(number) * 1024))
-    return DiskUsage(tuple(told["old"]), _apart(told["folder"][:_FOLDERS]))
-
-
-def _apart(folders: list[Usage]) -> tuple[Usage, ...]:
-    """Return, for each directory, the deepest subdirectory that still accounts for most of its size."""
-    deepest = [
-        one
-        for one in folders
-        if not any(other.path.startswith(f"{one.path}/") and other.size * 2 > one.size for other in folders)
-    ]
-    return tuple(
-        one for one in deepest if not any(one.path.startswith(f"{other.path}/") for other in deepest)
+        keyword, _, rest = line.partition(" ")
+        kibibytes, _, path = rest.partition("\t")
+        if keyword in sizes_by_keyword and kibibytes.isdecimal() and path.startswith("/"):
+            sizes_by_keyword[keyword].append(PathSize(path, int(kibibytes) * 1024))
+    return DiskUsage(
+        tuple(sizes_by_keyword["old"]), _drop_overlaps(sizes_by_keyword["folder"][:_MAX_DIRECTORIES])
     )
 
 
-def remove(layout: Layout, paths: tuple[str, ...]) -> tuple[str, ...]:
+def _drop_overlaps(directories: list[PathSize]) -> tuple[PathSize, ...]:
+    """Return, for each directory, the deepest subdirectory that still accounts for most of its size."""
+    deepest = [
+        directory
+        for directory in directories
+        if not any(
+            other.path.startswith(f"{directory.path}/") and other.size * 2 > directory.size
+            for other in directories
+        )
+    ]
+    return tuple(
+        directory
+        for directory in deepest
+        if not any(directory.path.startswith(f"{other.path}/") for other in deepest)
+    )
+
+
+def build_remove_command(layout: Layout, paths: tuple[str, ...]) -> tuple[str, ...]:
     return (*layout.sudo, "rm", "-rf", "--", *paths)

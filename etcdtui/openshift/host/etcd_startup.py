@@ -10,31 +10,33 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from etcdtui.model.cluster.probe import Startup
+from etcdtui.model.cluster.probe import StartupPhase
 
 # This line is left unterminated during the wait, and may follow another one without a line break.
-_PORTS = "Waiting for ports"
-_DATABASE = "db file is flocked by another process, or taking too long"
-_DISCOVERY = ("#### ", "dataDir is present on ", "failed to create etcd client")
+_WAITING_FOR_PORTS = "Waiting for ports"
+_WAITING_FOR_DATABASE = "db file is flocked by another process, or taking too long"
+_DISCOVERY_PREFIXES = ("#### ", "dataDir is present on ", "failed to create etcd client")
 # Lines of etcdctl, and of etcd's peer port, which is open while it waits for its database.
-_NO_PROGRESS = re.compile(r'"logger":"(etcd-)?client"|retry_interceptor|clientv3|"rejected connection')
-_ITSELF = re.compile(r'member \\?"(https?://[^"\\ ]+)\\?" ')
+_NO_PROGRESS_PATTERN = re.compile(
+    r'"logger":"(etcd-)?client"|retry_interceptor|clientv3|"rejected connection'
+)
+_OWN_URL_PATTERN = re.compile(r'member \\?"(https?://[^"\\ ]+)\\?" ')
 
 
-def startup(lines: Sequence[str]) -> Startup:
+def parse_startup_phase(lines: Sequence[str]) -> StartupPhase:
     """Return the current start-up phase, from the log of a running container."""
     for line in reversed(lines):
-        if _PORTS in line:
-            return Startup.PORTS
-        if _DATABASE in line:
-            return Startup.DATABASE
-        if line.startswith(_DISCOVERY):
-            return Startup.MEMBERS
-        if line.startswith("+ exec ") or (line.startswith("{") and not _NO_PROGRESS.search(line)):
-            return Startup.OVER
-    return Startup.OVER
+        if _WAITING_FOR_PORTS in line:
+            return StartupPhase.WAITING_FOR_PORTS
+        if _WAITING_FOR_DATABASE in line:
+            return StartupPhase.OPENING_DATABASE
+        if line.startswith(_DISCOVERY_PREFIXES):
+            return StartupPhase.FETCHING_MEMBERS
+        if line.startswith("+ exec ") or (line.startswith("{") and not _NO_PROGRESS_PATTERN.search(line)):
+            return StartupPhase.FINISHED
+    return StartupPhase.FINISHED
 
 
-def own_url(lines: Sequence[str]) -> str:
+def parse_own_peer_url(lines: Sequence[str]) -> str:
     """Return the peer URL that the container looks for in the member list, or "" if it is not logged."""
-    return next((match[1] for line in reversed(lines) if (match := _ITSELF.search(line))), "")
+    return next((match[1] for line in reversed(lines) if (match := _OWN_URL_PATTERN.search(line))), "")

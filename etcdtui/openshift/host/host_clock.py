@@ -11,55 +11,57 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.platform import CLOCK_LIMIT
+from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
 
-_ZONE = re.compile(r"([+-])(\d\d)([0-5]\d)\Z")
-VAGUE = 1.5  # if the two bounds are at most this far apart, their midpoint counts as exact
-_DATE = re.compile(r"(\d{9,12})(?:\.(\d{1,9}))?\Z")
+_ZONE_PATTERN = re.compile(r"([+-])(\d\d)([0-5]\d)\Z")
+MAX_EXACT_SPREAD_SECONDS = 1.5  # if the two bounds are at most this far apart, their midpoint counts as exact
+_EPOCH_PATTERN = re.compile(r"(\d{9,12})(?:\.(\d{1,9}))?\Z")
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class RequestTimes:
     """Start and end of a script by the local clock, in epoch seconds."""
 
-    began: float
-    ended: float
+    started: float
+    finished: float
 
 
-def first_time(lines: Iterable[str]) -> float | None:
+def parse_first_time(lines: Iterable[str]) -> float | None:
     """Return the first time in these lines, in epoch seconds.
 
     A time in whole seconds counts as the middle of that second.
     """
     for line in lines:
-        match = _DATE.match(line.strip())
+        match = _EPOCH_PATTERN.match(line.strip())
         if match:
             return int(match[1]) + (float(f"0.{match[2]}") if match[2] else 0.5)
     return None
 
 
-def utc_offset(zone: str) -> int | None:
+def parse_utc_offset(zone: str) -> int | None:
     """Parse the output of ``date +%z`` into local time minus UTC in seconds. Return None if it is invalid."""
-    match = _ZONE.match(zone)
+    match = _ZONE_PATTERN.match(zone)
     if match is None:
         return None
     seconds = int(match[2]) * 3600 + int(match[3]) * 60
     return -seconds if match[1] == "-" else seconds
 
 
-def measure(first: Iterable[str], last: Iterable[str], asked: Asked | None) -> tuple[float | None, float]:
+def measure_clock_offset(
+    start_lines: Iterable[str], end_lines: Iterable[str], request_times: RequestTimes | None
+) -> tuple[float | None, float]:
     """Return the host clock minus the local clock, and the margin of error, in seconds.
 
     For a slow response the offset is None unless both bounds show that the clock is wrong. ``start_lines``
     and ``end_lines`` are the output lines with the times at the start and the end of the script.
     """
-    began, ended = first_time(first), first_time(last)
-    if began is None or asked is None:
+    host_start, host_end = parse_first_time(start_lines), parse_first_time(end_lines)
+    if host_start is None or request_times is None:
         return None, 0.0
-    most = began - asked.began
-    least = (began if ended is None else ended) - asked.ended
-    middle, error = (least + most) / 2, (most - least) / 2
-    if abs(most - least) <= VAGUE:
+    upper_bound = host_start - request_times.started
+    lower_bound = (host_start if host_end is None else host_end) - request_times.finished
+    middle, error = (lower_bound + upper_bound) / 2, (upper_bound - lower_bound) / 2
+    if abs(upper_bound - lower_bound) <= MAX_EXACT_SPREAD_SECONDS:
         return middle, 0.0
     # The bounds are in the wrong order if the local clock was set back in the meantime.
-    return (middle, error) if 0 < error < abs(middle) - CLOCK_LIMIT else (None, 0.0)
+    return (middle, error) if 0 < error < abs(middle) - MAX_CLOCK_SKEW_SECONDS else (None, 0.0)

@@ -10,24 +10,29 @@ from types import MappingProxyType
 
 from etcdtui.errors import CommandFailed, EtcdTuiError, SudoRefused, UnexpectedOutput
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.etcd.stderr_causes import explain, last_words
-from etcdtui.model.backups.host_files import FoundFile
+from etcdtui.etcd.stderr_causes import find_cause, find_last_error_line
+from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, HostFacts, TimeSource
 from etcdtui.model.cluster.restore_pod import recognize_restore_pod
-from etcdtui.model.problems import Fault
+from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.host import host_clock
 from etcdtui.openshift.host.chrony import parse_tracking
 from etcdtui.openshift.host.lock_state import parse_lock
-from etcdtui.openshift.host.printed_values import by_word, disk_space, first_line, openssl_date
-from etcdtui.text import clean
+from etcdtui.openshift.host.printed_values import (
+    get_first_line,
+    group_by_keyword,
+    parse_disk_space,
+    parse_openssl_date,
+)
+from etcdtui.text import sanitize
 
-_EXPORT = re.compile(r"\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_]*)=(.*?)\s*\Z")
-_NODE = re.compile(r"NODE_(.+)_(ETCD_NAME|ETCD_URL_HOST|IP)\Z")
-_ENDPOINT = re.compile(r"https?://(\[[0-9A-Fa-f:.%]+\]|[A-Za-z0-9._-]+):(\d{1,5})/?\Z")
-_PORT = re.compile(r"https?://\S*?:(\d{1,5})(?=[/,\s\"']|\Z)")
-_FILE = re.compile(r"(\d{1,20}) (-?\d{1,20}(?:\.\d+)?) ([0-7]{1,6}) (/.*)\Z", re.DOTALL)
-_CERTIFICATE = re.compile(r"notAfter=([^/]*) (/.*)\Z", re.DOTALL)
-_LINES = 20_000
+_EXPORT_PATTERN = re.compile(r"\s*(?:export\s+)?([A-Za-z_][A-Za-z0-9_]*)=(.*?)\s*\Z")
+_NODE_VARIABLE_PATTERN = re.compile(r"NODE_(.+)_(ETCD_NAME|ETCD_URL_HOST|IP)\Z")
+_ENDPOINT_PATTERN = re.compile(r"https?://(\[[0-9A-Fa-f:.%]+\]|[A-Za-z0-9._-]+):(\d{1,5})/?\Z")
+_PORT_PATTERN = re.compile(r"https?://\S*?:(\d{1,5})(?=[/,\s\"']|\Z)")
+_FILE_PATTERN = re.compile(r"(\d{1,20}) (-?\d{1,20}(?:\.\d+)?) ([0-7]{1,6}) (/.*)\Z", re.DOTALL)
+_CERTIFICATE_PATTERN = re.compile(r"notAfter=([^/]*) (/.*)\Z", re.DOTALL)
+_MAX_LINES = 20_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,148 +57,157 @@ class HostAccess:
     addresses: tuple[str, ...] = field(default=(), compare=False)
 
     @property
-    def can_pipe(self) -> bool:
+    def can_open_pipe(self) -> bool:
         """Whether a persistent TLS connection can be opened from this host."""
         return bool((self.openssl or self.python) and self.ca and self.certificate and self.key)
 
     @property
-    def can_etcdctl(self) -> bool:
+    def can_run_etcdctl(self) -> bool:
         return bool(self.container or (self.etcdctl and self.ca and self.certificate and self.key))
 
-    def client(self, sudo: Sequence[str], endpoints: Sequence[str] | None = None) -> ClientAccess:
+    def make_client_access(self, sudo: Sequence[str], endpoints: Sequence[str] | None = None) -> ClientAccess:
         """Return the access for etcdctl commands: the program if it is installed, otherwise the container."""
-        where = tuple(self.endpoints if endpoints is None else endpoints)
+        target_endpoints = tuple(self.endpoints if endpoints is None else endpoints)
         if self.etcdctl and self.certificate:
             return ClientAccess(
-                self.ca, self.certificate, self.key, where, etcdctl=self.etcdctl, sudo=tuple(sudo)
+                self.ca, self.certificate, self.key, target_endpoints, etcdctl=self.etcdctl, sudo=tuple(sudo)
             )
-        return ClientAccess(endpoints=where, container=self.container, sudo=tuple(sudo))
+        return ClientAccess(endpoints=target_endpoints, container=self.container, sudo=tuple(sudo))
 
 
-def script_failed(host: str, status: int, output: str) -> EtcdTuiError:
+def make_script_error(host: str, status: int, output: str) -> EtcdTuiError:
     """Return the error for a script that failed because sudo refused or there is no shell."""
-    problem = explain(output)
+    problem = find_cause(output)
     if problem is not None and problem.fault is Fault.LOGIN:
         return SudoRefused(f"On {host} {problem.message}.", problem.hint)
     return CommandFailed(
-        f"The state of {host} cannot be read: exit code {status}, {last_words(output) or 'no output'}.",
+        f"The state of {host} cannot be read: exit code {status}, "
+        f"{find_last_error_line(output) or 'no output'}.",
         status=status,
-        said=output[-2000:],
+        stderr=output[-2000:],
     )
 
 
 def parse_access(stdout: bytes | str, host: str = "") -> HostAccess:
     """Parse the output of ``build_access_script``. Raises UnexpectedOutput if there is none."""
-    sections = _sections(stdout, "etcdtui access", host)
+    sections = _split_sections(stdout, "etcdtui access", host)
     env = parse_env("\n".join(sections.get("env", ())))
-    hostname = first_line(sections, "hostname")
-    peers = _peers(env)
-    certificate = first_line(sections, "cert")
-    endpoints = _endpoints(env)
-    missing = [f"{clean(path)} cannot be read" for path in sections.get("noenv", ())]
+    hostname = get_first_line(sections, "hostname")
+    peers = _parse_peers(env)
+    certificate = get_first_line(sections, "cert")
+    endpoints = _parse_endpoints(env)
+    missing = [f"{sanitize(path)} cannot be read" for path in sections.get("noenv", ())]
     if not endpoints and not missing:
         missing.append("etcd.env names no endpoints")
-    for key, what in (("ca", "CA certificate"), ("cert", "client certificate"), ("key", "client key")):
+    for key, label in (("ca", "CA certificate"), ("cert", "client certificate"), ("key", "client key")):
         if f"no{key}" in sections:
-            path = clean(first_line(sections, f"no{key}"))
-            missing.append(f"the {what} {path} is missing" if path else f"etcd.env names no {what}")
+            path = sanitize(get_first_line(sections, f"no{key}"))
+            missing.append(f"the {label} {path} is missing" if path else f"etcd.env names no {label}")
     if "openssl" not in sections and "python" not in sections:
         missing.append("there is no openssl")
     return HostAccess(
         hostname=hostname,
-        node=_own_name(peers, certificate, hostname),
+        node=_find_own_member_name(peers, certificate, hostname),
         endpoints=endpoints,
         peers=peers,
-        ca=first_line(sections, "ca"),
+        ca=get_first_line(sections, "ca"),
         certificate=certificate,
-        key=first_line(sections, "key"),
-        openssl=first_line(sections, "openssl"),
-        python=first_line(sections, "python"),
-        etcdctl=first_line(sections, "etcdctl"),
-        container=first_line(sections, "container"),
-        http_port=_http_port(sections.get("http", ())),
+        key=get_first_line(sections, "key"),
+        openssl=get_first_line(sections, "openssl"),
+        python=get_first_line(sections, "python"),
+        etcdctl=get_first_line(sections, "etcdctl"),
+        container=get_first_line(sections, "container"),
+        http_port=_parse_http_port(sections.get("http", ())),
         missing=tuple(missing),
-        addresses=tuple(a for a in map(_routable, sections.get("address", ())) if a),
+        addresses=tuple(
+            address for address in map(_normalize_routable_address, sections.get("address", ())) if address
+        ),
     )
 
 
-def parse_look(stdout: bytes | str, asked: host_clock.Asked, host: str = "") -> HostFacts:
+def parse_full_probe(
+    stdout: bytes | str, request_times: host_clock.RequestTimes, host: str = ""
+) -> HostFacts:
     """Parse the output of ``build_full_probe_script``.
 
     Missing sections leave their fields empty. Raises UnexpectedOutput if there is no output.
     """
-    sections = _sections(stdout, "etcdtui look", host)
-    hostname = first_line(sections, "hostname")
-    backups = first_line(sections, "backups")
-    running = _jobs(sections.get("job", ()))
-    offset, error = host_clock.measure(sections.get("date", ()), sections.get("ended", ()), asked)
+    sections = _split_sections(stdout, "etcdtui look", host)
+    hostname = get_first_line(sections, "hostname")
+    backups = get_first_line(sections, "backups")
+    running = _parse_jobs(sections.get("job", ()))
+    offset, error = host_clock.measure_clock_offset(
+        sections.get("date", ()), sections.get("ended", ()), request_times
+    )
     return HostFacts(
         hostname=hostname,
         clock_offset=offset,
         clock_error=error,
-        utc_offset=host_clock.utc_offset(first_line(sections, "zone")),
-        time_source=time_source(sections),
-        data_disk=_disk(sections, "data"),
-        data_directory=first_line(sections, "data"),
-        data_mounted="mounted" in sections,
-        pacemaker="pacemaker" in sections,
-        leftovers=tuple(sections.get("leftover", ())),
-        backup_disk=_disk(sections, "backups"),
+        utc_offset=host_clock.parse_utc_offset(get_first_line(sections, "zone")),
+        time_source=parse_time_source(sections),
+        data_disk=_parse_disk(sections, "data"),
+        data_directory=get_first_line(sections, "data"),
+        data_is_mount_point="mounted" in sections,
+        has_pacemaker="pacemaker" in sections,
+        leftover_files=tuple(sections.get("leftover", ())),
+        backup_disk=_parse_disk(sections, "backups"),
         manifests=tuple(sorted(sections.get("manifest", ()))),
-        certificates=_certificates(sections.get("certificate", ())),
+        certificates=_parse_certificates(sections.get("certificate", ())),
         backup_directory=backups,
-        searched=tuple(folder for folder in sections.get("searched", ()) if folder),
-        backups=_files(sections.get("file", ()), host or hostname),
-        backups_cut=sum(int(n) for n in sections.get("cut", ()) if n.isdecimal() and len(n) < 10),
-        backup_script="script" in sections,
-        etcdctl=first_line(sections, "etcdctl"),
+        searched_directories=tuple(directory for directory in sections.get("searched", ()) if directory),
+        backups=_parse_files(sections.get("file", ()), host or hostname),
+        omitted_backup_files=sum(
+            int(count) for count in sections.get("cut", ()) if count.isdecimal() and len(count) < 10
+        ),
+        has_backup_script="script" in sections,
+        etcdctl=get_first_line(sections, "etcdctl"),
         openssl="openssl" in sections,
         running_jobs=tuple(name for name, _ in running),
-        lock=parse_lock(first_line(sections, "lock")),
-        writing_since=_writing_since(running),
-        changes=_changes(sections),
-        restore_pod=recognize_restore_pod(first_line(sections, "restore-pod")),
+        lock=parse_lock(get_first_line(sections, "lock")),
+        writing_since=_find_backup_start_time(running),
+        listing_digest=_parse_files_digest(sections),
+        restore_pod=recognize_restore_pod(get_first_line(sections, "restore-pod")),
     )
 
 
-def parse_glance(
-    stdout: bytes | str, asked: host_clock.Asked, before: HostFacts, host: str = ""
+def parse_quick_probe(
+    stdout: bytes | str, request_times: host_clock.RequestTimes, previous: HostFacts, host: str = ""
 ) -> HostFacts | None:
     """Return ``previous`` updated with the output of a quick probe, or None if files have changed since.
 
     Raises UnexpectedOutput if there is no output.
     """
-    sections = _sections(stdout, "etcdtui glance", host)
-    if not before.changes or _changes(sections) != before.changes:
+    sections = _split_sections(stdout, "etcdtui glance", host)
+    if not previous.listing_digest or _parse_files_digest(sections) != previous.listing_digest:
         return None
-    running = _jobs(sections.get("job", ()))
-    free = {disk.path: disk.free for disk in map(disk_space, sections.get("df", ())) if disk}
-    offset, error = host_clock.measure(sections.get("date", ()), (), asked)
+    running = _parse_jobs(sections.get("job", ()))
+    free = {disk.path: disk.free for disk in map(parse_disk_space, sections.get("df", ())) if disk}
+    offset, error = host_clock.measure_clock_offset(sections.get("date", ()), (), request_times)
 
-    def now(disk: DiskSpace | None) -> DiskSpace | None:
+    def with_current_free_space(disk: DiskSpace | None) -> DiskSpace | None:
         return replace(disk, free=free.get(disk.path, disk.free)) if disk else None
 
     return replace(
-        before,
+        previous,
         clock_offset=offset,
         clock_error=error,
-        time_source=time_source(sections),
-        utc_offset=host_clock.utc_offset(first_line(sections, "zone")),
-        data_disk=now(before.data_disk),
-        backup_disk=now(before.backup_disk),
+        time_source=parse_time_source(sections),
+        utc_offset=host_clock.parse_utc_offset(get_first_line(sections, "zone")),
+        data_disk=with_current_free_space(previous.data_disk),
+        backup_disk=with_current_free_space(previous.backup_disk),
         running_jobs=tuple(name for name, _ in running),
-        lock=parse_lock(first_line(sections, "lock")),
-        writing_since=_writing_since(running),
+        lock=parse_lock(get_first_line(sections, "lock")),
+        writing_since=_find_backup_start_time(running),
     )
 
 
-def _writing_since(running: Sequence[tuple[str, float | None]]) -> float | None:
-    return min((at for name, at in running if name.startswith("backup-") and at), default=None)
+def _find_backup_start_time(running: Sequence[tuple[str, float | None]]) -> float | None:
+    return min((started for name, started in running if name.startswith("backup-") and started), default=None)
 
 
-def _changes(found: Mapping[str, Sequence[str]]) -> str:
+def _parse_files_digest(sections: Mapping[str, Sequence[str]]) -> str:
     """Return the digest of the directories, or "" (which never matches) if the host could not compute it."""
-    digest = first_line(found, "changes")
+    digest = get_first_line(sections, "changes")
     return "" if digest.endswith(" 0") else digest
 
 
@@ -201,7 +215,7 @@ def parse_env(text: str) -> Mapping[str, str]:
     """Parse lines like ``export NAME="value"``; others are skipped, nothing is expanded."""
     values: dict[str, str] = {}
     for line in text.split("\n"):
-        match = _EXPORT.match(line)
+        match = _EXPORT_PATTERN.match(line)
         if match is None:
             continue
         name, value = match[1], match[2]
@@ -211,40 +225,44 @@ def parse_env(text: str) -> Mapping[str, str]:
     return MappingProxyType(values)
 
 
-def time_source(found: Mapping[str, Sequence[str]]) -> TimeSource | None:
+def parse_time_source(sections: Mapping[str, Sequence[str]]) -> TimeSource | None:
     """Parse chrony's output. Return None if chrony is not installed."""
-    lines = found.get("chrony")
-    return parse_tracking("\n".join(lines), host_clock.first_time(found.get("date", ()))) if lines else None
+    lines = sections.get("chrony")
+    return (
+        parse_tracking("\n".join(lines), host_clock.parse_first_time(sections.get("date", ())))
+        if lines
+        else None
+    )
 
 
-def _sections(stdout: bytes | str, title: str, host: str) -> dict[str, list[str]]:
+def _split_sections(stdout: bytes | str, title: str, host: str) -> dict[str, list[str]]:
     """Group the lines by their first word. Raises UnexpectedOutput if the expected title is missing."""
     text = stdout.decode("utf-8", "replace") if isinstance(stdout, bytes) else stdout
-    sections = by_word(text.split("\n")[:_LINES])
+    sections = group_by_keyword(text.split("\n")[:_MAX_LINES])
     if title.partition(" ")[2] not in sections.get("etcdtui", ()):
-        shown = clean(text.strip(), 120) or "no output"
-        raise UnexpectedOutput(f"{host or 'The host'} did not run etcdtui's script: {shown}.")
+        excerpt = sanitize(text.strip(), 120) or "no output"
+        raise UnexpectedOutput(f"{host or 'The host'} did not run etcdtui's script: {excerpt}.")
     return sections
 
 
-def _endpoints(env: Mapping[str, str]) -> tuple[str, ...]:
+def _parse_endpoints(env: Mapping[str, str]) -> tuple[str, ...]:
     """Return ETCDCTL_ENDPOINTS, which excludes the bootstrap member, or else all endpoints."""
     for name in ("ETCDCTL_ENDPOINTS", "ALL_ETCD_ENDPOINTS"):
         urls = [url.strip() for url in env.get(name, "").split(",")]
-        good = [url.rstrip("/") for url in urls if _ENDPOINT.match(url)]
-        if good:
-            return tuple(dict.fromkeys(good))
+        valid_urls = [url.rstrip("/") for url in urls if _ENDPOINT_PATTERN.match(url)]
+        if valid_urls:
+            return tuple(dict.fromkeys(valid_urls))
     return ()
 
 
-def _peers(env: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def _parse_peers(env: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Return member names and addresses from the variables NODE_…_ETCD_NAME, …_ETCD_URL_HOST and …_IP.
 
     The operator writes IPv6 addresses with brackets into the latter two.
     """
     nodes: dict[str, dict[str, str]] = {}
     for name, value in env.items():
-        match = _NODE.match(name)
+        match = _NODE_VARIABLE_PATTERN.match(name)
         if match and value and match[1] != "NODE_ENVVAR_NAME":
             nodes.setdefault(match[1], {})[match[2]] = value
     return tuple(
@@ -254,77 +272,88 @@ def _peers(env: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     )
 
 
-def _own_name(peers: Sequence[tuple[str, str]], certificate: str, hostname: str) -> str:
+def _find_own_member_name(peers: Sequence[tuple[str, str]], certificate: str, hostname: str) -> str:
     """Return this host's name in etcd, from the file name of its certificate or else from its host name."""
     names = [name for name, _ in peers]
     stem = certificate.rpartition("/")[2].removesuffix(".crt")
-    for kind in ("etcd-peer-", "etcd-serving-"):
-        own = stem.removeprefix(kind)
-        if own != stem and (own in names or not names):
-            return own
+    for prefix in ("etcd-peer-", "etcd-serving-"):
+        from_certificate = stem.removeprefix(prefix)
+        if from_certificate != stem and (from_certificate in names or not names):
+            return from_certificate
     if hostname in names:
         return hostname
     short = hostname.partition(".")[0]
-    alike = [name for name in names if not _is_ip(name) and name.partition(".")[0] == short]
-    if len(alike) == 1:
-        return alike[0]
+    same_short_name = [name for name in names if not _is_ip(name) and name.partition(".")[0] == short]
+    if len(same_short_name) == 1:
+        return same_short_name[0]
     return names[0] if len(names) == 1 else ""
 
 
-def _http_port(lines: Sequence[str]) -> int | None:
+def _parse_http_port(lines: Sequence[str]) -> int | None:
     for line in lines:
-        match = _PORT.search(line)
+        match = _PORT_PATTERN.search(line)
         if match and 0 < int(match[1]) < 65536:
             return int(match[1])
     return None
 
 
-def _disk(sections: Mapping[str, Sequence[str]], which: str) -> DiskSpace | None:
-    return disk_space(first_line(sections, f"df-{which}"), first_line(sections, f"di-{which}"))
+def _parse_disk(sections: Mapping[str, Sequence[str]], disk_name: str) -> DiskSpace | None:
+    return parse_disk_space(
+        get_first_line(sections, f"df-{disk_name}"), get_first_line(sections, f"di-{disk_name}")
+    )
 
 
-def _files(lines: Sequence[str], host: str) -> tuple[FoundFile, ...]:
+def _parse_files(lines: Sequence[str], host: str) -> tuple[ListedFile, ...]:
     files = []
     for line in lines:
-        match = _FILE.match(line)
+        match = _FILE_PATTERN.match(line)
         if match:
             directory, _, name = match[4].rpartition("/")
             files.append(
-                FoundFile(host, directory or "/", name, int(match[1]), float(match[2]), int(match[3], 8))
+                ListedFile(host, directory or "/", name, int(match[1]), float(match[2]), int(match[3], 8))
             )
     return tuple(files)
 
 
-def _jobs(lines: Sequence[str]) -> tuple[tuple[str, float | None], ...]:
+def _parse_jobs(lines: Sequence[str]) -> tuple[tuple[str, float | None], ...]:
     """Return the ID of each running job and its start time by the host's clock."""
-    words = [line.partition(" ") for line in lines]
+    rows = [line.partition(" ") for line in lines]
     return tuple(
         (name, float(start) if start.isdecimal() and len(start) < 13 else None)
-        for start, _, name in words
+        for start, _, name in rows
         if name
     )
 
 
-def _certificates(lines: Sequence[str]) -> tuple[Certificate, ...]:
+def _parse_certificates(lines: Sequence[str]) -> tuple[Certificate, ...]:
     """Return one certificate for each file.
 
     A bundle is represented by the signer that expires last, unless a member's certificate expires together
     with an earlier signer, which is then still in use.
     """
-    matches = filter(None, map(_CERTIFICATE.match, lines))
-    found = [Certificate(match[2], end) for match in matches if (end := openssl_date(match[1])) is not None]
-    members = [one for one in found if not one.bundle]
-    used = [
-        ca for ca in found for own in members if own.is_capped_by(ca) and own.not_after < ca.not_after + 60
+    matches = filter(None, map(_CERTIFICATE_PATTERN.match, lines))
+    certificates = [
+        Certificate(match[2], end) for match in matches if (end := parse_openssl_date(match[1])) is not None
     ]
-    latest = sorted(found, key=lambda one: one.not_after)
-    return tuple({one.path: one for one in (*found, *latest, *used)}.values())
+    member_certificates = [certificate for certificate in certificates if not certificate.is_ca_bundle]
+    signers_in_use = [
+        ca
+        for ca in certificates
+        for member_certificate in member_certificates
+        if member_certificate.is_capped_by(ca) and member_certificate.not_after < ca.not_after + 60
+    ]
+    by_expiry = sorted(certificates, key=lambda certificate: certificate.not_after)
+    return tuple(
+        {
+            certificate.path: certificate for certificate in (*certificates, *by_expiry, *signers_in_use)
+        }.values()
+    )
 
 
-def _routable(word: str) -> str:
+def _normalize_routable_address(text: str) -> str:
     """Return the normalised address if other machines can reach it, otherwise ""."""
     try:
-        address = ipaddress.ip_address(word.strip())
+        address = ipaddress.ip_address(text.strip())
     except ValueError:
         return ""
     return "" if address.is_loopback or address.is_link_local or address.is_unspecified else str(address)

@@ -11,20 +11,20 @@ import shlex
 
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 
-CERTIFICATES = 24  # read on one host
+MAX_CERTIFICATES = 24  # read on one host
 # exists where Pacemaker runs, as in a two-node cluster with fencing
-COROSYNC = "/etc/corosync/corosync.conf"
-BACKUPS = 600  # listed for each of the two kinds of backup file
+COROSYNC_CONFIG_PATH = "/etc/corosync/corosync.conf"
+MAX_BACKUP_FILES = 600  # listed for each of the two kinds of backup file
 
-_ACCESS = script("look/access")
+_ACCESS_SCRIPT = load_script("probe/access")
 
-_LOOK = script("look/host")
+_FULL_PROBE_SCRIPT = load_script("probe/host")
 
 # Does what a user would do: source the two files, then query. Arguments: the tools file, etcd.env, the
 # certificate directories (in the pod, on the host, and the pod's below the root), and the client tools.
-HEALTH = """
+HEALTH_SCRIPT = """
 tools=$1 env=$2 pod=$3 host=$4 rooted=$5 bin=$6
 if [ ! -r "$env" ]; then echo "$env cannot be read: is there an etcd static pod on this host?" >&2; exit 1; fi
 [ -r "$tools" ] && . "$tools" >/dev/null
@@ -46,7 +46,7 @@ exit 127
 """
 
 
-def access_script(layout: Layout) -> tuple[str, ...]:
+def build_access_script(layout: Layout) -> tuple[str, ...]:
     """Return the command that finds out how to query etcd from a host: etcd.env, certificates, tools, HTTP
     port.
     """
@@ -54,18 +54,18 @@ def access_script(layout: Layout) -> tuple[str, ...]:
         *layout.sudo,
         "sh",
         "-c",
-        _ACCESS,
+        _ACCESS_SCRIPT,
         "etcdtui-access",
         layout.etcd_env,
-        layout.at(layout.host_certificates),
+        layout.resolve(layout.host_certificates),
         layout.pod_certificates,
-        layout.at(layout.pod_certificates),
-        f"{layout.at(layout.manifests)}/etcd-pod.yaml",
-        layout.at(layout.client_tools),
+        layout.resolve(layout.pod_certificates),
+        f"{layout.resolve(layout.manifests)}/etcd-pod.yaml",
+        layout.resolve(layout.client_tools),
     )
 
 
-def look_script(layout: Layout, node: str = "") -> tuple[str, ...]:
+def build_full_probe_script(layout: Layout, node: str = "") -> tuple[str, ...]:
     """Return the command that reads the full state of a host.
 
     ``node`` names the node whose certificates are read. It defaults to the host name.
@@ -74,48 +74,48 @@ def look_script(layout: Layout, node: str = "") -> tuple[str, ...]:
         *layout.sudo,
         "sh",
         "-c",
-        _LOOK,
+        _FULL_PROBE_SCRIPT,
         "etcdtui-look",
-        layout.at(layout.data),
-        layout.at(layout.backups),
-        layout.at(layout.manifests),
-        layout.at(layout.host_certificates),
-        layout.at(layout.backup_script),
-        layout.at(layout.jobs),
-        layout.at(layout.client_tools),
+        layout.resolve(layout.data),
+        layout.resolve(layout.backups),
+        layout.resolve(layout.manifests),
+        layout.resolve(layout.host_certificates),
+        layout.resolve(layout.backup_script),
+        layout.resolve(layout.jobs),
+        layout.resolve(layout.client_tools),
         node,
-        str(CERTIFICATES),
-        str(BACKUPS),
-        *(layout.searched[1:] or ("",)),
-        layout.at(COROSYNC),
+        str(MAX_CERTIFICATES),
+        str(MAX_BACKUP_FILES),
+        *(layout.backup_search_paths[1:] or ("",)),
+        layout.resolve(COROSYNC_CONFIG_PATH),
     )
 
 
-def article_lines(layout: Layout) -> tuple[str, ...]:
+def format_documented_health_commands(layout: Layout) -> tuple[str, ...]:
     """Return the lines that a user would type instead of ``build_documented_health_command``."""
-    if etcd_pod.is_exec(layout.sudo):
-        return etcd_pod.entered(layout.sudo), "etcdctl endpoint health"
+    if etcd_pod.has_exec_prefix(layout.sudo):
+        return etcd_pod.format_rsh_command(layout.sudo), "etcdctl endpoint health"
     sourced = (layout.common_tools, layout.etcd_env)
     return (*(f"source {shlex.quote(path)}" for path in sourced), "etcdctl endpoint health")
 
 
-def article_health(layout: Layout) -> tuple[str, ...]:
+def build_documented_health_command(layout: Layout) -> tuple[str, ...]:
     """Return ``etcdctl endpoint health`` with the environment of etcd.env, as in the documentation.
 
     The etcd pod already has that environment.
     """
-    if etcd_pod.is_exec(layout.sudo):
+    if etcd_pod.has_exec_prefix(layout.sudo):
         return *layout.sudo, "etcdctl", "endpoint", "health"
     return (
         *layout.sudo,
         "bash",
         "-c",
-        HEALTH,
+        HEALTH_SCRIPT,
         "etcdtui-health",
         layout.common_tools,
         layout.etcd_env,
         layout.pod_certificates,
-        layout.at(layout.host_certificates),
-        layout.at(layout.pod_certificates),
-        layout.at(layout.client_tools),
+        layout.resolve(layout.host_certificates),
+        layout.resolve(layout.pod_certificates),
+        layout.resolve(layout.client_tools),
     )

@@ -11,41 +11,41 @@ import re
 
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.openshift.json_values import text_at
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
-RUN = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}\Z")
+RUN_ID_PATTERN = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}\Z")
 
-_STAMPED = re.compile(r"\s*(\d{1,12}) (\d{1,12}) ?(.*)\Z", re.DOTALL)
-_TEXT = 200
+_LOCK_LINE_PATTERN = re.compile(r"\s*(\d{1,12}) (\d{1,12}) ?(.*)\Z", re.DOTALL)
+_MAX_VALUE_CHARS = 200
 
 
-def rest(who: str, title: str, cluster: str, broke: str = "") -> str:
+def format_lock_json_tail(who: str, title: str, cluster: str, broke: str = "") -> str:
     """Return the part of the lock's JSON that follows the run's ID and the time, which the host writes
     itself.
     """
-    told = {"who": who, "procedure": title, "cluster": cluster, "broke": broke}
-    return json.dumps({key: clean(value, _TEXT) for key, value in told.items()})[1:]
+    fields = {"who": who, "procedure": title, "cluster": cluster, "broke": broke}
+    return json.dumps({key: sanitize(value, _MAX_VALUE_CHARS) for key, value in fields.items()})[1:]
 
 
-def parse_lock(stamped: str) -> Lock | None:
+def parse_lock(line: str) -> Lock | None:
     """Parse the output of the shell function ``stamp``. Return None if it is empty.
 
     An unreadable lock file still counts as a lock.
     """
-    match = _STAMPED.match(stamped)
+    match = _LOCK_LINE_PATTERN.match(line)
     if match is None:
         return None
-    now, changed = int(match[1]), int(match[2])
-    silent = float(max(0, now - changed))
+    now, modified = int(match[1]), int(match[2])
+    seconds_since_refresh = float(max(0, now - modified))
     try:
         owner = json.loads(match[3])
         run, since = owner["run"], owner["since"]
-        if not RUN.match(run):
+        if not RUN_ID_PATTERN.match(run):
             raise ValueError(run)
-        made = float(since)
+        created = float(since)
     except (ValueError, KeyError, TypeError):
-        return Lock("", "", "", "", silent, silent)
+        return Lock("", "", "", "", seconds_since_refresh, seconds_since_refresh)
     who, title, cluster, broke = (
-        clean(text_at(owner, k), _TEXT) for k in ("who", "procedure", "cluster", "broke")
+        sanitize(text_at(owner, key), _MAX_VALUE_CHARS) for key in ("who", "procedure", "cluster", "broke")
     )
-    return Lock(run, who, title, cluster, max(0.0, now - made), silent, broke)
+    return Lock(run, who, title, cluster, max(0.0, now - created), seconds_since_refresh, broke)

@@ -8,48 +8,60 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd.log_signatures import SERVES, WINDOW, recognise, spoken
-from etcdtui.etcd.stderr_causes import explain
+from etcdtui.etcd.log_signatures import (
+    LOG_WINDOW_SECONDS,
+    SERVING_SIGNATURE,
+    extract_message,
+    find_signatures,
+)
+from etcdtui.etcd.stderr_causes import find_cause
 from etcdtui.model.cluster.platform import DiskSpace
 from etcdtui.model.cluster.probe import (
-    ContainerSeen,
-    DataSeen,
-    HostSeen,
-    MachineSeen,
-    Page,
+    ConnectionAttempt,
+    ContainerInfo,
+    DataDirectoryInfo,
+    HealthResponse,
+    HostInspection,
+    MachineInfo,
     Port,
-    Shown,
-    Startup,
-    Try,
+    ServerCertificate,
+    StartupPhase,
 )
-from etcdtui.model.problems import Fault, Problem
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift.host import host_clock
-from etcdtui.openshift.host.etcd_startup import own_url, startup
-from etcdtui.openshift.host.host_output import time_source
-from etcdtui.openshift.host.printed_values import by_word, disk_space, first_line, openssl_date
+from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
+from etcdtui.openshift.host.host_output import parse_time_source
+from etcdtui.openshift.host.printed_values import (
+    get_first_line,
+    group_by_keyword,
+    parse_disk_space,
+    parse_openssl_date,
+)
 from etcdtui.openshift.host.probe_scripts import MANIFEST
-from etcdtui.openshift.json_values import dicts_at, moment, text_at, value_at
-from etcdtui.openshift.machines import in_control_plane, read_instance_state
+from etcdtui.openshift.json_values import dicts_at, parse_timestamp, text_at, value_at
+from etcdtui.openshift.machine_api import is_control_plane_machine, read_instance_state
 from etcdtui.openshift.paths import Layout
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
-_VERIFY = re.compile(r"Verify return code: (\d{1,4}) \((.*)\)")
-_VERIFY_ERROR = re.compile(r"verify error:num=(\d{1,4}):(.*)")
-_PAGE = re.compile(r"HTTP/1\.[01] ([1-5]\d\d)")
-_FIELD = re.compile(r'\s*"(\w+)": "?([^",]*)"?,?\s*\Z')
-_TIMED_OUT = frozenset({"124", "137", "143"})  # of timeout(1), and of processes it killed
-_LINES = 2000
-SHOWN = 50
+_VERIFY_RESULT_PATTERN = re.compile(r"Verify return code: (\d{1,4}) \((.*)\)")
+_VERIFY_ERROR_PATTERN = re.compile(r"verify error:num=(\d{1,4}):(.*)")
+_HTTP_STATUS_PATTERN = re.compile(r"HTTP/1\.[01] ([1-5]\d\d)")
+_JSON_FIELD_PATTERN = re.compile(r'\s*"(\w+)": "?([^",]*)"?,?\s*\Z')
+_TIMEOUT_EXIT_CODES = frozenset({"124", "137", "143"})  # of timeout(1), and of processes it killed
+_MAX_LINES = 2000
+MAX_DISPLAYED_LOG_LINES = 50
 
 
-def parse_try(stdout: bytes, host: str, targets: Mapping[Port, str], seconds: int) -> tuple[Try, ...]:
+def parse_connection_attempts(
+    stdout: bytes, host: str, targets: Mapping[Port, str], seconds: int
+) -> tuple[ConnectionAttempt, ...]:
     """Parse the output of ``build_connect_script``, which ran on ``host`` with a timeout of ``seconds``.
 
     Raises UnexpectedOutput if there is no output.
     """
-    lines = _lines(stdout, "etcdtui try", host)
+    lines = _split_output(stdout, "etcdtui try", host)
     return tuple(
-        _try(
+        _parse_attempt(
             host,
             port,
             target,
@@ -60,69 +72,75 @@ def parse_try(stdout: bytes, host: str, targets: Mapping[Port, str], seconds: in
     )
 
 
-def parse_member(stdout: bytes, host: str, layout: Layout, asked: host_clock.Asked | None = None) -> HostSeen:
+def parse_member_probe(
+    stdout: bytes, host: str, layout: Layout, request_times: host_clock.RequestTimes | None = None
+) -> HostInspection:
     """Parse the output of ``build_member_script`` on ``host``.
 
     Without ``request_times`` the clock offset is unknown. Raises UnexpectedOutput if there is no output.
     """
-    lines = _lines(stdout, "etcdtui member", host)
-    split = next((n for n, line in enumerate(lines) if line.startswith("container ")), len(lines))
-    sections = by_word(lines[:split])
-    date = host_clock.first_time(sections.get("date", ()))
+    lines = _split_output(stdout, "etcdtui member", host)
+    first_container = next(
+        (index for index, line in enumerate(lines) if line.startswith("container ")), len(lines)
+    )
+    sections = group_by_keyword(lines[:first_container])
+    date = host_clock.parse_first_time(sections.get("date", ()))
     units = dict(line.partition("=")[::2] for line in sections.get("unit", ()))
-    offset, error = host_clock.measure(sections.get("date", ()), by_word(lines).get("ended", ()), asked)
-    return HostSeen(
+    offset, error = host_clock.measure_clock_offset(
+        sections.get("date", ()), group_by_keyword(lines).get("ended", ()), request_times
+    )
+    return HostInspection(
         name=host,
-        hostname=clean(first_line(sections, "hostname"), 100),
+        hostname=sanitize(get_first_line(sections, "hostname"), 100),
         clock_offset=offset,
         clock_error=error,
-        time_source=time_source(sections),
-        manifest={"yes": True, "no": False}.get(first_line(sections, "manifest")),
-        manifest_path=f"{layout.at(layout.manifests)}/{MANIFEST}",
-        runtime=first_line(sections, "runtime") == "0",
-        containers=speaking(tuple(_containers(lines[split:], date)), date),
-        kubelet=clean(units.get("ActiveState", ""), 40) if units.get("LoadState") == "loaded" else "",
-        data=_data(sections, layout),
-        disk=_disk(sections),
-        load=_load(sections.get("load", ())),
+        time_source=parse_time_source(sections),
+        has_manifest={"yes": True, "no": False}.get(get_first_line(sections, "manifest")),
+        manifest_path=f"{layout.resolve(layout.manifests)}/{MANIFEST}",
+        runtime_responded=get_first_line(sections, "runtime") == "0",
+        containers=drop_stale_signatures(tuple(_parse_containers(lines[first_container:], date)), date),
+        kubelet=sanitize(units.get("ActiveState", ""), 40) if units.get("LoadState") == "loaded" else "",
+        data=_parse_data_directory(sections, layout),
+        disk=_parse_disk(sections),
+        load=_parse_load_average(sections.get("load", ())),
     )
 
 
-def parse_machine(items: Sequence[Mapping[str, Any]], node: str) -> MachineSeen:
+def parse_machine_of_node(items: Sequence[Mapping[str, Any]], node: str) -> MachineInfo:
     """Return the Machine of ``node`` among those in the Machine API. Its name is empty if there is none."""
-    control_plane = [item for item in items if in_control_plane(item)]
+    control_plane = [item for item in items if is_control_plane_machine(item)]
     for item in control_plane or items:
         names = [value_at(item, "status", "nodeRef", "name")]
-        names += [a.get("address") for a in dicts_at(item, "status", "addresses")]
+        names += [address.get("address") for address in dicts_at(item, "status", "addresses")]
         if node not in names:
             continue
-        provider_kind = _word(item, "spec", "providerSpec", "value", "kind")
-        return MachineSeen(
-            name=_word(item, "metadata", "name"),
-            phase=_word(item, "status", "phase"),
-            state=clean(read_instance_state(item), 200),
-            message=_word(item, "status", "errorMessage"),
+        provider_kind = _clean_text_at(item, "spec", "providerSpec", "value", "kind")
+        return MachineInfo(
+            name=_clean_text_at(item, "metadata", "name"),
+            phase=_clean_text_at(item, "status", "phase"),
+            state=sanitize(read_instance_state(item), 200),
+            message=_clean_text_at(item, "status", "errorMessage"),
             bare_metal="BareMetal" in provider_kind,
             provider_kind=provider_kind,
         )
-    return MachineSeen(bare_metal=not control_plane)
+    return MachineInfo(bare_metal=not control_plane)
 
 
-def _word(item: Any, *path: str) -> str:
-    return clean(text_at(item, *path), 200)
+def _clean_text_at(item: Any, *path: str) -> str:
+    return sanitize(text_at(item, *path), 200)
 
 
-def _lines(stdout: bytes, first: str, host: str) -> list[str]:
-    lines = stdout.decode("utf-8", "replace").split("\n")[:_LINES]
-    if lines[0].strip() != first:
-        said = clean(lines[0], 200) or "an empty line"
-        raise UnexpectedOutput(f"The state of etcd on {host} cannot be read: unexpected output, {said}.")
+def _split_output(stdout: bytes, title: str, host: str) -> list[str]:
+    lines = stdout.decode("utf-8", "replace").split("\n")[:_MAX_LINES]
+    if lines[0].strip() != title:
+        excerpt = sanitize(lines[0], 200) or "an empty line"
+        raise UnexpectedOutput(f"The state of etcd on {host} cannot be read: unexpected output, {excerpt}.")
     return lines[1:]
 
 
-def _number(word: str) -> float | None:
+def _parse_float(text: str) -> float | None:
     try:
-        return float(word)
+        return float(text)
     except ValueError:
         return None
 
@@ -130,59 +148,70 @@ def _number(word: str) -> float | None:
 # -- connection attempts
 
 
-def _try(host: str, port: Port, target: str, lines: Sequence[str], seconds: int) -> Try:
-    sections = by_word(lines)
+def _parse_attempt(
+    host: str, port: Port, target: str, lines: Sequence[str], seconds: int
+) -> ConnectionAttempt:
+    sections = group_by_keyword(lines)
     output = "\n".join(sections.get("line", ()))
-    certificate = _certificate(sections.get("cert", ()))
-    verified, verdict = _verified(sections.get("line", ()), certificate is not None)
-    pages = _pages(sections.get("http", ()))
-    code, ended = first_line(sections, "code"), first_line(sections, "ended")
+    certificate = _parse_certificate(sections.get("cert", ()))
+    verify_code, verify_message = _parse_verify_result(sections.get("line", ()), certificate is not None)
+    responses = _parse_http_responses(sections.get("http", ()))
+    exit_code, http_exit_code = get_first_line(sections, "code"), get_first_line(sections, "ended")
     connected = "tcp" in sections
-    return Try(
+    return ConnectionAttempt(
         host=host,
         port=port,
         target=target,
         connected=connected,
         certificate=certificate,
-        verified=verified,
-        verdict=clean(verdict, 200),
-        health=pages[0] if pages and port is Port.CLIENT else None,
-        readyz=pages[1] if len(pages) > 1 else None,
-        problem=_problem(
-            port, output, code, ended, connected, certificate, verified, verdict, pages, seconds
+        verify_code=verify_code,
+        verify_message=sanitize(verify_message, 200),
+        health=responses[0] if responses and port is Port.CLIENT else None,
+        readyz=responses[1] if len(responses) > 1 else None,
+        problem=_diagnose_attempt(
+            port,
+            output,
+            exit_code,
+            http_exit_code,
+            connected,
+            certificate,
+            verify_code,
+            verify_message,
+            responses,
+            seconds,
         ),
     )
 
 
-def _problem(
+def _diagnose_attempt(
     port: Port,
     output: str,
-    code: str,
-    unanswered: str,
+    exit_code: str,
+    http_exit_code: str,
     connected: bool,
-    certificate: Shown | None,
-    verified: int | None,
-    verdict: str,
-    pages: Sequence[Page],
+    certificate: ServerCertificate | None,
+    verify_code: int | None,
+    verify_message: str,
+    responses: Sequence[HealthResponse],
     seconds: int,
 ) -> Problem | None:
     """Return why the attempt failed, or None if there was a response and the certificate is valid."""
-    late = code in _TIMED_OUT
-    if certificate is not None and verified:
-        return Problem(Fault.TLS, f"its certificate is invalid: {clean(verdict, 200)}")
-    if pages:
+    timed_out = exit_code in _TIMEOUT_EXIT_CODES
+    if certificate is not None and verify_code:
+        return Problem(Fault.TLS, f"its certificate is invalid: {sanitize(verify_message, 200)}")
+    if responses:
         return None
-    explained = explain(output)
-    if explained is not None and not (late and explained.fault is Fault.TLS):
+    explained = find_cause(output)
+    if explained is not None and not (timed_out and explained.fault is Fault.TLS):
         return explained
-    if late and not connected:
+    if timed_out and not connected:
         return Problem(Fault.SILENT, f"no connection within {seconds} s")
-    if late and certificate is None:
+    if timed_out and certificate is None:
         return Problem(Fault.SILENT, f"it accepts the connection, but no TLS handshake within {seconds} s")
-    if late or unanswered in _TIMED_OUT:
+    if timed_out or http_exit_code in _TIMEOUT_EXIT_CODES:
         return Problem(Fault.SILENT, f"TLS works, no HTTP answer within {seconds} s")
-    if not code:
-        return Problem(Fault.NOT_ASKED, "it was not tried")
+    if not exit_code:
+        return Problem(Fault.NOT_QUERIED, "it was not tried")
     if port is Port.PEER and certificate is not None:
         return None
     if not connected:
@@ -190,11 +219,11 @@ def _problem(
     return Problem(Fault.DROPPED, "it closes the connection without answering")
 
 
-def _verified(lines: Sequence[str], shown: bool) -> tuple[int | None, str]:
+def _parse_verify_result(lines: Sequence[str], has_certificate: bool) -> tuple[int | None, str]:
     """Return openssl's result for the server certificate. The first error is more specific than the last."""
-    if not shown:
+    if not has_certificate:
         return None, ""
-    for pattern in (_VERIFY_ERROR, _VERIFY):
+    for pattern in (_VERIFY_ERROR_PATTERN, _VERIFY_RESULT_PATTERN):
         for line in lines:
             match = pattern.search(line)
             if match:
@@ -202,30 +231,30 @@ def _verified(lines: Sequence[str], shown: bool) -> tuple[int | None, str]:
     return None, ""
 
 
-def _pages(lines: Sequence[str]) -> list[Page]:
+def _parse_http_responses(lines: Sequence[str]) -> list[HealthResponse]:
     """Parse consecutive HTTP responses. They can share a line if a body does not end with a line break."""
     text = "\n".join(lines).strip().removesuffix("closed")
-    starts = list(_PAGE.finditer(text))
+    starts = list(_HTTP_STATUS_PATTERN.finditer(text))
     ends = [*(match.start() for match in starts), len(text)][1:]
     return [
-        Page(int(match[1]), clean(text[match.end() : end].partition("\n\n")[2].strip(), 300))
+        HealthResponse(int(match[1]), sanitize(text[match.end() : end].partition("\n\n")[2].strip(), 300))
         for match, end in zip(starts, ends, strict=False)
     ]
 
 
-def _certificate(lines: Sequence[str]) -> Shown | None:
+def _parse_certificate(lines: Sequence[str]) -> ServerCertificate | None:
     if not lines:
         return None
     fields = dict(line.strip().partition("=")[::2] for line in lines if "=" in line)
     names: tuple[str, ...] = ()
     for line in lines:
         if "DNS:" in line or "IP Address:" in line:
-            names = tuple(clean(n.strip().partition(":")[2], 100) for n in line.split(",")[:40])
-    return Shown(
-        subject=clean(fields.get("subject", "").strip(), 200),
-        issuer=clean(fields.get("issuer", "").strip(), 200),
-        not_before=openssl_date(fields.get("notBefore", "")),
-        not_after=openssl_date(fields.get("notAfter", "")),
+            names = tuple(sanitize(entry.strip().partition(":")[2], 100) for entry in line.split(",")[:40])
+    return ServerCertificate(
+        subject=sanitize(fields.get("subject", "").strip(), 200),
+        issuer=sanitize(fields.get("issuer", "").strip(), 200),
+        not_before=parse_openssl_date(fields.get("notBefore", "")),
+        not_after=parse_openssl_date(fields.get("notAfter", "")),
         names=names,
     )
 
@@ -233,7 +262,7 @@ def _certificate(lines: Sequence[str]) -> Shown | None:
 # -- the member's host
 
 
-def _containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerSeen]:
+def _parse_containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerInfo]:
     groups: list[list[str]] = []
     for line in lines:
         if line.startswith("container "):
@@ -241,79 +270,89 @@ def _containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerSe
         elif groups and line.startswith(("inspect ", "process ", "url ", "log ", "logged ")):
             groups[-1].append(line)
     for group in groups:
-        sections = by_word(group)
+        sections = group_by_keyword(group)
         fields: dict[str, str] = {}
         for line in sections.get("inspect", ()):
-            match = _FIELD.match(line)
+            match = _JSON_FIELD_PATTERN.match(line)
             if match:
                 fields.setdefault(match[1], match[2])
         state = fields.get("state", "").removeprefix("CONTAINER_").lower()
         running = state == "running"
-        late = first_line(sections, "logged") in _TIMED_OUT
-        log = [] if late else [line for line in sections.get("log", ()) if line.strip()]
-        yield ContainerSeen(
-            id=clean(first_line(sections, "container"), 64),
-            state=clean(state, 20),
-            attempt=int(_number(fields.get("attempt", "")) or 0),
-            exit_code=None if running else _whole(fields.get("exitCode", "")),
-            started=_moment(fields.get("startedAt", "") or fields.get("createdAt", "")),
-            ended=None if running else _moment(fields.get("finishedAt", "")),
-            reason=clean(fields.get("reason", ""), 60),
-            process=first_line(sections, "process")[:1],
-            last_lines=tuple(clean(spoken(line), 300) for line in log[-SHOWN:]),
-            signatures=recognise(log, running=running, now=now),
-            startup=startup(log),
-            peer_url=clean(first_line(sections, "url") or own_url(log), 200),
+        timed_out = get_first_line(sections, "logged") in _TIMEOUT_EXIT_CODES
+        log = [] if timed_out else [line for line in sections.get("log", ()) if line.strip()]
+        yield ContainerInfo(
+            id=sanitize(get_first_line(sections, "container"), 64),
+            state=sanitize(state, 20),
+            attempt=int(_parse_float(fields.get("attempt", "")) or 0),
+            exit_code=None if running else _parse_int(fields.get("exitCode", "")),
+            started=_parse_crictl_time(fields.get("startedAt", "") or fields.get("createdAt", "")),
+            finished=None if running else _parse_crictl_time(fields.get("finishedAt", "")),
+            reason=sanitize(fields.get("reason", ""), 60),
+            process_state=get_first_line(sections, "process")[:1],
+            last_lines=tuple(sanitize(extract_message(line), 300) for line in log[-MAX_DISPLAYED_LOG_LINES:]),
+            signatures=find_signatures(log, running=running, now=now),
+            startup=parse_startup_phase(log),
+            peer_url=sanitize(get_first_line(sections, "url") or parse_own_peer_url(log), 200),
         )
 
 
-def speaking(containers: tuple[ContainerSeen, ...], now: float | None) -> tuple[ContainerSeen, ...]:
+def drop_stale_signatures(
+    containers: tuple[ContainerInfo, ...], now: float | None
+) -> tuple[ContainerInfo, ...]:
     """Drop the log signatures of earlier containers if the newest shows that their cause no longer exists.
 
     ``containers`` must be sorted newest first.
     """
-    if not containers or not _cause_is_over(containers[0], now):
+    if not containers or not _is_cause_resolved(containers[0], now):
         return containers
-    newest, *former = containers
-    return (newest, *(replace(container, signatures=()) for container in former))
+    newest, *earlier = containers
+    return (newest, *(replace(container, signatures=()) for container in earlier))
 
 
-def _cause_is_over(newest: ContainerSeen, now: float | None) -> bool:
+def _is_cause_resolved(newest: ContainerInfo, now: float | None) -> bool:
     """Return whether the cause that ended an earlier container no longer applies.
 
     That is so if etcd has started completely, has run for a while, or was stopped from outside.
     """
-    if newest.killed or any(signature.name == SERVES for signature in newest.signatures):
+    if newest.was_killed or any(signature.name == SERVING_SIGNATURE for signature in newest.signatures):
         return True
-    if newest.startup is not Startup.OVER:  # in this container, etcd has not read its data yet
+    if newest.startup is not StartupPhase.FINISHED:  # in this container, etcd has not read its data yet
         return False
-    end = now if newest.running else newest.ended
-    return end is not None and newest.started is not None and end - newest.started > WINDOW
+    end = now if newest.is_running else newest.finished
+    return end is not None and newest.started is not None and end - newest.started > LOG_WINDOW_SECONDS
 
 
-def _whole(word: str) -> int | None:
-    number = _number(word)
+def _parse_int(text: str) -> int | None:
+    number = _parse_float(text)
     return None if number is None else int(number)
 
 
-def _moment(told: str) -> float | None:
+def _parse_crictl_time(text: str) -> float | None:
     """Parse a time from crictl. The year 1, which it prints for what has not happened yet, becomes None."""
-    seconds = moment(told)
+    seconds = parse_timestamp(text)
     return seconds if seconds is not None and seconds > 0 else None
 
 
-def _data(found: Mapping[str, Sequence[str]], layout: Layout) -> DataSeen:
-    database, wal = _whole(first_line(found, "database")), _whole(first_line(found, "wal"))
-    rewritten, born = _number(first_line(found, "rewritten")), _number(first_line(found, "born"))
-    return DataSeen(layout.at(layout.data), "data" in found, database, wal, rewritten, born or None)
+def _parse_data_directory(sections: Mapping[str, Sequence[str]], layout: Layout) -> DataDirectoryInfo:
+    database, wal = (
+        _parse_int(get_first_line(sections, "database")),
+        _parse_int(get_first_line(sections, "wal")),
+    )
+    rewritten, created = (
+        _parse_float(get_first_line(sections, "rewritten")),
+        _parse_float(get_first_line(sections, "born")),
+    )
+    return DataDirectoryInfo(
+        layout.resolve(layout.data), "data" in sections, database, wal, rewritten, created or None
+    )
 
 
-def _load(lines: Sequence[str]) -> float | None:
+def _parse_load_average(lines: Sequence[str]) -> float | None:
     """Return the runnable processes per processor, averaged over a minute."""
-    average, processors = ([_number(line) for line in lines] + [None, None])[:2]
+    average, processors = ([_parse_float(line) for line in lines] + [None, None])[:2]
     return average / processors if average is not None and processors else None
 
 
-def _disk(sections: Mapping[str, Sequence[str]]) -> DiskSpace | None:
-    found = disk_space(first_line(sections, "df"), first_line(sections, "di"))
-    return replace(found, path=clean(found.path, 200)) if found else None
+def _parse_disk(sections: Mapping[str, Sequence[str]]) -> DiskSpace | None:
+    disk = parse_disk_space(get_first_line(sections, "df"), get_first_line(sections, "di"))
+    return replace(disk, path=sanitize(disk.path, 200)) if disk else None

@@ -8,50 +8,50 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdtui.etcd.commands import authority, is_address
+from etcdtui.etcd.commands import format_host_port, is_ip_address
 from etcdtui.model.cluster.probe import Port
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.openshift.paths import Layout
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 
-LINES = 50  # meaningful lines of each container's log
+MAX_LOG_LINES = 50  # meaningful lines of each container's log
 # The meaningful lines are rare: etcd logs a line for each query from etcdtui, several per second.
-_TAIL = 20_000
+_SEARCHED_LOG_LINES = 20_000
 MANIFEST = "etcd-pod.yaml"
 
-_TRY = script("look/endpoint")
+_CONNECT_SCRIPT = load_script("probe/endpoint")
 
-_HOST = script("look/member")
+_MEMBER_SCRIPT = load_script("probe/member")
 
 
-def try_script(
+def build_connect_script(
     layout: Layout, access: HostAccess, targets: Sequence[tuple[Port, str, int]], seconds: int
 ) -> tuple[str, ...]:
     """Return the command that connects to each (port, address, port number), all in parallel.
 
     It runs on the host of ``access``. The private key stays on that host, where openssl uses it.
     """
-    words: list[str] = []
+    args: list[str] = []
     for port, address, number in targets:
-        bare = address.strip("[]")
-        check = "-verify_ip" if is_address(bare) else "-verify_hostname"
-        words += [port.value, authority(bare, number), check, bare]
+        bare_address = address.strip("[]")
+        verify_flag = "-verify_ip" if is_ip_address(bare_address) else "-verify_hostname"
+        args += [port.value, format_host_port(bare_address, number), verify_flag, bare_address]
     return (
         *layout.sudo,
         "sh",
         "-c",
-        _TRY,
+        _CONNECT_SCRIPT,
         "etcdtui-try",
         str(seconds),
         access.openssl,
         access.ca,
         access.certificate,
         access.key,
-        *words,
+        *args,
     )
 
 
-def member_script(layout: Layout, seconds: int) -> tuple[str, ...]:
+def build_member_script(layout: Layout, seconds: int) -> tuple[str, ...]:
     """Return the command that reads etcd's containers, manifest, data and disk on a host.
 
     Each container comes with its exit code and last log lines.
@@ -60,11 +60,11 @@ def member_script(layout: Layout, seconds: int) -> tuple[str, ...]:
         *layout.sudo,
         "sh",
         "-c",
-        _HOST,
+        _MEMBER_SCRIPT,
         "etcdtui-member",
         str(seconds),
-        f"{layout.at(layout.manifests)}/{MANIFEST}",
-        layout.at(layout.data),
-        str(LINES),
-        str(_TAIL),
+        f"{layout.resolve(layout.manifests)}/{MANIFEST}",
+        layout.resolve(layout.data),
+        str(MAX_LOG_LINES),
+        str(_SEARCHED_LOG_LINES),
     )

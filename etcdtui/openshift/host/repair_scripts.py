@@ -5,21 +5,21 @@ from __future__ import annotations
 import posixpath
 from dataclasses import dataclass
 
-from etcdtui.openshift.host.printed_values import by_word
+from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.openshift.paths import Layout
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 
-STATE, _PUT_BACK = script("repair/host_state"), script("repair/put_back")
+STATE_SCRIPT, _RESTORE_MANIFEST_SCRIPT = load_script("repair/host_state"), load_script("repair/put_back")
 MANIFEST = "etcd-pod.yaml"
 UNIT = "kubelet.service"
-SHORT = 13  # characters of a container ID, as crictl lists it
+SHORT_ID_LENGTH = 13  # characters of a container ID, as crictl lists it
 # A container gets time to exit by itself, but a frozen process cannot use it.
-GRACE, FROZEN_GRACE = 30, 1
-_MOVED = 20
+STOP_GRACE_SECONDS, FROZEN_STOP_GRACE_SECONDS = 30, 1
+_MAX_LISTED_MANIFESTS = 20
 
 
 @dataclass(frozen=True, slots=True)
-class FoundManifest:
+class ManifestCandidate:
     """A static pod manifest of etcd outside the kubelet's directory."""
 
     path: str
@@ -28,53 +28,53 @@ class FoundManifest:
 
 
 @dataclass(frozen=True, slots=True)
-class HostState:
+class StaticPodState:
     """What etcd's static pod needs on a host.
 
     ``kubelet`` is the state of the systemd unit, and ``container`` is the ID of etcd's container while it
     runs.
     """
 
-    manifest: bool
+    has_manifest: bool
     kubelet: str
     container: str
-    found: tuple[FoundManifest, ...]
+    candidates: tuple[ManifestCandidate, ...]
 
     @property
-    def best(self) -> FoundManifest | None:
+    def best_candidate(self) -> ManifestCandidate | None:
         """The newest revision; among equal ones the moved manifest, because it ran last."""
-        return max(self.found, key=lambda one: (one.revision, one.moved), default=None)
+        return max(self.candidates, key=lambda candidate: (candidate.revision, candidate.moved), default=None)
 
 
-def state_script(layout: Layout) -> tuple[str, ...]:
+def build_state_script(layout: Layout) -> tuple[str, ...]:
     """Return the command whose output ``parse_state`` reads."""
-    manifests = layout.at(layout.manifests)
-    above = posixpath.dirname(manifests)
-    home = posixpath.dirname(layout.at(layout.backups))
-    folders = (
+    manifests = layout.resolve(layout.manifests)
+    parent = posixpath.dirname(manifests)
+    home = posixpath.dirname(layout.resolve(layout.backups))
+    directories = (
         manifests,
-        above,
+        parent,
         home,
         f"{home}/assets/manifests-stopped",
-        layout.at("/root"),
-        layout.at("/tmp"),
-        layout.at("/var/tmp"),
-        f"{layout.at(layout.data)}-backup",
+        layout.resolve("/root"),
+        layout.resolve("/tmp"),
+        layout.resolve("/var/tmp"),
+        f"{layout.resolve(layout.data)}-backup",
     )
-    arguments = (manifests, layout.at(layout.resources), *folders)
-    return (*layout.sudo, "sh", "-c", STATE, "etcdtui-repair-state", *arguments)
+    arguments = (manifests, layout.resolve(layout.resources), *directories)
+    return (*layout.sudo, "sh", "-c", STATE_SCRIPT, "etcdtui-repair-state", *arguments)
 
 
-def parse_state(lines: tuple[str, ...]) -> HostState:
+def parse_state(lines: tuple[str, ...]) -> StaticPodState:
     """Parse the output; invalid lines are skipped."""
-    sections = by_word(lines)
+    sections = group_by_keyword(lines)
     manifests = []
-    for word in ("revision", "moved"):
-        for rest in sections.get(word, [])[-_MOVED:]:
+    for keyword in ("revision", "moved"):
+        for rest in sections.get(keyword, [])[-_MAX_LISTED_MANIFESTS:]:
             number, _, path = rest.partition(" ")
             if number.isdecimal() and path.startswith("/"):
-                manifests.append(FoundManifest(path, int(number), word == "moved"))
-    return HostState(
+                manifests.append(ManifestCandidate(path, int(number), keyword == "moved"))
+    return StaticPodState(
         "manifest" in sections,
         next(iter(sections.get("kubelet", ())), ""),
         next(iter(sections.get("container", ())), ""),
@@ -82,7 +82,7 @@ def parse_state(lines: tuple[str, ...]) -> HostState:
     )
 
 
-def start_kubelet(layout: Layout, *, running: bool) -> tuple[str, ...]:
+def build_start_kubelet_command(layout: Layout, *, running: bool) -> tuple[str, ...]:
     """Return the command that starts the kubelet.
 
     A kubelet that is running but starts nothing is restarted, which does not affect containers.
@@ -90,12 +90,12 @@ def start_kubelet(layout: Layout, *, running: bool) -> tuple[str, ...]:
     return (*layout.sudo, "systemctl", "restart" if running else "start", UNIT)
 
 
-def end_container(layout: Layout, container: str, *, frozen: bool) -> tuple[str, ...]:
-    grace = FROZEN_GRACE if frozen else GRACE
-    return (*layout.sudo, "crictl", "stop", f"--timeout={grace}", container[:SHORT])
+def build_stop_container_command(layout: Layout, container: str, *, frozen: bool) -> tuple[str, ...]:
+    grace = FROZEN_STOP_GRACE_SECONDS if frozen else STOP_GRACE_SECONDS
+    return (*layout.sudo, "crictl", "stop", f"--timeout={grace}", container[:SHORT_ID_LENGTH])
 
 
-def put_back(layout: Layout, source: str) -> tuple[str, ...]:
+def build_restore_manifest_command(layout: Layout, source: str) -> tuple[str, ...]:
     """Return the command that copies a manifest into the kubelet's directory. The source is kept."""
-    target = f"{layout.at(layout.manifests)}/{MANIFEST}"
-    return (*layout.sudo, "sh", "-c", _PUT_BACK, "etcdtui-put-back", source, target)
+    target = f"{layout.resolve(layout.manifests)}/{MANIFEST}"
+    return (*layout.sudo, "sh", "-c", _RESTORE_MANIFEST_SCRIPT, "etcdtui-put-back", source, target)

@@ -10,11 +10,11 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
-from etcdtui.etcd.snapshot.contents import Contents
-from etcdtui.model.backups.contents import KeyName, key_name
+from etcdtui.etcd.snapshot.contents import SnapshotReader
+from etcdtui.model.backups.contents import ObjectName, parse_object_name
 from etcdtui.openshift.objects.decode import decode_value
 from etcdtui.openshift.objects.encryption import (
-    Key,
+    EncryptionKey,
     decrypt_value,
     parse_keys,
     read_archive_keys,
@@ -23,7 +23,7 @@ from etcdtui.openshift.objects.encryption import (
 from etcdtui.openshift.objects.wire import Undecodable
 
 # The Secrets with the keys of OpenShift's own API servers, for Routes and OAuth tokens.
-_CONFIGS: Final = b"/kubernetes.io/secrets/openshift-config-managed/encryption-config-"
+_ENCRYPTION_CONFIG_PREFIX: Final = b"/kubernetes.io/secrets/openshift-config-managed/encryption-config-"
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,46 +35,48 @@ class StoredObject:
     """
 
     key: str
-    name: KeyName
+    name: ObjectName
     body: dict[str, Any] | None = field(repr=False)
-    unknown: tuple[str, ...] = ()
+    unknown_fields: tuple[str, ...] = ()
     problem: str = ""
 
 
-class Keyring:
+class BackupKeyring:
     """The encryption keys of a backup, read when a value first needs them."""
 
-    def __init__(self, contents: Contents, resources: Path | None) -> None:
+    def __init__(self, contents: SnapshotReader, resources: Path | None) -> None:
         self._contents, self._resources = contents, resources
 
     @cached_property
-    def _in_archive(self) -> list[Key]:
+    def _archive_keys(self) -> list[EncryptionKey]:
         return read_archive_keys(self._resources) if self._resources else []
 
     @cached_property
-    def _in_snapshot(self) -> list[Key]:
-        keys: list[Key] = []
-        for entry, value in self._contents.read_live(lambda entry: entry.key.startswith(_CONFIGS)):
+    def _snapshot_keys(self) -> list[EncryptionKey]:
+        keys: list[EncryptionKey] = []
+        for entry, value in self._contents.read_live_values(
+            lambda entry: entry.key.startswith(_ENCRYPTION_CONFIG_PREFIX)
+        ):
             with suppress(Undecodable, LookupError, TypeError, ValueError):
                 if encrypted := split_encrypted(value):
-                    value = decrypt_value(entry.key, *encrypted, self._in_archive)
+                    value = decrypt_value(entry.key, *encrypted, self._archive_keys)
                 keys += parse_keys(b64decode(decode_value(value)[0]["data"]["encryption-config"]))
         return keys
 
-    def _list_keys(self) -> Iterator[Key]:
-        yield from self._in_archive
-        yield from self._in_snapshot
+    def _iter_keys(self) -> Iterator[EncryptionKey]:
+        yield from self._archive_keys
+        yield from self._snapshot_keys
 
     def decrypt(self, etcd_key: bytes, value: bytes) -> bytes:
         """Return the decrypted value, or the value itself if it is not encrypted. Raises Undecodable."""
         encrypted = split_encrypted(value)
-        return decrypt_value(etcd_key, *encrypted, self._list_keys()) if encrypted else value
+        return decrypt_value(etcd_key, *encrypted, self._iter_keys()) if encrypted else value
 
 
 def read_objects(
     snapshot: Path,
     resources: Path | None,
-    select: Callable[[KeyName], bool],
+    select: Callable[[ObjectName], bool],
     cancelled: Callable[[], bool] | None = None,
 ) -> Iterator[StoredObject]:
     """Yield the selected objects of a verified snapshot, in the order of their last changes.
@@ -82,14 +84,14 @@ def read_objects(
     ``resources`` is the resources archive of the same backup. Raises ``DamagedDatabase``,
     ``UnreadableDatabase`` and ``Cancelled``.
     """
-    with Contents(snapshot, cancelled=cancelled) as contents:
-        keyring = Keyring(contents, resources)
-        for entry, value in contents.read_live(lambda entry: select(key_name(entry.text))):
-            name = key_name(entry.text)
+    with SnapshotReader(snapshot, cancelled=cancelled) as contents:
+        keyring = BackupKeyring(contents, resources)
+        for entry, value in contents.read_live_values(lambda entry: select(parse_object_name(entry.text))):
+            name = parse_object_name(entry.text)
             try:
-                body, unknown = decode_value(keyring.decrypt(entry.key, value))
+                body, unknown_fields = decode_value(keyring.decrypt(entry.key, value))
             except Undecodable as error:
                 yield StoredObject(entry.text, name, None, problem=error.message)
             else:
                 body["metadata"]["resourceVersion"] = str(entry.revision[0])
-                yield StoredObject(entry.text, name, body, unknown)
+                yield StoredObject(entry.text, name, body, unknown_fields)

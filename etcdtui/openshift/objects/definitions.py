@@ -7,7 +7,7 @@ from typing import Any
 from etcdtui.openshift.objects.wire import Undecodable
 
 
-def convert_definition(body: dict[str, Any]) -> dict[str, Any]:
+def convert_crd_to_v1(body: dict[str, Any]) -> dict[str, Any]:
     """Convert a v1beta1 CustomResourceDefinition to v1. Any other object is returned unchanged."""
     if (body["apiVersion"], body["kind"]) != ("apiextensions.k8s.io/v1beta1", "CustomResourceDefinition"):
         return body

@@ -7,8 +7,8 @@ from base64 import b64decode
 from datetime import datetime, timedelta
 from typing import Any
 
-from etcdtui.openshift.objects.decode import MAGIC
-from etcdtui.openshift.objects.table import find_message, get_fields
+from etcdtui.openshift.objects.decode import PROTOBUF_MAGIC
+from etcdtui.openshift.objects.field_table import find_message, get_fields
 from etcdtui.openshift.objects.values import EPOCH
 from etcdtui.openshift.objects.wire import Raw, write_field
 
@@ -18,37 +18,42 @@ def encode_value(body: dict[str, Any]) -> bytes:
 
     Raises ValueError for an unknown field.
     """
-    rest = dict(body)
-    api_version, kind = rest.pop("apiVersion"), rest.pop("kind")
+    remaining = dict(body)
+    api_version, kind = remaining.pop("apiVersion"), remaining.pop("kind")
     if (message := find_message(api_version, kind)) is None:
         return json.dumps(body, separators=(",", ":")).encode()
-    named = write_field(1, api_version.encode()) + write_field(2, kind.encode())
-    return MAGIC + write_field(1, named) + _write(2, message, rest)
+    type_meta = write_field(1, api_version.encode()) + write_field(2, kind.encode())
+    return PROTOBUF_MAGIC + write_field(1, type_meta) + _encode_field(2, message, remaining)
 
 
-def _take_fields(message: str, rest: dict[str, Any]) -> bytes:
+def _consume_fields(message: str, remaining: dict[str, Any]) -> bytes:
     """Encode the fields of the message, and remove them from ``remaining``."""
     parts = []
     for number, field in get_fields(message).items():
         if not field.name:
-            parts.append(write_field(number, _take_fields(field.type.removeprefix("*"), rest)))
-        elif (value := rest.pop(field.name, None)) is not None:
-            parts.append(_write(number, field.type.removeprefix("*"), value))
+            parts.append(write_field(number, _consume_fields(field.type.removeprefix("*"), remaining)))
+        elif (value := remaining.pop(field.name, None)) is not None:
+            parts.append(_encode_field(number, field.type.removeprefix("*"), value))
     return b"".join(parts)
 
 
-def _write(number: int, kind: str, value: Any) -> bytes:
-    form, inner = kind[:2], kind[2:].removeprefix("*")
-    if form == "[]":
-        return b"".join(_write(number, inner, each) for each in value)
-    if form == "{}":
-        entries = (write_field(1, name.encode()) + _write(2, inner, each) for name, each in value.items())
+def _encode_field(number: int, type_name: str, value: Any) -> bytes:
+    container, item_type = type_name[:2], type_name[2:].removeprefix("*")
+    if container == "[]":
+        return b"".join(_encode_field(number, item_type, item) for item in value)
+    if container == "{}":
+        entries = (
+            write_field(1, name.encode()) + _encode_field(2, item_type, item) for name, item in value.items()
+        )
         return b"".join(write_field(number, entry) for entry in entries)
-    return write_field(number, _write(1, inner, value) if form == "()" else _encode(kind, value))
+    return write_field(
+        number,
+        _encode_field(1, item_type, value) if container == "()" else _encode_single_value(type_name, value),
+    )
 
 
-def _encode(kind: str, value: Any) -> Raw:
-    match kind:
+def _encode_single_value(type_name: str, value: Any) -> Raw:
+    match type_name:
         case "string":
             return str(value).encode()
         case "int" | "bool":
@@ -56,8 +61,10 @@ def _encode(kind: str, value: Any) -> Raw:
         case "bytes":
             return b64decode(value)
         case "Time" | "MicroTime":
-            since = datetime.fromisoformat(value.removesuffix("Z")) - EPOCH
-            return write_field(1, since // timedelta(seconds=1)) + write_field(2, since.microseconds * 1000)
+            since_epoch = datetime.fromisoformat(value.removesuffix("Z")) - EPOCH
+            return write_field(1, since_epoch // timedelta(seconds=1)) + write_field(
+                2, since_epoch.microseconds * 1000
+            )
         case "Quantity":
             return write_field(1, str(value).encode())
         case "IntOrString":
@@ -66,8 +73,8 @@ def _encode(kind: str, value: Any) -> Raw:
             return write_field(1, 0) + write_field(2, value)
         case "RawExtension" | "FieldsV1":
             return write_field(1, json.dumps(value).encode())
-    rest = dict(value)
-    data = _take_fields(kind, rest)
-    if rest:
-        raise ValueError(f"{kind} has no field {', '.join(rest)}.")
+    remaining = dict(value)
+    data = _consume_fields(type_name, remaining)
+    if remaining:
+        raise ValueError(f"{type_name} has no field {', '.join(remaining)}.")
     return data

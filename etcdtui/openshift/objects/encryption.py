@@ -17,14 +17,14 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.padding import PKCS7
 
-from etcdtui.etcd.snapshot.verify_resources import BROKEN, Bounded, read_members
+from etcdtui.etcd.snapshot.resources_archive import ARCHIVE_ERRORS, SizeLimitedStream, read_members
 from etcdtui.openshift.objects.values import parse_json
 from etcdtui.openshift.objects.wire import Undecodable
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 CIPHERS: Final = ("aescbc", "aesgcm")
-LARGEST: Final = 64 << 10  # real configurations have one or two kilobytes
-_PREFIX: Final = re.compile(rb"k8s:enc:([a-z]{1,20}):v\d:([^:]{0,253}):")
+MAX_CONFIG_BYTES: Final = 64 << 10  # real configurations have one or two kilobytes
+_ENCRYPTED_PREFIX_PATTERN: Final = re.compile(rb"k8s:enc:([a-z]{1,20}):v\d:([^:]{0,253}):")
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -35,27 +35,27 @@ class KeyId:
     name: str
 
     def __str__(self) -> str:
-        return f"{self.provider} key {clean(self.name, 60)}"
+        return f"{self.provider} key {sanitize(self.name, 60)}"
 
 
 @dataclass(frozen=True, slots=True)
-class Key:
+class EncryptionKey:
     id: KeyId
     secret: bytes = field(repr=False)
 
 
 def split_encrypted(value: bytes) -> tuple[KeyId, bytes] | None:
     """Return the key ID and the ciphertext, or None if the value is not encrypted."""
-    if match := _PREFIX.match(value):
+    if match := _ENCRYPTED_PREFIX_PATTERN.match(value):
         return KeyId(match[1].decode(), match[2].decode("utf-8", "replace")), value[match.end() :]
     return None
 
 
-def parse_keys(config: bytes) -> list[Key]:
+def parse_keys(config: bytes) -> list[EncryptionKey]:
     """Return the keys of an EncryptionConfiguration, or an empty list if it cannot be read."""
     try:
         return [
-            Key(KeyId(cipher, str(key["name"])), b64decode(key["secret"]))
+            EncryptionKey(KeyId(cipher, str(key["name"])), b64decode(key["secret"]))
             for resource in _parse_config(config)["resources"]
             for provider in resource["providers"]
             for cipher in CIPHERS
@@ -69,42 +69,48 @@ def _parse_config(config: bytes) -> Any:
     if config.lstrip().startswith(b"{"):
         return parse_json(config)
     # PyYAML takes seconds for deep brackets, and aliases multiply without bound.
-    if len(config) > LARGEST or len(re.findall(rb"[\[{]", config)) > 100 or re.search(rb"[\s\[,:]\*", config):
+    if (
+        len(config) > MAX_CONFIG_BYTES
+        or len(re.findall(rb"[\[{]", config)) > 100
+        or re.search(rb"[\s\[,:]\*", config)
+    ):
         return {}
     return yaml.safe_load(config)
 
 
-def read_archive_keys(resources: Path) -> list[Key]:
+def read_archive_keys(resources: Path) -> list[EncryptionKey]:
     """Return the keys in the resources archive, as far as it is readable. ``verify`` reports any damage."""
-    keys: list[Key] = []
-    with suppress(*BROKEN), gzip.open(resources, "rb") as inner:
-        for archive, member in read_members(Bounded(inner)):
-            wanted = member.isfile() and member.name.endswith("/secrets/encryption-config/encryption-config")
-            if wanted and (file := archive.extractfile(member)):
-                keys += parse_keys(file.read(LARGEST + 1))
+    keys: list[EncryptionKey] = []
+    with suppress(*ARCHIVE_ERRORS), gzip.open(resources, "rb") as inner:
+        for archive, member in read_members(SizeLimitedStream(inner)):
+            is_config = member.isfile() and member.name.endswith(
+                "/secrets/encryption-config/encryption-config"
+            )
+            if is_config and (file := archive.extractfile(member)):
+                keys += parse_keys(file.read(MAX_CONFIG_BYTES + 1))
     return keys
 
 
-def decrypt_value(etcd_key: bytes, named: KeyId, data: bytes, keys: Iterable[Key]) -> bytes:
+def decrypt_value(etcd_key: bytes, key_id: KeyId, data: bytes, keys: Iterable[EncryptionKey]) -> bytes:
     """Decrypt a value. Keys may share a name, so every key with that name is tried. Raises Undecodable."""
-    if named.provider == "kms":
+    if key_id.provider == "kms":
         raise Undecodable(
             "It is encrypted by a KMS, whose key is never part of a backup. Only an API server can read it."
         )
-    if named.provider not in CIPHERS:
-        raise Undecodable(f"It is encrypted with {named.provider}, which etcdtui does not support.")
-    problem = f"It is encrypted with {named}, which is not in this backup's resources archive."
+    if key_id.provider not in CIPHERS:
+        raise Undecodable(f"It is encrypted with {key_id.provider}, which etcdtui does not support.")
+    problem = f"It is encrypted with {key_id}, which is not in this backup's resources archive."
     for key in keys:
-        if key.id == named:
+        if key.id == key_id:
             problem = (
-                f"It is encrypted with {named}, but the key of that name in this backup does not decrypt it."
+                f"It is encrypted with {key_id}, but the key of that name in this backup does not decrypt it."
             )
             with suppress(InvalidTag, ValueError):
-                if named.provider == "aesgcm":
+                if key_id.provider == "aesgcm":
                     return AESGCM(key.secret).decrypt(data[:12], data[12:], etcd_key)
                 # CBC has no tag, and a wrong key gives valid padding once in 256 times.
-                if (plain := _decrypt_cbc(key.secret, data)).startswith((b"k8s\0", b'{"')):
-                    return plain
+                if (plaintext := _decrypt_cbc(key.secret, data)).startswith((b"k8s\0", b'{"')):
+                    return plaintext
     raise Undecodable(problem)
 
 

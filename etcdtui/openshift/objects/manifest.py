@@ -13,8 +13,8 @@ _SERVER_FIELDS: Final = (
     "uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
     "deletionGracePeriodSeconds", "managedFields", "selfLink",
 )  # fmt: skip
-_NO_TEXT_IN_GO: Final = re.compile(r"[yn]|[-+]?(0[box][\da-f_]+|[\d_.]+(e[-+]?\d+)?)", re.IGNORECASE)
-_COPIES: Final = re.compile(r"last-applied|original|token-secret\.value")
+_GO_NON_STRING_PATTERN: Final = re.compile(r"[yn]|[-+]?(0[box][\da-f_]+|[\d_.]+(e[-+]?\d+)?)", re.IGNORECASE)
+_COPY_ANNOTATION_PATTERN: Final = re.compile(r"last-applied|original|token-secret\.value")
 _WEBHOOKS: Final = ("github", "gitlab", "bitbucket", "generic")
 # Where kinds other than Secret keep a secret. A list along the path stands for each of its items.
 _SECRET_PATHS: Final = {
@@ -46,22 +46,22 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
     for path in _SECRET_PATHS.get(kind, ()):
         _mask_path(masked, path.split("."))
     if kind == "Template" and isinstance(objects := masked.get("objects"), list):
-        masked["objects"] = [mask_secrets(one) if isinstance(one, dict) else one for one in objects]
+        masked["objects"] = [mask_secrets(item) if isinstance(item, dict) else item for item in objects]
     metadata = masked.get("metadata")
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     if isinstance(annotations, dict) and (kind == "Secret" or kind in _SECRET_PATHS or masked != body):
         for name, value in annotations.items():
             # oc apply and similar tools keep a copy of the object here, including values that it no longer
             # has.
-            if str(value).lstrip().startswith("{") or _COPIES.search(name):
+            if str(value).lstrip().startswith("{") or _COPY_ANNOTATION_PATTERN.search(name):
                 annotations[name] = MASK
     return masked
 
 
 def _mask_path(value: Any, path: list[str]) -> None:
     if isinstance(value, list):
-        for each in value:
-            _mask_path(each, path)
+        for item in value:
+            _mask_path(item, path)
     elif isinstance(value, dict) and value.get(path[0]):
         if path[1:]:
             _mask_path(value[path[0]], path[1:])
@@ -72,9 +72,9 @@ def _mask_path(value: Any, path: list[str]) -> None:
 def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
     # Go parses more words as booleans or numbers than PyYAML does. Block style would lose Unicode line
     # breaks.
-    quoted = _NO_TEXT_IN_GO.fullmatch(text) or any(sign in text for sign in "\x85\u2028\u2029")
+    needs_quotes = _GO_NON_STRING_PATTERN.fullmatch(text) or any(char in text for char in "\x85\u2028\u2029")
     style: str | None = None
-    if quoted:
+    if needs_quotes:
         style = '"'
     elif "\n" in text:
         style = "|"

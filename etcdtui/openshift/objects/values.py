@@ -18,8 +18,8 @@ from etcdtui.openshift.objects.wire import (
     split_fields,
 )
 
-DEEPEST: Final = 100  # the schemas of large operators have about 40 levels
-TOO_DEEP: Final = f"It is nested deeper than {DEEPEST} levels."
+MAX_NESTING_DEPTH: Final = 100  # the schemas of large operators have about 40 levels
+TOO_DEEP_MESSAGE: Final = f"It is nested deeper than {MAX_NESTING_DEPTH} levels."
 EPOCH: Final = datetime(1970, 1, 1)
 
 
@@ -28,11 +28,11 @@ def parse_json(data: bytes) -> Any:
     try:
         value = msgspec.json.decode(data)  # unlike json, it rejects NaN and lone surrogates
     except RecursionError as exc:
-        raise Undecodable(TOO_DEEP) from exc
+        raise Undecodable(TOO_DEEP_MESSAGE) from exc
     except (msgspec.DecodeError, ValueError) as exc:
         raise Undecodable("It is damaged: its JSON cannot be read.") from exc
     level = [value]
-    for _ in range(DEEPEST):
+    for _ in range(MAX_NESTING_DEPTH):
         level = [
             inner
             for outer in level
@@ -41,17 +41,17 @@ def parse_json(data: bytes) -> Any:
         ]
         if not level:
             return value
-    raise Undecodable(TOO_DEEP)
+    raise Undecodable(TOO_DEEP_MESSAGE)
 
 
-def _get(raw: Raw, number: int, default: Raw) -> Raw:
+def _get_field(raw: Raw, number: int, default: Raw) -> Raw:
     return split_fields(raw).get(number, [default])[-1]
 
 
 def _read_time(raw: Raw, precision: str = "seconds") -> str | None:
     if raw == b"":
         return None
-    seconds, nanos = read_integer(_get(raw, 1, 0)), read_integer(_get(raw, 2, 0))
+    seconds, nanos = read_integer(_get_field(raw, 1, 0)), read_integer(_get_field(raw, 2, 0))
     try:
         return (EPOCH + timedelta(0, seconds, nanos // 1000)).isoformat(timespec=precision) + "Z"
     except OverflowError as exc:
@@ -59,22 +59,24 @@ def _read_time(raw: Raw, precision: str = "seconds") -> str | None:
 
 
 def _read_int_or_string(raw: Raw) -> int | str:
-    return read_text(_get(raw, 3, b"")) if _get(raw, 1, 0) else read_integer(_get(raw, 2, 0))
+    return (
+        read_text(_get_field(raw, 3, b"")) if _get_field(raw, 1, 0) else read_integer(_get_field(raw, 2, 0))
+    )
 
 
-def _read_embedded(raw: Raw) -> Any:
-    return parse_json(require_bytes(_get(raw, 1, b"")) or b"null")
+def _read_embedded_json(raw: Raw) -> Any:
+    return parse_json(require_bytes(_get_field(raw, 1, b"")) or b"null")
 
 
-SPECIAL: Final[Mapping[str, Callable[[Raw], Any]]] = {
+SPECIAL_TYPE_READERS: Final[Mapping[str, Callable[[Raw], Any]]] = {
     "string": read_text,
     "int": read_integer,
     "bool": lambda raw: bool(read_integer(raw)),
     "bytes": lambda raw: b64encode(require_bytes(raw)).decode(),
     "Time": _read_time,
     "MicroTime": lambda raw: _read_time(raw, "microseconds"),
-    "Quantity": lambda raw: read_text(_get(raw, 1, b"0")),
+    "Quantity": lambda raw: read_text(_get_field(raw, 1, b"0")),
     "IntOrString": _read_int_or_string,
-    "RawExtension": _read_embedded,
-    "FieldsV1": _read_embedded,
+    "RawExtension": _read_embedded_json,
+    "FieldsV1": _read_embedded_json,
 }

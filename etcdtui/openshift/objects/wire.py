@@ -7,21 +7,21 @@ from typing import Final
 from etcdtui.errors import EtcdTuiError
 
 Raw = int | bytes
-_FIXED: Final = {1: 8, 5: 4}
-_ALL_BITS: Final = (1 << 64) - 1
+_FIXED_BYTES_BY_WIRE_TYPE: Final = {1: 8, 5: 4}
+_UINT64_MASK: Final = (1 << 64) - 1
 
 
 class Undecodable(EtcdTuiError):
     """A stored value cannot be decoded into an object. The message never quotes the value."""
 
 
-def read_varint(data: bytes, at: int) -> tuple[int, int]:
+def read_varint(data: bytes, offset: int) -> tuple[int, int]:
     """Return the number and the offset after it."""
     number = 0
-    for place, byte in enumerate(data[at : at + 10]):
-        number |= (byte & 0x7F) << 7 * place
+    for index, byte in enumerate(data[offset : offset + 10]):
+        number |= (byte & 0x7F) << 7 * index
         if byte < 0x80:
-            return number & _ALL_BITS, at + place + 1
+            return number & _UINT64_MASK, offset + index + 1
     raise Undecodable("It is damaged: a number is not terminated.")
 
 
@@ -29,16 +29,20 @@ def split_fields(data: Raw) -> dict[int, list[Raw]]:
     """Return all occurrences of each field of a message, by field number."""
     data = require_bytes(data)
     fields: dict[int, list[Raw]] = {}
-    at, end = 0, len(data)
-    while at < end:
-        tag, at = (data[at], at + 1) if data[at] < 0x80 else read_varint(data, at)
+    offset, end = 0, len(data)
+    while offset < end:
+        tag, offset = (data[offset], offset + 1) if data[offset] < 0x80 else read_varint(data, offset)
         value: Raw
         if tag & 7 == 0:
-            value, at = read_varint(data, at)
+            value, offset = read_varint(data, offset)
         else:
-            length, at = read_varint(data, at) if tag & 7 == 2 else (_FIXED.get(tag & 7, end + 1), at)
-            value, at = data[at : at + length], at + length
-        if at > end or tag < 8:
+            length, offset = (
+                read_varint(data, offset)
+                if tag & 7 == 2
+                else (_FIXED_BYTES_BY_WIRE_TYPE.get(tag & 7, end + 1), offset)
+            )
+            value, offset = data[offset : offset + length], offset + length
+        if offset > end or tag < 8:
             raise Undecodable("It is damaged: a field does not fit into its message.")
         fields.setdefault(tag >> 3, []).append(value)
     return fields
@@ -62,7 +66,7 @@ def read_integer(raw: Raw) -> int:
 
 def write_field(number: int, value: Raw) -> bytes:
     if isinstance(value, int):
-        return _write_varint(number << 3) + _write_varint(value & _ALL_BITS)
+        return _write_varint(number << 3) + _write_varint(value & _UINT64_MASK)
     return _write_varint(number << 3 | 2) + _write_varint(len(value)) + value
 
 

@@ -9,87 +9,121 @@ import time
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.local_files import BLOCK, Landing, alone_in, faults, own_folder, room_for, sha256_of, taken
-from etcdtui.model.backups.file_names import folder_name
-from etcdtui.model.backups.grouping import join_places
-from etcdtui.model.backups.host_files import DIRTY, stamp_of
-from etcdtui.model.backups.locations import HERE
-from etcdtui.model.backups.verification import IDENTITY, FileKind
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import (
+    BLOCK_BYTES,
+    PartialFile,
+    compute_sha256,
+    ensure_private_directory,
+    lock_directory,
+    make_file_exists_error,
+    require_free_space,
+    translate_os_errors,
+)
+from etcdtui.model.backups.file_names import format_backup_directory_name
+from etcdtui.model.backups.grouping import group_copies_into_backups
+from etcdtui.model.backups.host_files import DIRTY_MARKER, parse_stamp
+from etcdtui.model.backups.locations import LOCAL_MACHINE
+from etcdtui.model.backups.verification import IDENTITY_CHECK, FileKind
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.monitoring.watchers.backup_watchers import list_folder
-from etcdtui.procedures.backup.inspect import ReadProgress, prove_again
-from etcdtui.refusals import Refusal
-from etcdtui.stores.search import Found, find, open_archive
-from etcdtui.text import clean
+from etcdtui.monitoring.watchers.backup_watchers import list_backup_directory
+from etcdtui.procedures.backup.local_backups import ReadProgress, reverify_backup
+from etcdtui.stores.search import LocalBackupMatch, find_local_backups, open_archive
+from etcdtui.text import sanitize
 
 
-def adopt(path: str, view: ClusterView, home: Path) -> tuple[str, Path]:
+def adopt_backup(path: str, view: ClusterView, backups_directory: Path) -> tuple[str, Path]:
     """Copy the single backup at ``path`` into ``backups_directory`` and return its stamp and new directory.
 
     ``path`` is only read. Raises NotAllowed if the backup must not be restored to this cluster. Errors from
     searching ``path``, opening an archive and verifying the snapshot are passed on.
     """
-    with open_archive(_choose(path, find(path, tuple))) as inside, faults(f"{clean(path)} cannot be copied"):
-        found = _choose(path, inside)
-        snapshot, resources = _pair(found)
-        proof = prove(snapshot)
-        if not (proof.good or proof.unsealed):
-            raise NotAllowed(proof.verdict, "Use another backup.", code=Refusal.BAD_BACKUP)
-        written = time.strftime("%Y-%m-%d_%H%M%S", time.localtime(snapshot.stat().st_mtime))
-        stamp = stamp_of(snapshot.name) or written
+    with (
+        open_archive(_require_single_backup(path, find_local_backups(path, tuple))) as archive_contents,
+        translate_os_errors(f"{sanitize(path)} cannot be copied"),
+    ):
+        source = _require_single_backup(path, archive_contents)
+        snapshot, resources = _find_backup_files(source)
+        verification = verify_snapshot(snapshot)
+        if not (verification.is_good or verification.lacks_only_digest):
+            raise NotAllowed(verification.verdict, "Use another backup.", code=Refusal.BAD_BACKUP)
+        mtime_stamp = time.strftime("%Y-%m-%d_%H%M%S", time.localtime(snapshot.stat().st_mtime))
+        stamp = parse_stamp(snapshot.name) or mtime_stamp
         # Files that were not written together may not match. The suffix makes a restore ask for confirmation.
-        clean_pair = proof.good and found.backup is not None and not found.backup.dirty
-        name = stamp if clean_pair else stamp + DIRTY
-        folder = home / folder_name(stamp, f"copy-{proof.sha256[:8]}")
-        new = not folder.exists()
-        if not (new or folder.is_dir()):
-            raise taken(folder)
-        own_folder(folder)
-        with alone_in(folder):
+        is_clean_pair = verification.is_good and source.backup is not None and not source.backup.dirty
+        file_stamp = stamp if is_clean_pair else stamp + DIRTY_MARKER
+        directory = backups_directory / format_backup_directory_name(stamp, f"copy-{verification.sha256[:8]}")
+        is_new_directory = not directory.exists()
+        if not (is_new_directory or directory.is_dir()):
+            raise make_file_exists_error(directory)
+        ensure_private_directory(directory)
+        with lock_directory(directory):
             try:
                 # Pad a raw database file with an empty page, so that it is not mistaken for a snapshot once
                 # it has a digest.
-                padding = proof.facts.page_size if proof.facts and proof.kind is FileKind.COPY_OR_CUT else 0
-                _copy(snapshot, folder / f"snapshot_{name}.db", seal=proof.unsealed, padding=padding)
-                _copy(resources, folder / f"static_kuberesources_{name}.tar.gz")
-                if new and proof.good and found.manifest and found.manifest.exists():
-                    _copy(found.manifest, folder / found.manifest.name)
-                _verify(clean(path), view, folder)
+                padding = (
+                    verification.facts.page_size
+                    if verification.facts and verification.kind is FileKind.COPY_OR_TRUNCATED
+                    else 0
+                )
+                _copy_file(
+                    snapshot,
+                    directory / f"snapshot_{file_stamp}.db",
+                    append_digest=verification.lacks_only_digest,
+                    padding=padding,
+                )
+                _copy_file(resources, directory / f"static_kuberesources_{file_stamp}.tar.gz")
+                if (
+                    is_new_directory
+                    and verification.is_good
+                    and source.manifest_path
+                    and source.manifest_path.exists()
+                ):
+                    _copy_file(source.manifest_path, directory / source.manifest_path.name)
+                _verify_copy(sanitize(path), view, directory)
             except BaseException:
-                if new:
-                    shutil.rmtree(folder, ignore_errors=True)
+                if is_new_directory:
+                    shutil.rmtree(directory, ignore_errors=True)
                 raise
-    return stamp, folder
+    return stamp, directory
 
 
-def _choose(path: str, found: list[Found]) -> Found:
-    usable = [each for each in found if each.snapshot]
+def _require_single_backup(path: str, candidates: list[LocalBackupMatch]) -> LocalBackupMatch:
+    usable = [candidate for candidate in candidates if candidate.snapshot_path]
     if not usable:
-        raise NotAllowed(f"{clean(path)} contains no snapshot.", "Give another path.", code=Refusal.NO_BACKUP)
-    if (refusal := usable[0].refusal) and all(each.refusal for each in usable):
+        raise NotAllowed(
+            f"{sanitize(path)} contains no snapshot.", "Give another path.", code=Refusal.NO_BACKUP
+        )
+    if (refusal := usable[0].refusal) and all(candidate.refusal for candidate in usable):
         raise refusal
     if len(usable) > 1:
         # An archive next to a backup may be unrelated, so avoid using one as the example.
-        plain = [each for each in usable if not (each.archive or each.refusal)] or usable
-        last = max(str(each.shown / each.snapshot.name) for each in plain if each.snapshot)
-        unpack = "Unpack it and specify" if usable[0].shown != usable[0].folder else "Specify"
+        preferred = [
+            candidate for candidate in usable if not (candidate.is_archive or candidate.refusal)
+        ] or usable
+        example_path = max(
+            str(candidate.display_path / candidate.snapshot_path.name)
+            for candidate in preferred
+            if candidate.snapshot_path
+        )
+        instruction = "Unpack it and specify" if usable[0].display_path != usable[0].directory else "Specify"
         raise NotAllowed(
-            f"{clean(path)} contains {len(usable)} backups or possible backups.",
-            f"{unpack} one of them, for example {clean(last)}.",
+            f"{sanitize(path)} contains {len(usable)} backups or possible backups.",
+            f"{instruction} one of them, for example {sanitize(example_path)}.",
             code=Refusal.SEVERAL_BACKUPS,
         )
     return usable[0]
 
 
-def _pair(found: Found) -> tuple[Path, Path]:
+def _find_backup_files(source: LocalBackupMatch) -> tuple[Path, Path]:
     """Return the snapshot or database file, and the resources archive that belongs to it or is next to it."""
-    snapshot = found.snapshot
-    stamp = found.backup.stamp if found.backup else ""
+    snapshot = source.snapshot_path
+    stamp = source.backup.stamp if source.backup else ""
     assert snapshot is not None
-    if found.backup and found.file.endswith(".tar.gz"):
-        snapshot = found.folder / f"snapshot_{stamp}{DIRTY * found.backup.dirty}.db"
-    resources = list(found.folder.glob(f"static_kuberesources_{stamp}*.tar.gz"))
+    if source.backup and source.file.endswith(".tar.gz"):
+        snapshot = source.directory / f"snapshot_{stamp}{DIRTY_MARKER * source.backup.dirty}.db"
+    resources = list(source.directory.glob(f"static_kuberesources_{stamp}*.tar.gz"))
     if len(resources) != 1:
         raise NotAllowed(
             f"A restore needs exactly one static_kuberesources_{stamp or '…'}.tar.gz beside {snapshot.name}.",
@@ -100,36 +134,38 @@ def _pair(found: Found) -> tuple[Path, Path]:
     return snapshot, resources[0]
 
 
-def _copy(source: Path, target: Path, *, seal: bool = False, padding: int = 0) -> None:
+def _copy_file(source: Path, target: Path, *, append_digest: bool = False, padding: int = 0) -> None:
     """Copy a file and preserve its modification time. An identical file at ``target`` is left as it is.
 
     With ``append_digest``, append ``padding`` zero bytes and the SHA-256 digest of the contents.
     """
-    seen, digest = source.stat(), hashlib.sha256()
-    room_for(target.parent, seen.st_size, "Free some space there, or change backups.directory.")
-    with Landing(target) as landing, source.open("rb") as file:
-        landing.take_up(0)
-        while block := file.read(BLOCK):
+    source_stat, digest = source.stat(), hashlib.sha256()
+    require_free_space(
+        target.parent, source_stat.st_size, "Free some space there, or change backups.directory."
+    )
+    with PartialFile(target) as landing, source.open("rb") as file:
+        landing.resume_at(0)
+        while block := file.read(BLOCK_BYTES):
             landing.write(block)
             digest.update(block)
-        if seal:
+        if append_digest:
             digest.update(bytes(padding))
             landing.write(bytes(padding) + digest.digest())
-        if target.exists() and sha256_of(target) == sha256_of(landing.part):
+        if target.exists() and compute_sha256(target) == compute_sha256(landing.part_path):
             return landing.discard()
-        os.utime(landing.part, (seen.st_mtime, seen.st_mtime))
+        os.utime(landing.part_path, (source_stat.st_mtime, source_stat.st_mtime))
         landing.sync()
-        landing.settle()
+        landing.commit()
 
 
-def _verify(path: str, view: ClusterView, folder: Path) -> None:
+def _verify_copy(path: str, view: ClusterView, directory: Path) -> None:
     """Verify the copy as the ``v`` key does, which also writes its manifest."""
-    backup = join_places(list_folder(HERE, folder, view.now))[0]
-    if trouble := backup.copies[0].trouble:
-        raise NotAllowed(trouble, f"Move that manifest away from {path}.", code=Refusal.BAD_BACKUP)
-    result = prove_again(backup, ReadProgress(), view)
-    if not result.good:
-        other = any(check.name == IDENTITY for check in result.against)
-        code = Refusal.OTHER_CLUSTER if other else Refusal.BAD_BACKUP
-        why = next(check.sentence for check in result.checks if not check.ok)
-        raise NotAllowed(f"{path} cannot be restored. {why}", "Use another backup.", code=code)
+    backup = group_copies_into_backups(list_backup_directory(LOCAL_MACHINE, directory, view.now))[0]
+    if manifest_error := backup.copies[0].manifest_error:
+        raise NotAllowed(manifest_error, f"Move that manifest away from {path}.", code=Refusal.BAD_BACKUP)
+    result = reverify_backup(backup, ReadProgress(), view)
+    if not result.is_good:
+        is_other_cluster = any(check.name == IDENTITY_CHECK for check in result.manifest_checks)
+        code = Refusal.OTHER_CLUSTER if is_other_cluster else Refusal.BAD_BACKUP
+        reason = next(check.message for check in result.checks if not check.ok)
+        raise NotAllowed(f"{path} cannot be restored. {reason}", "Use another backup.", code=code)

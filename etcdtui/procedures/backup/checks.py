@@ -4,53 +4,57 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdtui.etcd.stderr_causes import last_words
+from etcdtui.etcd.stderr_causes import find_last_error_line
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API
-from etcdtui.procedures.backup import choose_host as choice
-from etcdtui.procedures.backup import verify_on_host as proof
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
+from etcdtui.procedures.backup import host_selection, verify_on_host
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Gate, StepContext, pass_with
+from etcdtui.procedures.engine.procedure import Gate, StepContext, pass_with_warnings
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
 from etcdtui.remote.runner import Runner
-from etcdtui.text import age, listed, size
+from etcdtui.text import format_duration, format_size, join_with_and
 
-ROOT = 15.0  # seconds
+ROOT_CHECK_TIMEOUT = 15.0  # seconds
 # Time from installation until the cluster's first certificates have been renewed.
-YOUNG = 24 * 3600.0
+FIRST_CERT_RENEWAL_SECONDS = 24 * 3600.0
 
 
 @precheck(Refusal.NO_HOST)
-def still_right(world: StepContext, decided: BackupDecision) -> CheckResult:
-    view = world.view()
-    choice.refuse_backup(view)
-    host = next((h for h in view.hosts if h.name == decided.host), None)
+def check_host_still_suitable(context: StepContext, decision: BackupDecision) -> CheckResult:
+    view = context.view()
+    host_selection.require_backup_possible(view)
+    host = next((known_host for known_host in view.hosts if known_host.name == decision.host), None)
     if host is None:
-        return CheckResult(False, f"{decided.host} is no longer known as a host of {view.name}.")
-    candidate = choice.assess(view, host, decided.layout, decided.need)
-    if isinstance(candidate, choice.Unfit):
-        return CheckResult(False, f"Cannot back up {decided.host} now: {candidate.why}. Make a new plan.")
-    sentence = f"{decided.host} is healthy, {size(candidate.disk.free)} free on {candidate.disk.path}."
-    rollout = choice.api_word(view)
-    doubts = (choice.unchecked_word(view, host), choice.ill_word(view))
-    if choice.is_rollout_known(view):
-        return pass_with(f"{sentence} {rollout}", *doubts)
-    return pass_with(sentence, rollout, *doubts)
+        return CheckResult(False, f"{decision.host} is no longer known as a host of {view.name}.")
+    candidate = host_selection.assess_host(view, host, decision.layout, decision.need)
+    if isinstance(candidate, host_selection.UnsuitableHost):
+        return CheckResult(False, f"Cannot back up {decision.host} now: {candidate.reason}. Make a new plan.")
+    message = f"{decision.host} is healthy, {format_size(candidate.disk.free)} free on {candidate.disk.path}."
+    rollout = host_selection.describe_rollout_check(view)
+    warnings = (
+        host_selection.describe_skipped_checks(view, host),
+        host_selection.describe_unhealthy_members(view),
+    )
+    if host_selection.is_rollout_known(view):
+        return pass_with_warnings(f"{message} {rollout}", *warnings)
+    return pass_with_warnings(message, rollout, *warnings)
 
 
 @precheck(Refusal.NO_ACCESS)
-def root(world: StepContext, decided: BackupDecision) -> CheckResult:
-    return check_script(world.runner(decided.host), decided.layout.sudo, decided.host, decided.script)
+def check_root_access(context: StepContext, decision: BackupDecision) -> CheckResult:
+    return check_script_executable(
+        context.runner(decision.host), decision.layout.sudo, decision.host, decision.script
+    )
 
 
-def check_script(runner: Runner, sudo: Sequence[str], host: str, script: str) -> CheckResult:
+def check_script_executable(runner: Runner, sudo: Sequence[str], host: str, script: str) -> CheckResult:
     """Check that ``script`` can be run as root."""
-    done = runner.run((*sudo, "test", "-x", script), timeout=ROOT)
-    stderr = last_words(done.err())
-    if done.ok:
+    result = runner.run((*sudo, "test", "-x", script), timeout=ROOT_CHECK_TIMEOUT)
+    stderr = find_last_error_line(result.stderr_text())
+    if result.ok:
         return CheckResult(True, f"{script} can be run as root on {host}.")
     if "sudo" in stderr:
         return CheckResult(
@@ -64,79 +68,97 @@ def check_script(runner: Runner, sudo: Sequence[str], host: str, script: str) ->
 
 
 @deferred
-def verified(world: StepContext, decided: BackupDecision) -> CheckResult:
-    runner, sudo = world.runner(decided.host), decided.layout.sudo
-    listing = proof.list_folder(runner, sudo, decided.folder)
-    made = decided.found_in(listing, world)
-    if made is None and decided.stamp:
+def check_backup_on_host(context: StepContext, decision: BackupDecision) -> CheckResult:
+    runner, sudo = context.runner(decision.host), decision.layout.sudo
+    listing = verify_on_host.list_backup_directory(runner, sudo, decision.directory)
+    backup = decision.find_backup_in(listing, context)
+    if backup is None and decision.stamp:
         return CheckResult(
-            False, f"The backup {decided.stamp} is no longer in {decided.folder} on {decided.host}."
+            False, f"The backup {decision.stamp} is no longer in {decision.directory} on {decision.host}."
         )
-    if made is None:
+    if backup is None:
         return CheckResult(
             False,
-            f"The script succeeded, but {decided.folder} on {decided.host} has no backup from this run. "
+            f"The script succeeded, but {decision.directory} on {decision.host} has no backup from this run. "
             "Check the script's output and that directory.",
         )
-    bad = proof.complaint(made, decided.in_use)
-    if bad:
-        return CheckResult(False, bad)
-    verification = proof.prove(runner, sudo, made)
-    if verification.checksum is False:
+    problem = verify_on_host.describe_file_problem(backup, decision.in_use)
+    if problem:
+        return CheckResult(False, problem)
+    verification = verify_on_host.verify_files(runner, sudo, backup)
+    if verification.checksum_matches is False:
         return CheckResult(
             False,
-            f"{_snapshot(made)} on {decided.host} is damaged: its checksum does not match. "
+            f"{_format_snapshot_name(backup)} on {decision.host} is damaged: its checksum does not match. "
             "Do not rely on it. Take another backup.",
         )
-    if verification.broken or not verification.entries:
-        trouble = verification.broken or "the archive is empty"
+    if verification.archive_error or not verification.archive_entries:
+        reason = verification.archive_error or "the archive is empty"
         return CheckResult(
             False,
-            f"The static resources of the backup {made.stamp} on {decided.host} cannot be unpacked: "
-            f"{trouble}. Take another one.",
+            f"The static resources of the backup {backup.stamp} on {decision.host} cannot be unpacked: "
+            f"{reason}. Take another one.",
         )
-    return _success(decided, made, verification, listing)
+    return _make_success_result(decision, backup, verification, listing)
 
 
-def _success(
-    decided: BackupDecision, made: BackupSet, verification: proof.HostVerification, listing: proof.Listing
+def _make_success_result(
+    decision: BackupDecision,
+    backup: BackupSet,
+    verification: verify_on_host.HostVerification,
+    listing: verify_on_host.HostBackupListing,
 ) -> CheckResult:
-    files = listed([f"{f.name} ({size(f.size)})" for f in sorted(made.files, key=lambda f: f.name)])
-    there = f"{files} are in {decided.folder} on {decided.host}."
-    modes = proof.modes(made, listing.owners)
-    if verification.checksum:
-        proven = "The snapshot matches its checksum and the static resources can be unpacked."
-        return pass_with(f"{there} {proven}", modes)
-    unproven = "The static resources can be unpacked; the snapshot's checksum could not be computed there."
-    return pass_with(there, unproven, modes)
+    files = join_with_and(
+        [
+            f"{file.name} ({format_size(file.size)})"
+            for file in sorted(backup.files, key=lambda file: file.name)
+        ]
+    )
+    location_message = f"{files} are in {decision.directory} on {decision.host}."
+    permissions_warning = verify_on_host.describe_unsafe_permissions(backup, listing.owners)
+    if verification.checksum_matches:
+        verified_message = "The snapshot matches its checksum and the static resources can be unpacked."
+        return pass_with_warnings(f"{location_message} {verified_message}", permissions_warning)
+    checksum_warning = (
+        "The static resources can be unpacked; the snapshot's checksum could not be computed there."
+    )
+    return pass_with_warnings(location_message, checksum_warning, permissions_warning)
 
 
-def _snapshot(made: BackupSet) -> str:
-    return made.snapshot.name if made.snapshot else f"The snapshot {made.stamp}"
+def _format_snapshot_name(backup: BackupSet) -> str:
+    return backup.snapshot.name if backup.snapshot else f"The snapshot {backup.stamp}"
 
 
 @deferred
-def left_behind(world: StepContext, decided: BackupDecision) -> CheckResult:
-    listing = proof.list_folder(world.runner(decided.host), decided.layout.sudo, decided.folder)
-    stamps = set(proof.stamps_in(world.output_of("take")))
-    left = [s for s in listing.sets if s.stamp in stamps or s.stamp > decided.newest]
-    names = [f"{f.name} ({size(f.size)})" for s in left for f in s.files]
+def check_no_leftover_files(context: StepContext, decision: BackupDecision) -> CheckResult:
+    listing = verify_on_host.list_backup_directory(
+        context.runner(decision.host), decision.layout.sudo, decision.directory
+    )
+    stamps = set(verify_on_host.parse_stamps(context.get_step_output("take")))
+    leftovers = [
+        backup for backup in listing.backups if backup.stamp in stamps or backup.stamp > decision.newest
+    ]
+    names = [f"{file.name} ({format_size(file.size)})" for backup in leftovers for file in backup.files]
     if not names:
-        return CheckResult(True, f"No files were left behind in {decided.folder}.")
+        return CheckResult(True, f"No files were left behind in {decision.directory}.")
     return CheckResult(
         False,
-        f"Files left behind in {decided.folder} on {decided.host} are not a usable backup: "
-        f"{listed(names)}. Remove them when nobody else is taking a backup there.",
+        f"Files left behind in {decision.directory} on {decision.host} are not a usable backup: "
+        f"{join_with_and(names)}. Remove them when nobody else is taking a backup there.",
     )
 
 
 @deferred
-def young(world: StepContext, cluster: str) -> Gate:
+def make_new_cluster_gate(context: StepContext, cluster: str) -> Gate:
     """Ask for confirmation if the cluster is so new that its first certificates have not been renewed yet."""
-    facts = world.view().api.current(world.now(), FRESH_API)
-    if facts is None or facts.installed is None or world.now() - facts.installed >= YOUNG:
+    facts = context.view().api.get_if_fresh(context.now(), API_MAX_AGE_SECONDS)
+    if (
+        facts is None
+        or facts.installed is None
+        or context.now() - facts.installed >= FIRST_CERT_RENEWAL_SECONDS
+    ):
         return Gate()
-    ago = age(max(0.0, world.now() - facts.installed))
+    ago = format_duration(max(0.0, context.now() - facts.installed))
     return Gate(
         GateKind.CONFIRM,
         prompt=f"{cluster} was installed only {ago} ago. Take a backup anyway?",

@@ -7,13 +7,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.backups.file_names import folder_name, safe
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.backups.file_names import format_backup_directory_name, make_safe_name
 from etcdtui.model.backups.host_files import BackupSet
-from etcdtui.model.backups.retention import Rule
+from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.backup import verify_on_host as proof
+from etcdtui.procedures.backup import verify_on_host
 from etcdtui.procedures.engine.procedure import StepContext
-from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
 
 
@@ -21,26 +21,28 @@ from etcdtui.stores.backup_locations import BackupLocations
 class Retention:
     """The retention rule of each location, as it was when the plan was made."""
 
-    here: Rule
-    hosts: Rule
-    stores: Mapping[str, Rule]
+    here: RetentionRule
+    hosts: RetentionRule
+    stores: Mapping[str, RetentionRule]
     # The local directory that ``here`` applies to; empty means the configured one
     directory: str = ""
 
     @classmethod
-    def of(cls, locations: BackupLocations) -> Retention:
+    def from_locations(cls, locations: BackupLocations) -> Retention:
         stores = {store.name: store.rule for store in locations.stores}
-        return cls(locations.rule, locations.rule_on_hosts, stores, str(locations.folder))
+        return cls(locations.rule, locations.rule_on_hosts, stores, str(locations.directory))
 
-    def apply(self, locations: BackupLocations) -> BackupLocations:
+    def apply_to(self, locations: BackupLocations) -> BackupLocations:
         """Return ``locations`` with these rules in place of the configured ones.
 
         Nothing is pruned from a store that has no rule here. The same goes for the local directory if the run
         is resumed by another route, which has a different directory.
         """
-        stores = tuple(replace(store, rule=self.stores.get(store.name, Rule())) for store in locations.stores)
-        here = self.here if self.directory in ("", str(locations.folder)) else Rule()
-        return replace(locations, stores=stores, rule=here, rule_on_hosts=self.hosts)
+        stores = tuple(
+            replace(store, rule=self.stores.get(store.name, RetentionRule())) for store in locations.stores
+        )
+        local_rule = self.here if self.directory in ("", str(locations.directory)) else RetentionRule()
+        return replace(locations, stores=stores, rule=local_rule, rule_on_hosts=self.hosts)
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,40 +65,44 @@ class BackupDecision:
     no_second: str = ""  # why no second node gets the requested copy, without a full stop
 
     @property
-    def folder(self) -> str:
-        return self.layout.at(self.layout.backups)
+    def directory(self) -> str:
+        return self.layout.resolve(self.layout.backups)
 
     @property
     def script(self) -> str:
-        return self.layout.at(self.layout.backup_script)
+        return self.layout.resolve(self.layout.backup_script)
 
-    def found_in(self, listing: proof.Listing, world: StepContext) -> BackupSet | None:
+    def find_backup_in(
+        self, listing: verify_on_host.HostBackupListing, context: StepContext
+    ) -> BackupSet | None:
         """Return this plan's backup from a directory listing, or None if it is not there."""
         if self.stamp:
-            return next((s for s in listing.sets if s.stamp == self.stamp), None)
-        return proof.made_by(listing, world.output_of("take"), self.newest)
+            return next((backup for backup in listing.backups if backup.stamp == self.stamp), None)
+        return verify_on_host.find_new_backup(listing, context.get_step_output("take"), self.newest)
 
-    def made(self, world: StepContext) -> BackupSet:
+    def require_backup(self, context: StepContext) -> BackupSet:
         """Return this plan's backup on the host. Raises NotAllowed if it is gone."""
-        listing = proof.list_folder(world.runner(self.host), self.layout.sudo, self.folder)
-        found = self.found_in(listing, world)
-        if found is None:
+        listing = verify_on_host.list_backup_directory(
+            context.runner(self.host), self.layout.sudo, self.directory
+        )
+        backup = self.find_backup_in(listing, context)
+        if backup is None:
             raise NotAllowed(
-                f"The backup {self.stamp or 'of this run'} is no longer in {self.folder} on {self.host}.",
+                f"The backup {self.stamp or 'of this run'} is no longer in {self.directory} on {self.host}.",
                 "It has been removed. Take another one.",
                 code=Refusal.NO_BACKUP,
             )
-        return found
+        return backup
 
 
 @dataclass(frozen=True, slots=True)
-class BackupFolders:
+class BackupPaths:
     """Where one backup is kept: its local directory, and the prefix of its object names in stores."""
 
-    folder: Path
+    directory: Path
     prefix: str
 
     @classmethod
-    def of(cls, locations: BackupLocations, stamp: str, host: str) -> BackupFolders:
-        name = folder_name(stamp, host)
-        return cls(locations.locate(name), f"{safe(locations.cluster)}/{name}")
+    def for_backup(cls, locations: BackupLocations, stamp: str, host: str) -> BackupPaths:
+        name = format_backup_directory_name(stamp, host)
+        return cls(locations.get_backup_directory(name), f"{make_safe_name(locations.cluster)}/{name}")

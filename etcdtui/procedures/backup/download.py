@@ -12,35 +12,32 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
-from etcdtui.local_files import alone_in, faults, replace_small
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import lock_directory, translate_os_errors, write_file_atomically
 from etcdtui.model.backups.host_files import BackupSet
-from etcdtui.model.backups.locations import HERE
-from etcdtui.model.backups.manifest import Copy
-from etcdtui.model.backups.origin import identify
-from etcdtui.model.backups.time_taken import OUR_CLOCK, taken_at
-from etcdtui.model.backups.verification import (
-    behind,
-)
-from etcdtui.model.cluster.backup_inventory import identity_of
+from etcdtui.model.backups.locations import LOCAL_MACHINE
+from etcdtui.model.backups.manifest import RecordedCopy
+from etcdtui.model.backups.origin import identify_origin
+from etcdtui.model.backups.time_taken import UNKNOWN_CLOCK, resolve_backup_time
+from etcdtui.model.backups.verification import describe_revision_lag
+from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup import verify_on_host as backup_proof
-from etcdtui.procedures.backup.arrived import SIGN, prove_arrived
-from etcdtui.procedures.backup.decision import BackupDecision, BackupFolders
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.procedures.backup import manifests, verify_on_host
+from etcdtui.procedures.backup.decision import BackupDecision, BackupPaths
+from etcdtui.procedures.backup.verify_download import OUTCOME_SYMBOLS, verify_downloaded_files
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
-from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with
-from etcdtui.refusals import Refusal
-from etcdtui.remote.download import Source, fetch
-from etcdtui.text import size
+from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
+from etcdtui.remote.host_download import HostFileSpec, download_from_host
+from etcdtui.text import format_size
 
-NAME = ".arrival.json"
-FoldersOf = Callable[[StepContext], BackupFolders]
+DOWNLOAD_RECORD_FILE = ".arrival.json"
+BackupPathsResolver = Callable[[StepContext], BackupPaths]
 
 
 @dataclass(frozen=True, slots=True)
-class Arrival:
+class DownloadRecord:
     """What was known about a downloaded backup on its host.
 
     ``taken`` is in epoch seconds on the local clock. ``digests`` maps file names to SHA-256 digests in hex,
@@ -54,17 +51,17 @@ class Arrival:
     digests: dict[str, str]
     just_taken: bool
 
-    def keep(self, folder: Path) -> None:
+    def save(self, directory: Path) -> None:
         """Write the record into ``directory``. Raises LocalFault."""
-        replace_small(folder / NAME, json.dumps(asdict(self)).encode())
+        write_file_atomically(directory / DOWNLOAD_RECORD_FILE, json.dumps(asdict(self)).encode())
 
     @classmethod
-    def of(cls, folder: Path) -> Arrival | None:
+    def load(cls, directory: Path) -> DownloadRecord | None:
         """Read the record in ``directory``, or return None if there is no valid one. Raises LocalFault."""
-        path = folder / NAME
+        path = directory / DOWNLOAD_RECORD_FILE
         if not path.exists():
             return None
-        with faults(f"{path} cannot be read"):
+        with translate_os_errors(f"{path} cannot be read"):
             raw = path.read_bytes()
         try:
             return cls(**json.loads(raw))
@@ -73,110 +70,140 @@ class Arrival:
 
 
 @deferred
-def folders_of(world: StepContext, decided: BackupDecision) -> BackupFolders:
+def resolve_backup_paths(context: StepContext, decision: BackupDecision) -> BackupPaths:
     """Return the paths of this run's backup. The host is queried only if it has not been downloaded yet."""
-    stamps = (decided.stamp,) if decided.stamp else backup_proof.stamps_in(world.output_of("take"))
+    stamps = (
+        (decision.stamp,) if decision.stamp else verify_on_host.parse_stamps(context.get_step_output("take"))
+    )
     for stamp in stamps:
-        homes = BackupFolders.of(world.backup_locations, stamp, decided.host)
-        if Arrival.of(homes.folder) is not None:
-            return homes
-    return BackupFolders.of(world.backup_locations, decided.made(world).stamp, decided.host)
+        backup_paths = BackupPaths.for_backup(context.backup_locations, stamp, decision.host)
+        if DownloadRecord.load(backup_paths.directory) is not None:
+            return backup_paths
+    return BackupPaths.for_backup(
+        context.backup_locations, decision.require_backup(context).stamp, decision.host
+    )
 
 
 @deferred_work
-def download_files(world: StepContext, report: Reporter, decided: BackupDecision) -> CheckResult:
+def download_backup_files(context: StepContext, report: Reporter, decision: BackupDecision) -> CheckResult:
     """Download both files, hashing them in transit, and compare the digests with the host's."""
-    made, runner, sudo = decided.made(world), world.runner(decided.host), decided.layout.sudo
-    homes = BackupFolders.of(world.backup_locations, made.stamp, decided.host)
-    paths = {file.name: f"{made.directory}/{file.name}" for file in made.files}
-    fetched = fetch(
+    backup, runner, sudo = (
+        decision.require_backup(context),
+        context.runner(decision.host),
+        decision.layout.sudo,
+    )
+    backup_paths = BackupPaths.for_backup(context.backup_locations, backup.stamp, decision.host)
+    remote_paths = {file.name: f"{backup.directory}/{file.name}" for file in backup.files}
+    fetched = download_from_host(
         runner,
-        [Source(paths[file.name], file.size) for file in made.files],
-        homes.folder,
+        [HostFileSpec(remote_paths[file.name], file.size) for file in backup.files],
+        backup_paths.directory,
         sudo=sudo,
-        progress=report.moved,
+        progress=report.report_progress,
         cancelled=report.cancelled,
     )
     for file in fetched:
-        report.say(f"{file.path.name}  {size(file.size)}  sha256 {file.sha256}")
+        report.log(f"{file.path.name}  {format_size(file.size)}  sha256 {file.sha256}")
     digests = {file.path.name: file.sha256 for file in fetched}
-    taken = _taken(world.view(), made, just_taken=not decided.stamp)
-    Arrival(made.host, made.directory, made.stamp, taken, digests, not decided.stamp).keep(homes.folder)
-    total = size(sum(file.size for file in fetched))
-    return CheckResult(True, f"Both files ({total}) are in {homes.folder}, and their SHA-256 digests match.")
+    taken_time = _estimate_time_taken(context.view(), backup, just_taken=not decision.stamp)
+    DownloadRecord(backup.host, backup.directory, backup.stamp, taken_time, digests, not decision.stamp).save(
+        backup_paths.directory
+    )
+    total = format_size(sum(file.size for file in fetched))
+    return CheckResult(
+        True, f"Both files ({total}) are in {backup_paths.directory}, and their SHA-256 digests match."
+    )
 
 
 @deferred_work
-def prove_here(world: StepContext, report: Reporter, homes_of: FoldersOf) -> CheckResult:
+def verify_local_backup(
+    context: StepContext, report: Reporter, resolve_paths: BackupPathsResolver
+) -> CheckResult:
     """Verify every byte of both files and write the result into the manifest beside them."""
-    folder = homes_of(world).folder
-    arrival = Arrival.of(folder)
-    if arrival is None:
+    directory = resolve_paths(context).directory
+    record = DownloadRecord.load(directory)
+    if record is None:
         raise NotAllowed(
-            f"etcdtui has not downloaded a backup to {folder}.",
+            f"etcdtui has not downloaded a backup to {directory}.",
             "Copy it from the cluster again.",
             code=Refusal.NO_BACKUP,
         )
-    with alone_in(folder):
-        return _prove(world, report, folder, arrival)
+    with lock_directory(directory):
+        return _verify_and_write_manifest(context, report, directory, record)
 
 
-def _prove(world: StepContext, report: Reporter, folder: Path, arrival: Arrival) -> CheckResult:
-    came = prove_arrived(folder, arrival.host, arrival.digests, report)
-    if rejected := came.reject_if_bad():
+def _verify_and_write_manifest(
+    context: StepContext, report: Reporter, directory: Path, record: DownloadRecord
+) -> CheckResult:
+    downloaded = verify_downloaded_files(directory, record.host, record.digests, report)
+    if rejected := downloaded.reject_if_bad():
         return rejected
-    proof, view, now = came.proof, world.view(), world.now()
-    assert proof.facts is not None
+    verification, view, now = downloaded.snapshot_verification, context.view(), context.now()
+    assert verification.facts is not None
     # A cluster ID that is only cached must not invalidate a backup that was just taken from this cluster.
-    present = ClusterVersion() if view.openshift_remembered and arrival.just_taken else view.openshift
-    whose = identify(proof.facts, replace(identity_of(view), openshift=present))
-    report.say(f"{SIGN[whose.check.outcome]} {whose.check.name}: {whose.sentence}")
-    refused = CheckResult(
-        False, f"{proof.name} must not be restored here. {whose.sentence}", code=Refusal.OTHER_CLUSTER
+    current_version = ClusterVersion() if view.is_cluster_id_cached and record.just_taken else view.openshift
+    identity = identify_origin(
+        verification.facts, replace(get_cluster_identity(view), openshift=current_version)
     )
-    if whose.foreign and not proof.facts.openshift.other_than(present):
-        return refused  # write no manifest, because it could not name the other cluster
+    report.log(f"{OUTCOME_SYMBOLS[identity.check.outcome]} {identity.check.name}: {identity.evidence}")
+    refusal = CheckResult(
+        False,
+        f"{verification.name} must not be restored here. {identity.evidence}",
+        code=Refusal.OTHER_CLUSTER,
+    )
+    if identity.is_foreign and not verification.facts.openshift.is_different_cluster(current_version):
+        return refusal  # write no manifest, because it could not name the other cluster
     copies = (
-        Copy(arrival.host, arrival.directory, manifests.moment(now), "sha256 made there"),
-        Copy(HERE.label, str(folder), manifests.moment(now), "sha256 made here"),
+        RecordedCopy(record.host, record.directory, manifests.to_utc_datetime(now), "sha256 made there"),
+        RecordedCopy(LOCAL_MACHINE.label, str(directory), manifests.to_utc_datetime(now), "sha256 made here"),
     )
-    manifest = manifests.manifest_of(
+    manifest = manifests.build_manifest(
         view,
-        came.made,
-        proof,
-        came.resources,
-        [*came.checks, whose.check],
-        taken=arrival.taken,
-        proven=now,
+        downloaded.backup,
+        verification,
+        downloaded.resources_verification,
+        [*downloaded.checks, identity.check],
+        taken_at=record.taken,
+        verified_at=now,
         copies=copies,
-        present=present,
-        just_taken=arrival.just_taken,
+        current_version=current_version,
+        just_taken=record.just_taken,
     )
-    known_manifests = [c.manifest for b in view.known_backups for c in b.copies if c.manifest]
-    manifest = came.keep(manifest, known_manifests)
-    if whose.foreign:
-        return refused
-    if not manifest.good:
+    known_manifests = [
+        copy.manifest for backup in view.known_backups for copy in backup.copies if copy.manifest
+    ]
+    manifest = downloaded.save_manifest(manifest, known_manifests)
+    if identity.is_foreign:
+        return refusal
+    if not manifest.is_good:
         return CheckResult(
-            False, f"{proof.name} is intact, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP
+            False,
+            f"{verification.name} is intact, but {manifests.REHEARSAL_FAILED_MESSAGE}",
+            code=Refusal.BAD_BACKUP,
         )
-    said = [proof.verdict, came.resources.verdict]
+    messages = [verification.verdict, downloaded.resources_verification.verdict]
     warnings: list[str] = []
-    if live := [e.status.value.revision for e in view.endpoints if e.status.value is not None]:
-        comparison = behind(proof.facts.last_revision, max(live))
-        if proof.facts.last_revision > max(live):
+    if live_revisions := [
+        endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value is not None
+    ]:
+        comparison = describe_revision_lag(verification.facts.last_revision, max(live_revisions))
+        if verification.facts.last_revision > max(live_revisions):
             warnings.append(comparison)
         else:
-            said.append(comparison)
-    if whose.foreign is None:
-        warnings.append(f"{whose.sentence} A restore will ask you to type a confirmation.")
-    return pass_with(" ".join(said), *warnings)
+            messages.append(comparison)
+    if identity.is_foreign is None:
+        warnings.append(f"{identity.evidence} A restore will ask you to type a confirmation.")
+    return pass_with_warnings(" ".join(messages), *warnings)
 
 
-def _taken(view: ClusterView, made: BackupSet, *, just_taken: bool) -> float:
+def _estimate_time_taken(view: ClusterView, backup: BackupSet, *, just_taken: bool) -> float:
     """Return the time at which the snapshot was written, on the local clock."""
-    facts = next((h.facts.value for h in view.hosts if h.name == made.host), None)
+    facts = next((host.facts.value for host in view.hosts if host.name == backup.host), None)
     offset = facts.clock_offset if facts else None
-    written = (made.snapshot.modified if made.snapshot else made.finished) - (offset or 0.0)
-    found = None if just_taken else taken_at(made.stamp, written, facts.clock if facts else OUR_CLOCK)
-    return found.at if found else written
+    written = (backup.snapshot.modified if backup.snapshot else backup.last_modified) - (offset or 0.0)
+    stamp_time = (
+        None
+        if just_taken
+        else resolve_backup_time(backup.stamp, written, facts.clock if facts else UNKNOWN_CLOCK)
+    )
+    return stamp_time.timestamp if stamp_time else written

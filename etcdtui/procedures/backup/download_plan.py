@@ -7,17 +7,17 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import BackupSet
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.backup.backup_plan import make_check_files_step, make_copy_steps
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.backup.plan import look_at_files, off_the_cluster
-from etcdtui.procedures.engine.debug_pods import opening
+from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
-from etcdtui.text import listed, size
+from etcdtui.text import format_size, join_with_and
 
 KIND = "bring"
 
@@ -32,34 +32,44 @@ class DownloadRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         view, cluster = context.view, context.cluster
-        found = next((b for b in view.backups if (b.stamp, b.host) == (self.stamp, self.host)), None)
-        if found is None:
+        backup = next(
+            (
+                candidate
+                for candidate in view.backups
+                if (candidate.stamp, candidate.host) == (self.stamp, self.host)
+            ),
+            None,
+        )
+        if backup is None:
             raise NotAllowed(f"The backup {self.stamp} is no longer on {self.host}.", code=Refusal.NO_BACKUP)
-        name = context.new_id(KIND)
-        return opening(
-            plan(view, cluster.layout_of, cluster.backup_locations, found, procedure_id=name), view
+        procedure_id = context.make_run_id(KIND)
+        return add_debug_pod_steps(
+            plan_download(
+                view, cluster.get_layout, cluster.backup_locations, backup, procedure_id=procedure_id
+            ),
+            view,
         )
 
 
-def plan(
+def plan_download(
     view: ClusterView,
-    layout_of: Callable[[str], Layout],
+    get_layout: Callable[[str], Layout],
     locations: BackupLocations,
     backup: BackupSet,
     *,
     procedure_id: str,
 ) -> Procedure:
     """Plan to copy ``backup`` from its host to this machine and all stores. Raises NotAllowed."""
-    if not backup.complete:
+    if not backup.is_complete:
         raise NotAllowed(
             f"The backup {backup.stamp} on {backup.host} is incomplete: {backup.completeness.value}.",
             "Take another one.",
             code=Refusal.BAD_BACKUP,
         )
-    layout = layout_of(backup.host)
+    layout = get_layout(backup.host)
     # The backup may be in a directory other than the configured one.
     layout = replace(layout, backups=backup.directory.removeprefix(layout.root))
-    decided = BackupDecision(
+    decision = BackupDecision(
         host=backup.host,
         layout=layout,
         need=0,
@@ -70,20 +80,20 @@ def plan(
         stamp=backup.stamp,
     )
     reasons = ("The OpenShift and etcd versions cannot be determined from the files alone.",)
-    return build(procedure_id, view.name, decided, reasons)
+    return build(procedure_id, view.name, decision, reasons)
 
 
 def build(
-    procedure_id: str, cluster: str, decided: BackupDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: BackupDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    steps = (look_at_files(decided), *off_the_cluster(decided))
-    stores = [f"“{name}”" for name in decided.stores]
+    steps = (make_check_files_step(decision), *make_copy_steps(decision))
+    stores = [f"“{name}”" for name in decision.stores]
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Copy a backup of {cluster}", decided, steps, reasons),
+        *(KIND, procedure_id, cluster, f"Copy a backup of {cluster}", decision, steps, reasons),
         summary=(
-            ("Backup", f"{decided.stamp}, {size(decided.expected)}"),
-            ("From", decided.host),
-            ("To", listed(["this machine", *stores])),
+            ("Backup", f"{decision.stamp}, {format_size(decision.expected)}"),
+            ("From", decision.host),
+            ("To", join_with_and(["this machine", *stores])),
         ),
         action="Copy",
         noun="copy",

@@ -7,19 +7,19 @@ from pathlib import Path
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.backups.file_names import manifest_name
-from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, LocationKind
-from etcdtui.model.cluster.backup_inventory import foreign_to
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.file_names import format_manifest_name
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
+from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.hints import name_command
-from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.backup import fetch_steps
-from etcdtui.procedures.backup.fetch_steps import Wanted
+from etcdtui.procedures.backup.fetch_steps import FetchDecision
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
-from etcdtui.text import listed, size
+from etcdtui.text import format_size, join_with_and
 
 KIND = "fetch"
 
@@ -37,37 +37,41 @@ class FetchRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        locations, name = context.cluster.backup_locations, context.new_id(KIND)
-        found = named(context.view, self.stamp, self.store)
-        return plan(context.view, locations, found, self.store, procedure_id=name, identity=self.identity)
+        locations, procedure_id = context.cluster.backup_locations, context.make_run_id(KIND)
+        backup = find_backup_by_stamp(context.view, self.stamp, self.store)
+        return plan_fetch(
+            context.view, locations, backup, self.store, procedure_id=procedure_id, identity=self.identity
+        )
 
 
-def named(view: ClusterView, stamp: str, store: str | None = None) -> Backup:
+def find_backup_by_stamp(view: ClusterView, stamp: str, store: str | None = None) -> Backup:
     """Return the backup with that stamp. Raises NotAllowed.
 
     One that is in ``store`` (default: any store) is preferred.
     """
-    found = [b for b in view.known_backups if b.stamp == stamp]
-    if not found:
-        silent = [seen.place.label for seen in view.places if not seen.listed]
-        more = f" Currently unavailable: {listed(silent)}." if silent else ""
+    matches = [backup for backup in view.known_backups if backup.stamp == stamp]
+    if not matches:
+        unavailable = [
+            location_view.location.label for location_view in view.locations if not location_view.is_listed
+        ]
+        unavailable_note = f" Currently unavailable: {join_with_and(unavailable)}." if unavailable else ""
         raise NotAllowed(
-            f"No backup is called {stamp}.{more}",
-            f"Use a time stamp as {name_command('backups')} shows it, such as 2026-11-23_020004.",
+            f"No backup is called {stamp}.{unavailable_note}",
+            f"Use a time stamp as {format_cli_command('backups')} shows it, such as 2026-11-23_020004.",
             code=Refusal.NO_BACKUP,
         )
-    there = [b for b in found if _store_copies(b, store)]
-    if len(there) > 1:
-        places = listed([", ".join(b.places) for b in there])
+    in_store = [backup for backup in matches if _list_store_copies(backup, store)]
+    if len(in_store) > 1:
+        locations = join_with_and([", ".join(backup.location_labels) for backup in in_store])
         raise NotAllowed(
-            f"Several different backups are called {stamp}: {places}.",
+            f"Several different backups are called {stamp}: {locations}.",
             "Specify the store with --store.",
             code=Refusal.SEVERAL_BACKUPS,
         )
-    return there[0] if there else found[0]
+    return in_store[0] if in_store else matches[0]
 
 
-def plan(
+def plan_fetch(
     view: ClusterView,
     locations: BackupLocations,
     backup: Backup,
@@ -77,101 +81,114 @@ def plan(
     identity: Path | None = None,
 ) -> Procedure:
     """Plan to download ``backup`` from ``store`` (default: the best one that has it). Raises NotAllowed."""
-    here = backup.copy_in(HERE)
-    if here is not None and here.proven and not here.encrypted:
+    local_copy = backup.find_copy(LOCAL_MACHINE)
+    if local_copy is not None and local_copy.is_verified and not local_copy.encrypted:
         raise NotAllowed(
             f"The backup {backup.stamp} is already on this machine and verified.", code=Refusal.NOTHING_TO_DO
         )
-    copy = _chosen(view, locations, backup, store)
-    name = copy.place.name
-    wanted = Wanted(
+    copy = _choose_copy(view, locations, backup, store)
+    store_name = copy.location.name
+    decision = FetchDecision(
         backup.stamp,
-        name,
-        copy.set.directory,
-        manifest_name(copy.set),
-        Path(copy.set.directory).name,
+        store_name,
+        copy.file_set.directory,
+        format_manifest_name(copy.file_set),
+        Path(copy.file_set.directory).name,
         copy.encrypted,
         str(identity) if identity else "",
     )
-    reasons = [f"{size(copy.set.size)} will be downloaded from “{name}”."]
+    reasons = [f"{format_size(copy.file_set.size)} will be downloaded from “{store_name}”."]
     if copy.encrypted:
-        key = fetch_steps.identity_of(locations.store(name), wanted.identity)
-        reasons.append(f"The backup is encrypted and will be decrypted with the identity in {key}.")
-    foreign = ""
-    if foreign_to(view, backup):
-        foreign = "It is a backup of ANOTHER cluster, or of this one before it was reinstalled."
-    made = build(procedure_id, locations.cluster, wanted, tuple(reasons))
-    return replace(made, warning=foreign)
+        identity_file = fetch_steps.resolve_identity_file(locations.get_store(store_name), decision.identity)
+        reasons.append(f"The backup is encrypted and will be decrypted with the identity in {identity_file}.")
+    warning = ""
+    if is_from_other_cluster(view, backup):
+        warning = "It is a backup of ANOTHER cluster, or of this one before it was reinstalled."
+    procedure = build(procedure_id, locations.cluster, decision, tuple(reasons))
+    return replace(procedure, warning=warning)
 
 
-def _store_copies(backup: Backup, store: str | None) -> list[BackupCopy]:
+def _list_store_copies(backup: Backup, store: str | None) -> list[BackupCopy]:
     return [
         copy
         for copy in backup.copies
-        if copy.place.kind is LocationKind.STORE and store in (None, copy.place.name)
+        if copy.location.kind is LocationKind.STORE and store in (None, copy.location.name)
     ]
 
 
-def _chosen(view: ClusterView, locations: BackupLocations, backup: Backup, store: str | None) -> BackupCopy:
+def _choose_copy(
+    view: ClusterView, locations: BackupLocations, backup: Backup, store: str | None
+) -> BackupCopy:
     """Return the copy to download. Prefer a store that is available now, then an unencrypted copy."""
     if store is not None:
-        locations.store(store)
-    found = _store_copies(backup, store)
-    where = store or "a store"
-    if not found:
+        locations.get_store(store)
+    copies = _list_store_copies(backup, store)
+    store_label = store or "a store"
+    if not copies:
         raise NotAllowed(
-            f"The backup {backup.stamp} is not in {where}. It is in {listed(backup.places)}.",
+            f"The backup {backup.stamp} is not in {store_label}. "
+            f"It is in {join_with_and(backup.location_labels)}.",
             "To copy it from a host, open its details in the dashboard and press b.",
             code=Refusal.NO_BACKUP,
         )
-    whole = [copy for copy in found if copy.proven]
-    if not whole:
-        first = found[0]
+    verified_copies = [copy for copy in copies if copy.is_verified]
+    if not verified_copies:
+        first = copies[0]
         raise NotAllowed(
-            f"The copy of {backup.stamp} in {first.place.label} cannot be relied on: {_lacking(first)}",
+            f"The copy of {backup.stamp} in {first.location.label} cannot be relied on: "
+            f"{_describe_copy_problem(first)}",
             "Use another location or another backup.",
             code=Refusal.BAD_BACKUP,
         )
-    listed_now = {seen.place for seen in view.places if seen.listed}
-    order = [configured.name for configured in locations.stores]
-    return min(whole, key=lambda c: (c.place not in listed_now, c.encrypted, order.index(c.place.name)))
+    available = {location_view.location for location_view in view.locations if location_view.is_listed}
+    store_order = [configured.name for configured in locations.stores]
+    return min(
+        verified_copies,
+        key=lambda copy: (
+            copy.location not in available,
+            copy.encrypted,
+            store_order.index(copy.location.name),
+        ),
+    )
 
 
-def _lacking(copy: BackupCopy) -> str:
-    if not copy.complete:
+def _describe_copy_problem(copy: BackupCopy) -> str:
+    if not copy.is_complete:
         return "one of its two files is missing."
-    if copy.trouble:
-        return copy.trouble
+    if copy.manifest_error:
+        return copy.manifest_error
     if copy.manifest is None:
-        return "its manifest has not been read yet." if copy.unread else "it has no manifest."
+        return "its manifest has not been read yet." if copy.manifest_unread else "it has no manifest."
     return "its files do not match its manifest, or were not verified."
 
 
-def build(procedure_id: str, cluster: str, decided: Wanted, reasons: tuple[str, ...] = ()) -> Procedure:
-    stays = f"Downloaded data is kept, and {WriteKey.RESUME} continues from there."
+def build(
+    procedure_id: str, cluster: str, decision: FetchDecision, reasons: tuple[str, ...] = ()
+) -> Procedure:
+    cancel_note = f"Downloaded data is kept, and {WriteKey.RESUME} continues from there."
     steps = (
         Step(
             key="fetch",
-            title=f"Download from “{decided.store}”",
-            why="Both files are compared with their manifest.",
-            action=LocalWork(fetch_steps.fetch_files(decided)),
-            cancel=stays,
+            title=f"Download from “{decision.store}”",
+            explanation="Both files are compared with their manifest.",
+            action=LocalWork(fetch_steps.fetch_backup_files(decision)),
+            cancel_note=cancel_note,
             skippable=False,
             changes=(),
         ),
         Step(
             key="prove",
             title="Verify the backup",
-            why="Every page of the database is read, in case the store has corrupted it.",
-            action=LocalWork(fetch_steps.prove_here(decided)),
-            cancel=stays,
+            explanation="Every page of the database is read, in case the store has corrupted it.",
+            action=LocalWork(fetch_steps.verify_fetched_backup(decision)),
+            cancel_note=cancel_note,
             skippable=False,
             changes=(),
         ),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Download a backup of {cluster}", decided, steps, reasons),
-        summary=(("Backup", decided.stamp), ("From", f"“{decided.store}”"), ("To", "this machine")),
+        *(KIND, procedure_id, cluster, f"Download a backup of {cluster}", decision, steps, reasons),
+        summary=(("Backup", decision.stamp), ("From", f"“{decision.store}”"), ("To", "this machine")),
         action="Download",
         noun="download",
     )

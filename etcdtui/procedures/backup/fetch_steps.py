@@ -12,33 +12,42 @@ from pathlib import Path
 
 from etcdtui import __version__
 from etcdtui.errors import NotAllowed
-from etcdtui.local_files import PART, alone_in, faults, landed, own_folder, replace_small, room_for, sha256_of
-from etcdtui.model.backups.file_names import AGE
-from etcdtui.model.backups.host_files import stamp_of
-from etcdtui.model.backups.locations import HERE
-from etcdtui.model.backups.manifest import BadManifest, Copy, File, Manifest
-from etcdtui.model.backups.manifest_check import corrected
-from etcdtui.model.backups.origin import identify
-from etcdtui.model.backups.verification import IDENTITY, RESTORED
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import (
+    PART_SUFFIX,
+    compute_sha256,
+    ensure_private_directory,
+    is_fully_written,
+    lock_directory,
+    require_free_space,
+    translate_os_errors,
+    write_file_atomically,
+)
+from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
+from etcdtui.model.backups.host_files import parse_stamp
+from etcdtui.model.backups.locations import LOCAL_MACHINE
+from etcdtui.model.backups.manifest import BadManifest, Manifest, ManifestFile, RecordedCopy
+from etcdtui.model.backups.manifest_check import correct_cluster_identity
+from etcdtui.model.backups.origin import identify_origin
+from etcdtui.model.backups.verification import IDENTITY_CHECK, REHEARSAL_CHECK
 from etcdtui.model.cluster import backup_inventory
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.arrived import prove_arrived
+from etcdtui.procedures.backup.verify_download import verify_downloaded_files
 from etcdtui.procedures.engine.deferred import deferred_work
-from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with
-from etcdtui.refusals import Refusal
+from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
 from etcdtui.stores.backup_locations import ConfiguredStore
-from etcdtui.stores.base import Store, WrongDigest
-from etcdtui.stores.download import fetch
-from etcdtui.text import clean, size
+from etcdtui.stores.base import BackupStore, DigestMismatch
+from etcdtui.stores.download import download_from_store
+from etcdtui.text import format_size, sanitize
 
-NAME = ".fetched.json"
-KEPT = frozenset({IDENTITY, RESTORED})
+FETCHED_MANIFEST_FILE = ".fetched.json"
+INHERITED_CHECKS = frozenset({IDENTITY_CHECK, REHEARSAL_CHECK})
 """Checks whose results cannot be reproduced from the files alone."""
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class FetchDecision:
     """The backup to fetch, as stored in the run's record.
 
     ``directory`` and ``manifest`` are object names in ``store``. ``folder`` is the name of the local
@@ -56,18 +65,18 @@ class Wanted:
 
 
 @dataclass(frozen=True, slots=True)
-class _Piece:
+class _StoredFile:
     """One file of the backup, and the object that contains it."""
 
-    file: File
-    object: str
+    file: ManifestFile
+    object_name: str
     size: int  # size of the object in bytes
     sha256: str | None  # digest of the object; None if the manifest does not have it
 
 
-def identity_of(store: ConfiguredStore, asked: str) -> Path:
+def resolve_identity_file(store: ConfiguredStore, requested_path: str) -> Path:
     """Return the identity file that decrypts a store's backups. Raises NotAllowed if none is known."""
-    path = Path(asked) if asked else store.identity
+    path = Path(requested_path) if requested_path else store.identity
     if path is None:
         raise NotAllowed(
             f"The backups in {store.name} are encrypted with age, and no identity is set to decrypt them.",
@@ -78,196 +87,246 @@ def identity_of(store: ConfiguredStore, asked: str) -> Path:
 
 
 @deferred_work
-def fetch_files(context: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
+def fetch_backup_files(context: StepContext, report: Reporter, decision: FetchDecision) -> CheckResult:
     """Download both files. The smaller one comes first, so that a wrong identity is noticed early."""
-    folder = context.backup_locations.locate(wanted.folder)
-    own_folder(folder)
-    with alone_in(folder):
-        if (manifest := _noted(folder)) is not None and _all_here(folder, manifest):
-            return CheckResult(True, f"Both files are already in {folder}.")
-        return _fetch(context.backup_locations.store(wanted.store), wanted, folder, report)
+    directory = context.backup_locations.get_backup_directory(decision.folder)
+    ensure_private_directory(directory)
+    with lock_directory(directory):
+        if (manifest := _read_saved_manifest(directory)) is not None and _has_all_files(directory, manifest):
+            return CheckResult(True, f"Both files are already in {directory}.")
+        return _download_from_store(
+            context.backup_locations.get_store(decision.store), decision, directory, report
+        )
 
 
-def _fetch(configured: ConfiguredStore, wanted: Wanted, folder: Path, report: Reporter) -> CheckResult:
+def _download_from_store(
+    configured: ConfiguredStore, decision: FetchDecision, directory: Path, report: Reporter
+) -> CheckResult:
     store = configured.open()
-    raw, manifest = _manifest_there(store, wanted)
-    replace_small(folder / NAME, raw)
-    pieces = sorted(_pieces(store, wanted, manifest), key=lambda piece: piece.size)
-    room_for(folder, sum(_missing(folder, piece) for piece in pieces))
-    identity = identity_of(configured, wanted.identity) if wanted.encrypted else None
-    for piece in pieces:
+    raw, manifest = _read_store_manifest(store, decision)
+    write_file_atomically(directory / FETCHED_MANIFEST_FILE, raw)
+    stored_files = sorted(
+        _list_stored_files(store, decision, manifest), key=lambda stored_file: stored_file.size
+    )
+    require_free_space(
+        directory, sum(_count_missing_bytes(directory, stored_file) for stored_file in stored_files)
+    )
+    identity = resolve_identity_file(configured, decision.identity) if decision.encrypted else None
+    for stored_file in stored_files:
         if identity is None:
-            made = _plain(store, piece, folder, report)
+            local_file = _download_plain(store, stored_file, directory, report)
         else:
-            made = _opened(store, piece, folder, identity, report)
-        report.say(f"{made.name}  {size(made.size)}  sha256 {made.sha256}")
-    total = size(sum(piece.file.size for piece in pieces))
-    words = ", decrypted" if identity else ""
+            local_file = _download_and_decrypt(store, stored_file, directory, identity, report)
+        report.log(f"{local_file.name}  {format_size(local_file.size)}  sha256 {local_file.sha256}")
+    total = format_size(sum(stored_file.file.size for stored_file in stored_files))
+    decrypted_note = ", decrypted" if identity else ""
     return CheckResult(
-        True, f"Both files ({total}{words}) are in {folder}, and their SHA-256 digests match the manifest."
+        True,
+        f"Both files ({total}{decrypted_note}) are in {directory}, "
+        "and their SHA-256 digests match the manifest.",
     )
 
 
-def _plain(store: Store, piece: _Piece, folder: Path, report: Reporter) -> File:
-    return fetch(
+def _download_plain(
+    store: BackupStore, stored_file: _StoredFile, directory: Path, report: Reporter
+) -> ManifestFile:
+    return download_from_store(
         store,
-        piece.object,
-        folder / piece.file.name,
-        size=piece.size,
-        sha256=piece.sha256,
-        progress=report.moved,
+        stored_file.object_name,
+        directory / stored_file.file.name,
+        size=stored_file.size,
+        sha256=stored_file.sha256,
+        progress=report.report_progress,
         cancelled=report.cancelled,
     )
 
 
-def _opened(store: Store, piece: _Piece, folder: Path, identity: Path, report: Reporter) -> File:
+def _download_and_decrypt(
+    store: BackupStore, stored_file: _StoredFile, directory: Path, identity: Path, report: Reporter
+) -> ManifestFile:
     """Download the encrypted object into a hidden file, then decrypt it. Decryption errors are passed on."""
-    from etcdtui.stores.encryption import CannotDecrypt, WrongIdentity, decrypt, identities_in
+    from etcdtui.stores.encryption import CannotDecrypt, WrongIdentity, count_identities, decrypt_file
 
-    target = folder / piece.file.name
-    sealed = folder / f".{piece.file.name}{AGE}"
-    if landed(target):
-        return fetch(store, piece.object, target, size=piece.file.size, sha256=piece.file.sha256)
-    identities_in(identity)  # fail before the download if the identity is unusable
-    if not _is_there(sealed, piece, report):
-        with faults(f"{sealed} cannot be removed"):
-            sealed.unlink(missing_ok=True)
-        fetch(
+    target = directory / stored_file.file.name
+    encrypted_path = directory / f".{stored_file.file.name}{ENCRYPTED_SUFFIX}"
+    if is_fully_written(target):
+        return download_from_store(
+            store, stored_file.object_name, target, size=stored_file.file.size, sha256=stored_file.file.sha256
+        )
+    count_identities(identity)  # fail before the download if the identity is unusable
+    if not _is_downloaded(encrypted_path, stored_file, report):
+        with translate_os_errors(f"{encrypted_path} cannot be removed"):
+            encrypted_path.unlink(missing_ok=True)
+        download_from_store(
             store,
-            piece.object,
-            sealed,
-            size=piece.size,
-            sha256=piece.sha256,
-            progress=report.moved,
+            stored_file.object_name,
+            encrypted_path,
+            size=stored_file.size,
+            sha256=stored_file.sha256,
+            progress=report.report_progress,
             cancelled=report.cancelled,
         )
-    holds = piece.file.size, piece.file.sha256
+    expected = stored_file.file.size, stored_file.file.sha256
     try:
-        made = decrypt(sealed, target, identity, report.moved, report.cancelled, expected=holds)
+        local_file = decrypt_file(
+            encrypted_path, target, identity, report.report_progress, report.cancelled, expected=expected
+        )
     except WrongIdentity:
         raise  # keep the file, because another identity may decrypt it
     except CannotDecrypt:
-        sealed.unlink(missing_ok=True)
+        encrypted_path.unlink(missing_ok=True)
         raise
-    with faults(f"{sealed} cannot be removed"):
-        sealed.unlink()
-    return made
+    with translate_os_errors(f"{encrypted_path} cannot be removed"):
+        encrypted_path.unlink()
+    return local_file
 
 
-def _is_there(sealed: Path, piece: _Piece, report: Reporter) -> bool:
+def _is_downloaded(encrypted_path: Path, stored_file: _StoredFile, report: Reporter) -> bool:
     """Return whether an earlier attempt downloaded the object.
 
     If its digest is unknown, only the size is compared; decryption will detect any damage.
     """
-    if not landed(sealed) or sealed.stat().st_size != piece.size:
+    if not is_fully_written(encrypted_path) or encrypted_path.stat().st_size != stored_file.size:
         return False
-    return piece.sha256 is None or sha256_of(sealed, report.cancelled) == piece.sha256
+    return (
+        stored_file.sha256 is None or compute_sha256(encrypted_path, report.cancelled) == stored_file.sha256
+    )
 
 
 @deferred_work
-def prove_here(context: StepContext, report: Reporter, wanted: Wanted) -> CheckResult:
+def verify_fetched_backup(context: StepContext, report: Reporter, decision: FetchDecision) -> CheckResult:
     """Verify every byte of both files, and only then write their manifest."""
-    folder = context.backup_locations.locate(wanted.folder)
-    with alone_in(folder):
-        return _prove(context, wanted, folder, report)
+    directory = context.backup_locations.get_backup_directory(decision.folder)
+    with lock_directory(directory):
+        return _verify_and_write_manifest(context, decision, directory, report)
 
 
-def _prove(context: StepContext, wanted: Wanted, folder: Path, report: Reporter) -> CheckResult:
-    fetched_manifest = _noted(folder)
+def _verify_and_write_manifest(
+    context: StepContext, decision: FetchDecision, directory: Path, report: Reporter
+) -> CheckResult:
+    fetched_manifest = _read_saved_manifest(directory)
     if fetched_manifest is None:
         raise NotAllowed(
-            f"etcdtui has not fetched a backup to {folder}.", "Fetch it again.", code=Refusal.NO_BACKUP
+            f"etcdtui has not fetched a backup to {directory}.", "Fetch it again.", code=Refusal.NO_BACKUP
         )
     digests = {file.name: file.sha256 for file in fetched_manifest.files}
-    if {stamp_of(name) for name in digests} != {wanted.stamp}:
-        said = f"{folder} does not contain the backup {clean(wanted.stamp)}: {clean(', '.join(digests))}."
-        raise NotAllowed(said, "Use another backup.", code=Refusal.BAD_BACKUP)
-    came = prove_arrived(folder, wanted.store, digests, report)
-    if rejected := came.reject_if_bad():
-        return rejected
-    proof, now = came.proof, manifests.moment(context.now())
-    assert proof.facts is not None
-    checks = (*came.checks, *(check for check in fetched_manifest.checks if check.name in KEPT))
-    manifest = corrected(
-        replace(fetched_manifest, etcdtui=__version__, proven=now, checks=checks), proof.facts
-    )
-    copy = Copy(HERE.label, str(folder), now, f"sha256 made here, as the manifest in {wanted.store} says")
-    manifest = came.keep(manifests.with_copy(manifest, copy))
-    whose = identify(proof.facts, backup_inventory.identity_of(context.view()))
-    if not manifest.good:
-        return CheckResult(
-            False, f"{proof.name} arrived intact, but {manifests.NOT_RESTORED}", code=Refusal.BAD_BACKUP
+    if {parse_stamp(name) for name in digests} != {decision.stamp}:
+        message = (
+            f"{directory} does not contain the backup {sanitize(decision.stamp)}: "
+            f"{sanitize(', '.join(digests))}."
         )
-    if whose.foreign and manifest.openshift_id != fetched_manifest.openshift_id:
-        said = f"{proof.name} must not be restored here. {whose.sentence}"
-        return CheckResult(False, said, code=Refusal.OTHER_CLUSTER)
-    note = "" if whose.foreign is False else whose.sentence
-    return pass_with(f"{proof.verdict} {came.resources.verdict} Both are in {folder}.", note)
+        raise NotAllowed(message, "Use another backup.", code=Refusal.BAD_BACKUP)
+    downloaded = verify_downloaded_files(directory, decision.store, digests, report)
+    if rejected := downloaded.reject_if_bad():
+        return rejected
+    verification, now = downloaded.snapshot_verification, manifests.to_utc_datetime(context.now())
+    assert verification.facts is not None
+    checks = (
+        *downloaded.checks,
+        *(check for check in fetched_manifest.checks if check.name in INHERITED_CHECKS),
+    )
+    manifest = correct_cluster_identity(
+        replace(fetched_manifest, etcdtui_version=__version__, verified_at=now, checks=checks),
+        verification.facts,
+    )
+    copy = RecordedCopy(
+        LOCAL_MACHINE.label,
+        str(directory),
+        now,
+        f"sha256 made here, as the manifest in {decision.store} says",
+    )
+    manifest = downloaded.save_manifest(manifests.with_copy(manifest, copy))
+    identity = identify_origin(verification.facts, backup_inventory.get_cluster_identity(context.view()))
+    if not manifest.is_good:
+        return CheckResult(
+            False,
+            f"{verification.name} arrived intact, but {manifests.REHEARSAL_FAILED_MESSAGE}",
+            code=Refusal.BAD_BACKUP,
+        )
+    if identity.is_foreign and manifest.openshift_id != fetched_manifest.openshift_id:
+        message = f"{verification.name} must not be restored here. {identity.evidence}"
+        return CheckResult(False, message, code=Refusal.OTHER_CLUSTER)
+    warning = "" if identity.is_foreign is False else identity.evidence
+    return pass_with_warnings(
+        f"{verification.verdict} {downloaded.resources_verification.verdict} Both are in {directory}.",
+        warning,
+    )
 
 
-def _manifest_there(store: Store, wanted: Wanted) -> tuple[bytes, Manifest]:
+def _read_store_manifest(store: BackupStore, decision: FetchDecision) -> tuple[bytes, Manifest]:
     """Return the store's manifest, both raw and parsed.
 
     Raises BadManifest, or NotAllowed if it does not describe a verified backup with both files.
     """
-    name = f"{wanted.directory}/{wanted.manifest}"
-    raw = manifests.raw_in(store, name)
-    manifest = manifests.parsed(raw, f"{name} of {store.name}")
-    if not manifest.good or manifest.resources is None:
+    name = f"{decision.directory}/{decision.manifest}"
+    raw = manifests.read_from_store(store, name)
+    manifest = manifests.decode_manifest(raw, f"{name} of {store.name}")
+    if not manifest.is_good or manifest.resources is None:
         raise NotAllowed(
-            f"The backup {wanted.stamp} in {store.name} was never verified with both files.",
+            f"The backup {decision.stamp} in {store.name} was never verified with both files.",
             "Use another backup.",
             code=Refusal.BAD_BACKUP,
         )
     return raw, manifest
 
 
-def _pieces(store: Store, wanted: Wanted, manifest: Manifest) -> list[_Piece]:
-    if not wanted.encrypted:
-        return [_Piece(f, f"{wanted.directory}/{f.name}", f.size, f.sha256) for f in manifest.files]
-    known = {s.name: s for copy in manifest.copies if copy.place == store.name for s in copy.encrypted}
-    pieces = []
+def _list_stored_files(store: BackupStore, decision: FetchDecision, manifest: Manifest) -> list[_StoredFile]:
+    if not decision.encrypted:
+        return [
+            _StoredFile(file, f"{decision.directory}/{file.name}", file.size, file.sha256)
+            for file in manifest.files
+        ]
+    encrypted_files = {
+        entry.name: entry
+        for copy in manifest.copies
+        if copy.location_name == store.name
+        for entry in copy.encrypted
+    }
+    stored_files = []
     for file in manifest.files:
-        name = f"{wanted.directory}/{file.name}{AGE}"
-        there, sealed = store.stat(name), known.get(file.name + AGE)
-        if there is None:
+        name = f"{decision.directory}/{file.name}{ENCRYPTED_SUFFIX}"
+        object_info, manifest_entry = store.stat(name), encrypted_files.get(file.name + ENCRYPTED_SUFFIX)
+        if object_info is None:
             raise NotAllowed(
                 f"{name} is no longer in {store.name}.",
                 "Use another location or another backup.",
                 code=Refusal.FILE_CHANGED,
             )
-        if sealed is not None and sealed.size != there.size:
-            raise WrongDigest(
-                f"{name} in {store.name} has {there.size} bytes, but its manifest says {sealed.size}.",
+        if manifest_entry is not None and manifest_entry.size != object_info.size:
+            raise DigestMismatch(
+                f"{name} in {store.name} has {object_info.size} bytes, "
+                f"but its manifest says {manifest_entry.size}.",
                 "It has changed since it was uploaded. Use another location or another backup.",
             )
-        pieces.append(_Piece(file, name, there.size, sealed.sha256 if sealed else None))
-    return pieces
+        stored_files.append(
+            _StoredFile(file, name, object_info.size, manifest_entry.sha256 if manifest_entry else None)
+        )
+    return stored_files
 
 
-def _missing(folder: Path, piece: _Piece) -> int:
+def _count_missing_bytes(directory: Path, stored_file: _StoredFile) -> int:
     """Return the number of bytes that still have to be written for a file."""
-    if (folder / piece.file.name).exists():
+    if (directory / stored_file.file.name).exists():
         return 0
-    sealed = piece.object.endswith(AGE)
-    name = f".{piece.file.name}{AGE}" if sealed else piece.file.name
-    there = 0
-    for path in (folder / name, folder / f"{name}{PART}"):
+    is_encrypted = stored_file.object_name.endswith(ENCRYPTED_SUFFIX)
+    name = f".{stored_file.file.name}{ENCRYPTED_SUFFIX}" if is_encrypted else stored_file.file.name
+    downloaded_bytes = 0
+    for path in (directory / name, directory / f"{name}{PART_SUFFIX}"):
         with suppress(OSError):
-            there = max(there, path.stat().st_size)
-    return max(0, piece.size - there) + (piece.file.size if sealed else 0)
+            downloaded_bytes = max(downloaded_bytes, path.stat().st_size)
+    return max(0, stored_file.size - downloaded_bytes) + (stored_file.file.size if is_encrypted else 0)
 
 
-def _noted(folder: Path) -> Manifest | None:
+def _read_saved_manifest(directory: Path) -> Manifest | None:
     """Return the store's manifest as saved by an earlier download, or None. Raises LocalFault."""
     with suppress(BadManifest):  # an invalid one will be downloaded again
-        return manifests.read(folder / NAME)
+        return manifests.read_manifest(directory / FETCHED_MANIFEST_FILE)
     return None
 
 
-def _all_here(folder: Path, manifest: Manifest) -> bool:
+def _has_all_files(directory: Path, manifest: Manifest) -> bool:
     try:
-        paths = [(folder / file.name, file.size) for file in manifest.files]
-        return all(landed(path) and path.stat().st_size == size for path, size in paths)
+        paths = [(directory / file.name, file.size) for file in manifest.files]
+        return all(is_fully_written(path) and path.stat().st_size == size for path, size in paths)
     except OSError:
         return False

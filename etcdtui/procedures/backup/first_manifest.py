@@ -5,42 +5,56 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from etcdtui.model.backups.file_names import folder_name, manifest_name
-from etcdtui.model.backups.locations import HERE, BackupCopy
-from etcdtui.model.backups.manifest import Copy
-from etcdtui.model.backups.origin import identify
-from etcdtui.model.backups.verification import Check, Outcome, Proof, ResourcesProof
-from etcdtui.model.cluster.backup_inventory import identity_of
+from etcdtui.model.backups.file_names import format_backup_directory_name, format_manifest_name
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
+from etcdtui.model.backups.manifest import RecordedCopy
+from etcdtui.model.backups.origin import identify_origin
+from etcdtui.model.backups.verification import (
+    Check,
+    CheckOutcome,
+    ResourcesVerification,
+    SnapshotVerification,
+)
+from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.arrived import named_checks
+from etcdtui.procedures.backup.verify_download import combine_file_checks
 
 
-def write_first(view: ClusterView, copy: BackupCopy, proof: Proof, resources: ResourcesProof) -> Check:
+def write_first_manifest(
+    view: ClusterView, copy: BackupCopy, verification: SnapshotVerification, resources: ResourcesVerification
+) -> Check:
     """Write the manifest after a successful verification.
 
     From then on, the backup counts as verified, or as belonging to another cluster. Return the identity check
     if it failed, and otherwise a check that reports the new manifest. Raises NotAllowed, LocalFault.
     """
-    folder, found = Path(copy.set.directory), copy.set
-    whose = identify(proof.facts, identity_of(view)).check
-    host = next((h.name for h in view.hosts if folder.name == folder_name(found.stamp, h.name)), "")
-    at = manifests.moment(view.now)
-    manifest = manifests.manifest_of(
+    directory, backup = Path(copy.file_set.directory), copy.file_set
+    identity_check = identify_origin(verification.facts, get_cluster_identity(view)).check
+    host = next(
+        (
+            host_view.name
+            for host_view in view.hosts
+            if directory.name == format_backup_directory_name(backup.stamp, host_view.name)
+        ),
+        "",
+    )
+    verified_at = manifests.to_utc_datetime(view.now)
+    manifest = manifests.build_manifest(
         view,
-        replace(found, host=host),
-        proof,
+        replace(backup, host=host),
+        verification,
         resources,
-        [*named_checks(proof, resources), whose],
-        taken=found.taken or found.finished,
-        proven=view.now,
-        copies=[Copy(HERE.label, str(folder), at, "sha256 made here")],
-        present=view.openshift,
+        [*combine_file_checks(verification, resources), identity_check],
+        taken_at=backup.taken_at or backup.last_modified,
+        verified_at=view.now,
+        copies=[RecordedCopy(LOCAL_MACHINE.label, str(directory), verified_at, "sha256 made here")],
+        current_version=view.openshift,
         just_taken=False,
     )
-    path = folder / manifest_name(found)
-    with manifests.alone_with(path):
-        manifests.replace_with(path, manifest)
-    if whose.outcome is Outcome.FAILED:
-        return whose
-    return Check("manifest", Outcome.OK, "A manifest was written, so the backup now counts as verified.")
+    path = directory / format_manifest_name(backup)
+    with manifests.lock_manifest(path):
+        manifests.write_manifest(path, manifest)
+    if identity_check.outcome is CheckOutcome.FAILED:
+        return identity_check
+    return Check("manifest", CheckOutcome.OK, "A manifest was written, so the backup now counts as verified.")

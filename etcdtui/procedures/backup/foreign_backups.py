@@ -5,32 +5,36 @@ from __future__ import annotations
 from collections.abc import Mapping
 from itertools import product
 
-from etcdtui.model.backups.locations import HERE, Location
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Location
 from etcdtui.model.backups.origin import Origin
-from etcdtui.model.backups.retention import Doomed
-from etcdtui.text import counted, listed
+from etcdtui.model.backups.retention import RetentionResult
+from etcdtui.text import format_count, join_with_and
 
-MOST = 5  # per location, newest first
-_WORDS = {Origin.BEFORE_RESTORE: "from before a restore", Origin.OTHER: "from another cluster"}
+MAX_LISTED_STAMPS = 5  # per location, newest first
+_ORIGIN_DESCRIPTIONS = {Origin.BEFORE_RESTORE: "from before a restore", Origin.OTHER: "from another cluster"}
 
 
-def where(label: str) -> str:
+def format_location_prefix(label: str) -> str:
     """Format a location for the beginning of a sentence."""
-    return "Here" if label == HERE.label else f"On {label}"
+    return "Here" if label == LOCAL_MACHINE.label else f"On {label}"
 
 
-def strangers(ruled: Mapping[Location, Doomed]) -> str:
+def describe_exempt_backups(rulings: Mapping[Location, RetentionResult]) -> str:
     """Describe, by location, the backups that are kept because of their origin, if there are any."""
-    sentences = []
-    for (place, ruling), (origin, words) in product(ruled.items(), _WORDS.items()):
-        stamps = [r.backup.key.set.stamp for r in ruling.keep if r.backup.origin is origin]  # type: ignore[attr-defined]
+    messages = []
+    for (location, ruling), (origin, origin_text) in product(rulings.items(), _ORIGIN_DESCRIPTIONS.items()):
+        stamps = [
+            kept_backup.backup.key.file_set.stamp  # type: ignore[attr-defined]
+            for kept_backup in ruling.keep
+            if kept_backup.backup.origin is origin
+        ]
         if stamps:
-            rest = len(stamps) - MOST
-            older = [f"{rest} older"] if rest > 0 else []
-            named = listed([*stamps[:MOST], *older])
+            older_count = len(stamps) - MAX_LISTED_STAMPS
+            older = [f"{older_count} older"] if older_count > 0 else []
+            stamp_list = join_with_and([*stamps[:MAX_LISTED_STAMPS], *older])
             verb = "is" if len(stamps) == 1 else "are"
-            stay = f"{counted(len(stamps), 'backup')} {words} {verb} kept"
-            sentences.append(f"{where(place.label)}, {stay}: {named}.")
-    if sentences:
-        sentences.append("No rule removes these; remove them by hand.")
-    return " ".join(sentences)
+            summary = f"{format_count(len(stamps), 'backup')} {origin_text} {verb} kept"
+            messages.append(f"{format_location_prefix(location.label)}, {summary}: {stamp_list}.")
+    if messages:
+        messages.append("No rule removes these; remove them by hand.")
+    return " ".join(messages)

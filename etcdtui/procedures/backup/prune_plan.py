@@ -6,16 +6,16 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.backups.retention import Rule
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.decision import Retention
-from etcdtui.procedures.backup.prune_steps import REMOVED, Thinning, sure_of_the_time
-from etcdtui.procedures.engine.procedure import Gate, Labelled, LocalWork, Procedure, Step
+from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, Pruner, require_clocks_in_sync
+from etcdtui.procedures.engine.procedure import Gate, LabelledLines, LocalWork, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
-from etcdtui.text import listed
+from etcdtui.text import join_with_and
 
 KIND = "prune"
 
@@ -32,56 +32,62 @@ class PruneRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        return plan(context.view, context.cluster.backup_locations, procedure_id=context.new_id(KIND))
+        return plan_prune(
+            context.view, context.cluster.backup_locations, procedure_id=context.make_run_id(KIND)
+        )
 
 
-def plan(view: ClusterView, locations: BackupLocations, *, procedure_id: str) -> Procedure:
+def plan_prune(view: ClusterView, locations: BackupLocations, *, procedure_id: str) -> Procedure:
     """Plan to remove old backups from every location that has a rule.
 
     Raises NotAllowed if there is no rule, or if the age of the backups is uncertain.
     """
-    if all(rule.empty for rule in locations.rules):
+    if all(rule.is_empty for rule in locations.rules):
         raise NotAllowed(
             f"{view.name} has no retention rule, so no backups are removed.",
             "Set keep in clusters.toml, or pass --keep.",
             code=Refusal.NOTHING_TO_DO,
         )
-    sure_of_the_time(view, locations)
-    return build(procedure_id, view.name, PruneDecision(Retention.of(locations)))
+    require_clocks_in_sync(view, locations)
+    return build(procedure_id, view.name, PruneDecision(Retention.from_locations(locations)))
 
 
-def build(procedure_id: str, cluster: str, decided: PruneDecision) -> Procedure:
-    thinning = Thinning(decided.rules, optional=False)
-    thin = Step(
+def build(procedure_id: str, cluster: str, decision: PruneDecision) -> Procedure:
+    pruner = Pruner(decision.rules, optional=False)
+    prune_step = Step(
         key="thin",
         title="Remove old backups",
-        why="The last verified backup is always kept, as is every backup of another cluster.",
-        action=LocalWork(thinning.work),
+        explanation="The last verified backup is always kept, as is every backup of another cluster.",
+        action=LocalWork(pruner.remove_confirmed),
         gate=Gate(GateKind.CONFIRM, prompt="The backups to be removed are listed first."),
-        ask=thinning.ask,
-        cancel="Backups that were already removed cannot be recovered.",
+        make_gate=pruner.make_gate,
+        cancel_note="Backups that were already removed cannot be recovered.",
         skippable=False,
-        changes=(REMOVED,),
+        changes=(BACKUPS_REMOVED,),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Remove old backups of {cluster}", decided, (thin,)),
-        summary=_summary(decided.rules) if decided.rules else (),
+        *(KIND, procedure_id, cluster, f"Remove old backups of {cluster}", decision, (prune_step,)),
+        summary=_summarise_rules(decision.rules) if decision.rules else (),
         action="List them",
         noun="removal",
     )
 
 
-def _summary(rules: Retention) -> Labelled:
+def _summarise_rules(rules: Retention) -> LabelledLines:
     """Return one summary line for each location that has a rule."""
     stores = {f"“{name}”": rule for name, rule in rules.stores.items()}
-    kept = {"This machine": rules.here, "Hosts": rules.hosts, **stores}
-    return tuple((place, f"keep {_kept(rule)}") for place, rule in kept.items() if not rule.empty)
+    rules_by_location = {"This machine": rules.here, "Hosts": rules.hosts, **stores}
+    return tuple(
+        (location, f"keep {_describe_rule(rule)}")
+        for location, rule in rules_by_location.items()
+        if not rule.is_empty
+    )
 
 
-def _kept(rule: Rule) -> str:
+def _describe_rule(rule: RetentionRule) -> str:
     parts = (
         f"the newest {rule.count}" if rule.count else "",
         f"the last {rule.days:g} days" if rule.days else "",
         *(f"{number} {name}" for name in ("daily", "weekly", "monthly") if (number := getattr(rule, name))),
     )
-    return listed([part for part in parts if part])
+    return join_with_and([part for part in parts if part])

@@ -10,101 +10,125 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
-from etcdtui.local_files import PART, Landing, alone_in, faults, sync_folder
-from etcdtui.model.backups.file_names import AGE, manifest_name
-from etcdtui.model.backups.locations import HERE, Backup, BackupCopy, Location, LocationKind
-from etcdtui.model.backups.manifest import SUFFIX
-from etcdtui.model.backups.origin import Origin, RunningCluster, identify
-from etcdtui.model.backups.retention import Doomed, Kept, Rule, doomed
-from etcdtui.model.cluster.backup_inventory import identity_of, silent
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import PART_SUFFIX, PartialFile, lock_directory, sync_directory, translate_os_errors
+from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX, format_manifest_name
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+from etcdtui.model.backups.origin import Origin, RunningCluster, identify_origin
+from etcdtui.model.backups.retention import (
+    RetentionCandidate,
+    RetentionResult,
+    RetentionRule,
+    apply_retention_rule,
+)
+from etcdtui.model.cluster.backup_inventory import find_unavailable_locations, get_cluster_identity
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.choose_host import CLOCK
 from etcdtui.procedures.backup.decision import Retention
-from etcdtui.procedures.backup.download import NAME as ARRIVAL
-from etcdtui.procedures.backup.fetch_steps import NAME as FETCHED
-from etcdtui.procedures.backup.foreign_backups import strangers
-from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.procedure import Gate, Labelled, Reporter, StepContext
+from etcdtui.procedures.backup.download import DOWNLOAD_RECORD_FILE
+from etcdtui.procedures.backup.fetch_steps import FETCHED_MANIFEST_FILE
+from etcdtui.procedures.backup.foreign_backups import describe_exempt_backups
+from etcdtui.procedures.backup.host_selection import MAX_CLOCK_OFFSET_SECONDS
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.procedure import Gate, LabelledLines, Reporter, StepContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 from etcdtui.stores.backup_locations import BackupLocations
-from etcdtui.text import age, clean, counted, listed, size
+from etcdtui.text import format_count, format_duration, format_size, join_with_and, sanitize
 
-REMOVING = 60.0  # seconds for removing files on a host
-LOOK = 30.0  # seconds to wait for fresh listings of all locations
-NOTES = (ARRIVAL, FETCHED, ".*.age", f"*{SUFFIX}.refuted", f"*.json.*{PART}")
+REMOVE_TIMEOUT = 60.0  # seconds for removing files on a host
+LISTING_TIMEOUT = 30.0  # seconds to wait for fresh listings of all locations
+AUXILIARY_FILE_PATTERNS = (
+    DOWNLOAD_RECORD_FILE,
+    FETCHED_MANIFEST_FILE,
+    ".*.age",
+    f"*{MANIFEST_SUFFIX}.refuted",
+    f"*.json.*{PART_SUFFIX}",
+)
 """Auxiliary files next to a backup: download records, encrypted files from an interrupted transfer,
 invalidated manifests, and partial versions of any of these.
 """
-THERE = 3  # the script found that the backup's files exist again
-REMOVED: Final = Change("old backups are removed", "cannot be undone")
-_ORPHAN = script("backup/orphan")
-_OURS = re.compile(
+EXIT_FILES_EXIST = 3  # the script found that the backup's files exist again
+BACKUPS_REMOVED: Final = StepChange("old backups are removed", "cannot be undone")
+_REMOVE_ORPHAN_SCRIPT = load_script("backup/orphan")
+_BACKUP_FILE_PATTERN = re.compile(
     r"(?:snapshot_\d{4}-\d\d-\d\d_\d{6}(?:__POSSIBLY_DIRTY__)?(?:\.db|\.manifest\.json)"
     r"|static_kuberesources_\d{4}-\d\d-\d\d_\d{6}(?:__POSSIBLY_DIRTY__)?\.tar\.gz)(?:\.age|\.part)?\Z"
 )
 
 
 @dataclass(frozen=True, slots=True)
-class Pruned:
+class PruneCandidate:
     """A backup to remove from one location, and the reason."""
 
-    placed: BackupCopy
-    why: str
+    copy: BackupCopy
+    reason: str
 
     @property
     def key(self) -> tuple[str, str, str]:
-        return self.placed.place.label, self.placed.set.directory, self.placed.set.stamp
+        return self.copy.location.label, self.copy.file_set.directory, self.copy.file_set.stamp
 
 
-def rules_of(locations: BackupLocations) -> Callable[[Location], Rule]:
+def make_rule_lookup(locations: BackupLocations) -> Callable[[Location], RetentionRule]:
     """Return a function that gives the configured retention rule of a location."""
     stores = {store.name: store.rule for store in locations.stores}
 
-    def rule(place: Location) -> Rule:
-        match place.kind:
+    def get_rule(location: Location) -> RetentionRule:
+        match location.kind:
             case LocationKind.HOST:
                 return locations.rule_on_hosts
-            case LocationKind.HERE:
+            case LocationKind.LOCAL:
                 return locations.rule
-        return stores.get(place.name, Rule())
+        return stores.get(location.name, RetentionRule())
 
-    return rule
+    return get_rule
 
 
-def rulings(view: ClusterView, locations: BackupLocations, now: float) -> Mapping[Location, Doomed]:
+def apply_retention_rules(
+    view: ClusterView, locations: BackupLocations, now: float
+) -> Mapping[Location, RetentionResult]:
     """Decide what to keep and what to remove in each location that has a rule and can be listed."""
-    rule_of, cluster, unlisted = rules_of(locations), identity_of(view), silent(view)
-    placed: dict[Location, list[Kept]] = {}
+    get_rule, cluster, unlisted = (
+        make_rule_lookup(locations),
+        get_cluster_identity(view),
+        find_unavailable_locations(view),
+    )
+    entries_by_location: dict[Location, list[RetentionCandidate]] = {}
     for backup in view.known_backups:
         for copy in backup.copies:
-            if not _of_others(view, locations, copy):
-                placed.setdefault(copy.place, []).append(_kept(backup, copy, cluster))
+            if not _is_managed_elsewhere(view, locations, copy):
+                entries_by_location.setdefault(copy.location, []).append(
+                    _make_retention_entry(backup, copy, cluster)
+                )
     return {
-        place: doomed(copies, rule_of(place), now, zone=None)
-        for place, copies in placed.items()
-        if place not in unlisted and not rule_of(place).empty
+        location: apply_retention_rule(entries, get_rule(location), now, zone=None)
+        for location, entries in entries_by_location.items()
+        if location not in unlisted and not get_rule(location).is_empty
     }
 
 
-def _of_others(view: ClusterView, locations: BackupLocations, copy: BackupCopy) -> bool:
+def _is_managed_elsewhere(view: ClusterView, locations: BackupLocations, copy: BackupCopy) -> bool:
     """Return whether the copy is outside etcdtui's backup directory, on this machine or on a host.
 
     Such backups are left to their owners and do not count towards a rule.
     """
-    if copy.place.kind is LocationKind.HERE:
-        return locations.is_former(copy.set.directory)
+    if copy.location.kind is LocationKind.LOCAL:
+        return locations.is_in_former_directory(copy.file_set.directory)
     facts = next(
-        (h.facts.value for h in view.hosts if copy.place.is_host and h.name == copy.place.name), None
+        (
+            host.facts.value
+            for host in view.hosts
+            if copy.location.is_host and host.name == copy.location.name
+        ),
+        None,
     )
-    ours = facts.backup_directory if facts else ""
-    return bool(ours) and not f"{copy.set.directory}/".startswith(f"{ours}/")
+    backup_directory = facts.backup_directory if facts else ""
+    return bool(backup_directory) and not f"{copy.file_set.directory}/".startswith(f"{backup_directory}/")
 
 
-def sure_of_the_time(view: ClusterView, locations: BackupLocations) -> None:
+def require_clocks_in_sync(view: ClusterView, locations: BackupLocations) -> None:
     """Raise NotAllowed if a rule counts days and a host's clock differs from the local one.
 
     With a wrong clock, every backup could look too old.
@@ -113,17 +137,18 @@ def sure_of_the_time(view: ClusterView, locations: BackupLocations) -> None:
         return
     for host in view.hosts:
         offset = host.facts.value.clock_offset if host.facts.value else None
-        if offset is not None and abs(offset) > CLOCK:
-            way = "ahead of" if offset > 0 else "behind"
+        if offset is not None and abs(offset) > MAX_CLOCK_OFFSET_SECONDS:
+            direction = "ahead of" if offset > 0 else "behind"
             raise NotAllowed(
-                f"The clock of {host.name} is {age(abs(offset))} {way} this machine's. The age of backups is "
+                f"The clock of {host.name} is {format_duration(abs(offset))} {direction} this machine's. "
+                "The age of backups is "
                 "uncertain, so none are removed.",
                 "Compare chrony on the hosts with this machine's clock, then try again.",
                 code=Refusal.CLOCK_OFF,
             )
 
 
-def _origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
+def _determine_origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
     """Determine which cluster a backup belongs to.
 
     Because a removal cannot be undone, it counts as this cluster's only if the etcd cluster ID matches too.
@@ -131,56 +156,75 @@ def _origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
     manifest = copy.manifest
     if manifest is None:
         # Partial files in this cluster's own directory were left by an abandoned fetch.
-        left = copy.place == HERE and copy.set.partial and not (copy.trouble or copy.unread)
-        return Origin.THIS if left and cluster.etcd_id else Origin.UNKNOWN
-    origin = identify(manifest, cluster).origin
-    unproven = origin is Origin.THIS and not (cluster.etcd_id and manifest.cluster_id == cluster.etcd_id)
-    return Origin.UNKNOWN if unproven else origin
+        is_leftover = (
+            copy.location == LOCAL_MACHINE
+            and copy.file_set.has_partial_file
+            and not (copy.manifest_error or copy.manifest_unread)
+        )
+        return Origin.THIS if is_leftover and cluster.etcd_id else Origin.UNKNOWN
+    origin = identify_origin(manifest, cluster).origin
+    is_unconfirmed = origin is Origin.THIS and not (
+        cluster.etcd_id and manifest.cluster_id == cluster.etcd_id
+    )
+    return Origin.UNKNOWN if is_unconfirmed else origin
 
 
-def removable_backups(view: ClusterView, locations: BackupLocations, now: float) -> tuple[Pruned, ...]:
+def list_removable_backups(
+    view: ClusterView, locations: BackupLocations, now: float
+) -> tuple[PruneCandidate, ...]:
     """List everything to remove: backups by location, newest first, and then manifests without files."""
     backups = (
-        Pruned(ruling.backup.key, ", ".join(ruling.reasons))  # type: ignore[arg-type]
-        for ruled in rulings(view, locations, now).values()
-        for ruling in ruled.delete
+        PruneCandidate(ruling.backup.key, ", ".join(ruling.reasons))  # type: ignore[arg-type]
+        for outcome in apply_retention_rules(view, locations, now).values()
+        for ruling in outcome.delete
     )
-    return (*backups, *_orphans(view, locations))
+    return (*backups, *_find_orphaned_manifests(view, locations))
 
 
-def _orphans(view: ClusterView, locations: BackupLocations) -> Iterator[Pruned]:
+def _find_orphaned_manifests(view: ClusterView, locations: BackupLocations) -> Iterator[PruneCandidate]:
     """Yield this cluster's manifests whose files are gone. An interrupted removal leaves them behind."""
-    rule_of, cluster, unlisted = rules_of(locations), identity_of(view), silent(view)
-    for seen in view.places:
-        if seen.place in unlisted or rule_of(seen.place).empty:
+    get_rule, cluster, unlisted = (
+        make_rule_lookup(locations),
+        get_cluster_identity(view),
+        find_unavailable_locations(view),
+    )
+    for location_view in view.locations:
+        if location_view.location in unlisted or get_rule(location_view.location).is_empty:
             continue
-        for placed in seen.sets.value or ():
-            manifest = placed.manifest
-            ours = _origin(placed, cluster) is Origin.THIS and not _of_others(view, locations, placed)
-            if manifest is None or placed.set.files or not ours:
+        for copy in location_view.copies.value or ():
+            manifest = copy.manifest
+            is_ours = _determine_origin(copy, cluster) is Origin.THIS and not _is_managed_elsewhere(
+                view, locations, copy
+            )
+            if manifest is None or copy.file_set.files or not is_ours:
                 continue
-            if manifest.snapshot.name.removesuffix(".db") + SUFFIX == manifest_name(placed.set):
-                yield Pruned(placed, "its files are already gone")
+            if manifest.snapshot.name.removesuffix(".db") + MANIFEST_SUFFIX == format_manifest_name(
+                copy.file_set
+            ):
+                yield PruneCandidate(copy, "its files are already gone")
 
 
-def lines_by_location(pruned: Sequence[Pruned]) -> Labelled:
+def format_by_location(candidates: Sequence[PruneCandidate]) -> LabelledLines:
     """Return a line for the backups, and one for the leftover manifests, in each location."""
-    places: dict[str, list[Pruned]] = {}
-    for each in pruned:
-        places.setdefault(each.placed.place.label, []).append(each)
+    by_location: dict[str, list[PruneCandidate]] = {}
+    for candidate in candidates:
+        by_location.setdefault(candidate.copy.location.label, []).append(candidate)
     lines: list[tuple[str, str]] = []
-    for label, there in places.items():
-        for what, some in (
-            ("backup", [each for each in there if each.placed.set.files]),
-            ("leftover manifest", [each for each in there if not each.placed.set.files]),
+    for label, in_location in by_location.items():
+        for noun, group in (
+            ("backup", [candidate for candidate in in_location if candidate.copy.file_set.files]),
+            (
+                "leftover manifest",
+                [candidate for candidate in in_location if not candidate.copy.file_set.files],
+            ),
         ):
-            stamps = listed([each.placed.set.stamp for each in some])
-            if some:
-                lines.append((label, f"{counted(len(some), what)}: {stamps}"))
+            stamps = join_with_and([candidate.copy.file_set.stamp for candidate in group])
+            if group:
+                lines.append((label, f"{format_count(len(group), noun)}: {stamps}"))
     return tuple(lines)
 
 
-class Thinning:
+class Pruner:
     """Asks for confirmation, then removes exactly what was listed.
 
     It uses the recorded ``rules``, or the currently configured ones if they are None.
@@ -189,182 +233,205 @@ class Thinning:
     def __init__(self, rules: Retention | None = None, *, optional: bool = True) -> None:
         self._rules = rules
         self._optional = optional
-        self._shown: frozenset[tuple[str, str, str]] = frozenset()
+        self._confirmed_keys: frozenset[tuple[str, str, str]] = frozenset()
 
-    def ask(self, world: StepContext) -> Gate:
+    def make_gate(self, context: StepContext) -> Gate:
         """Return the gate that lists what will be removed.
 
         No question is asked if there is nothing to remove, or if that cannot be determined. The step's action
         reports those cases.
         """
-        removable: tuple[Pruned, ...] = ()
+        removable: tuple[PruneCandidate, ...] = ()
         with suppress(NotAllowed):
-            removable, stay = self._going(world)
-        self._shown = frozenset(each.key for each in removable)
+            removable, exempt_note = self._find_removable(context)
+        self._confirmed_keys = frozenset(candidate.key for candidate in removable)
         if not removable:
             return Gate()
-        total = size(sum(each.placed.set.size for each in removable))
-        prompt = f"Remove {counted(len(removable), 'old backup')} ({total})? This cannot be undone."
-        facts = lines_by_location(removable)
-        if stay:
-            facts = (*facts, ("Kept", stay))
+        total = format_size(sum(candidate.copy.file_set.size for candidate in removable))
+        prompt = f"Remove {format_count(len(removable), 'old backup')} ({total})? This cannot be undone."
+        facts = format_by_location(removable)
+        if exempt_note:
+            facts = (*facts, ("Kept", exempt_note))
         return Gate(GateKind.CONFIRM, prompt=prompt, optional=self._optional, facts=facts, action="Remove")
 
-    def work(self, world: StepContext, report: Reporter) -> CheckResult:
+    def remove_confirmed(self, context: StepContext, report: Reporter) -> CheckResult:
         """Remove the backups that were listed and that the rules still allow to be removed."""
-        may_go, stay = self._going(world)
-        removable = [each for each in may_go if each.key in self._shown]
+        still_removable, exempt_note = self._find_removable(context)
+        removable = [candidate for candidate in still_removable if candidate.key in self._confirmed_keys]
         if not removable:
-            return CheckResult(True, f"No backups needed to be removed. {stay}".rstrip())
-        failed: list[str] = []
-        gone = 0
-        for each in removable:
+            return CheckResult(True, f"No backups needed to be removed. {exempt_note}".rstrip())
+        errors: list[str] = []
+        removed_count = 0
+        for candidate in removable:
             if report.cancelled.is_set():
                 break
             try:
-                remove(world, each.placed)
-                gone += 1
-                report.say(f"removed {each.placed.place.label}: {each.placed.set.stamp} ({each.why})")
+                remove_backup_copy(context, candidate.copy)
+                removed_count += 1
+                report.log(
+                    f"removed {candidate.copy.location.label}: "
+                    f"{candidate.copy.file_set.stamp} ({candidate.reason})"
+                )
             except EtcdTuiError as exc:
-                failed.append(str(exc))
-                report.say(f"NOT removed {each.placed.place.label}: {each.placed.set.stamp}: {exc.message}")
-        world.look_at_places(LOOK)
-        if failed:
-            return CheckResult(False, f"{gone} of {len(removable)} removed. {failed[0]}")
-        left = sum(not each.placed.set.files for each in removable[:gone])
-        return CheckResult(True, f"{_counts(gone - left, left)} removed.")
+                errors.append(str(exc))
+                report.log(
+                    f"NOT removed {candidate.copy.location.label}: {candidate.copy.file_set.stamp}: "
+                    f"{exc.message}"
+                )
+        context.refresh_backup_listings(LISTING_TIMEOUT)
+        if errors:
+            return CheckResult(False, f"{removed_count} of {len(removable)} removed. {errors[0]}")
+        manifest_count = sum(not candidate.copy.file_set.files for candidate in removable[:removed_count])
+        return CheckResult(True, f"{_format_counts(removed_count - manifest_count, manifest_count)} removed.")
 
-    def _going(self, world: StepContext) -> tuple[tuple[Pruned, ...], str]:
+    def _find_removable(self, context: StepContext) -> tuple[tuple[PruneCandidate, ...], str]:
         """Return the backups to remove, and a message about those that are kept because of their origin."""
-        locations = self._rules.apply(world.backup_locations) if self._rules else world.backup_locations
-        view = world.look_at_places(LOOK)
-        sure_of_the_time(view, locations)
-        stay = strangers(rulings(view, locations, world.now()))
-        return removable_backups(view, locations, world.now()), stay
+        locations = (
+            self._rules.apply_to(context.backup_locations) if self._rules else context.backup_locations
+        )
+        view = context.refresh_backup_listings(LISTING_TIMEOUT)
+        require_clocks_in_sync(view, locations)
+        exempt_note = describe_exempt_backups(apply_retention_rules(view, locations, context.now()))
+        return list_removable_backups(view, locations, context.now()), exempt_note
 
 
-def remove(world: StepContext, placed: BackupCopy) -> None:
+def remove_backup_copy(context: StepContext, copy: BackupCopy) -> None:
     """Remove the files of one backup from one location. The manifest goes last, because it identifies them.
 
     Raises NotAllowed if a name is not that of a backup file. The location's errors are passed on.
     """
-    names = [*(placed.stored_name(file) for file in placed.set.files), manifest_name(placed.set)]
+    names = [
+        *(copy.get_stored_name(file) for file in copy.file_set.files),
+        format_manifest_name(copy.file_set),
+    ]
     for name in names:
-        if not _OURS.fullmatch(name):
+        if not _BACKUP_FILE_PATTERN.fullmatch(name):
             raise NotAllowed(
-                f"{clean(name)} is not the name of a backup file, so it was not removed.",
+                f"{sanitize(name)} is not the name of a backup file, so it was not removed.",
                 code=Refusal.FILE_EXISTS,
             )
-    place, folder = placed.place, placed.set.directory
-    if not placed.set.files:
-        _remove_orphan(world, placed)
+    location, directory = copy.location, copy.file_set.directory
+    if not copy.file_set.files:
+        _remove_orphaned_manifest(context, copy)
         return
-    match place.kind:
+    match location.kind:
         case LocationKind.HOST:
-            layout = world.layout_of(place.name)
-            argv = (*layout.sudo, "rm", "-f", "--", *(f"{folder}/{name}" for name in names))
-            done = world.runner(place.name).run(argv, timeout=REMOVING)
-            if not done.ok:
-                reason = done.reason
-                stays = f"The backup {placed.set.stamp} on {place.name} was not removed"
-                raise CommandFailed(f"{stays}: {reason}.", said=reason)
-            _remove_own_folder(world, placed)
-        case LocationKind.HERE:
-            _remove_here(Path(folder), names)
+            layout = context.get_layout(location.name)
+            argv = (*layout.sudo, "rm", "-f", "--", *(f"{directory}/{name}" for name in names))
+            result = context.runner(location.name).run(argv, timeout=REMOVE_TIMEOUT)
+            if not result.ok:
+                reason = result.reason
+                message = f"The backup {copy.file_set.stamp} on {location.name} was not removed"
+                raise CommandFailed(f"{message}: {reason}.", stderr=reason)
+            _remove_empty_copy_directory(context, copy)
+        case LocationKind.LOCAL:
+            _remove_local_files(Path(directory), names)
         case LocationKind.STORE:
-            store = world.backup_locations.store(place.name).open()
+            store = context.backup_locations.get_store(location.name).open()
             for name in names:
-                store.delete(f"{folder}/{name}")
+                store.delete(f"{directory}/{name}")
 
 
-def _remove_orphan(world: StepContext, placed: BackupCopy) -> None:
+def _remove_orphaned_manifest(context: StepContext, copy: BackupCopy) -> None:
     """Remove a manifest after checking again that its files are gone. Raises like ``remove_backup_copy``."""
-    place, folder, name = placed.place, placed.set.directory, manifest_name(placed.set)
-    manifest = placed.manifest
+    location, directory, name = copy.location, copy.file_set.directory, format_manifest_name(copy.file_set)
+    manifest = copy.manifest
     assert manifest is not None
     files = [file.name for file in manifest.files]
-    there = [each for file in files for each in (file, f"{file}{PART}", f"{file}{AGE}")]
-    again = NotAllowed(
-        f"The backup {placed.set.stamp} has reappeared in {place.label}, so its manifest is kept.",
+    possible_names = [
+        file_name
+        for file in files
+        for file_name in (file, f"{file}{PART_SUFFIX}", f"{file}{ENCRYPTED_SUFFIX}")
+    ]
+    exists_error = NotAllowed(
+        f"The backup {copy.file_set.stamp} has reappeared in {location.label}, so its manifest is kept.",
         "Check that location.",
         code=Refusal.FILE_EXISTS,
     )
-    match place.kind:
+    match location.kind:
         case LocationKind.HOST:
-            sudo = world.layout_of(place.name).sudo
-            paths = (f"{folder}/{each}" for each in (name, *there))
-            argv = (*sudo, "sh", "-c", _ORPHAN, "remove-manifest", *paths)
-            done = world.runner(place.name).run(argv, timeout=REMOVING)
-            if done.status == THERE:
-                raise again
-            if not done.ok:
-                reason = done.reason
-                raise CommandFailed(f"Cannot remove {folder}/{name} on {place.name}: {reason}.", said=reason)
-            _remove_own_folder(world, placed)
-        case LocationKind.HERE:
-            _remove_here(Path(folder), [name], unless=there)
+            sudo = context.get_layout(location.name).sudo
+            paths = (f"{directory}/{file_name}" for file_name in (name, *possible_names))
+            argv = (*sudo, "sh", "-c", _REMOVE_ORPHAN_SCRIPT, "remove-manifest", *paths)
+            result = context.runner(location.name).run(argv, timeout=REMOVE_TIMEOUT)
+            if result.status == EXIT_FILES_EXIST:
+                raise exists_error
+            if not result.ok:
+                reason = result.reason
+                raise CommandFailed(
+                    f"Cannot remove {directory}/{name} on {location.name}: {reason}.", stderr=reason
+                )
+            _remove_empty_copy_directory(context, copy)
+        case LocationKind.LOCAL:
+            _remove_local_files(Path(directory), [name], unless_present=possible_names)
         case LocationKind.STORE:
-            store = world.backup_locations.store(place.name).open()
-            if any(store.stat(f"{folder}/{each}") for each in there):
-                raise again
-            store.delete(f"{folder}/{name}")
+            store = context.backup_locations.get_store(location.name).open()
+            if any(store.stat(f"{directory}/{file_name}") for file_name in possible_names):
+                raise exists_error
+            store.delete(f"{directory}/{name}")
 
 
-def _remove_own_folder(world: StepContext, placed: BackupCopy) -> None:
+def _remove_empty_copy_directory(context: StepContext, copy: BackupCopy) -> None:
     """Remove the directory of a copy that came from another host, unless it still contains files."""
-    folder, host = placed.set.directory, placed.place.name
-    if Path(folder).name.startswith(f"{placed.set.stamp}-"):
+    directory, host = copy.file_set.directory, copy.location.name
+    if Path(directory).name.startswith(f"{copy.file_set.stamp}-"):
         with suppress(EtcdTuiError):  # the backup itself is gone, which is what matters
-            world.runner(host).run((*world.layout_of(host).sudo, "rmdir", "--", folder), timeout=REMOVING)
+            context.runner(host).run(
+                (*context.get_layout(host).sudo, "rmdir", "--", directory), timeout=REMOVE_TIMEOUT
+            )
 
 
-def _remove_here(folder: Path, names: Sequence[str], unless: Sequence[str] = ()) -> None:
+def _remove_local_files(directory: Path, names: Sequence[str], unless_present: Sequence[str] = ()) -> None:
     """Remove the files ``names``, of which the last is the manifest, and the auxiliary files.
 
     Raises NotAllowed if any file in ``unless_present`` exists.
     """
-    with alone_in(folder), faults(f"{folder} cannot be cleaned up"), ExitStack() as held:
+    with (
+        lock_directory(directory),
+        translate_os_errors(f"{directory} cannot be cleaned up"),
+        ExitStack() as locks,
+    ):
         # Lock the partial files too: their transfer may be stalled rather than over.
-        for part in folder.glob(f"*{PART}"):
-            held.enter_context(Landing(part.with_name(part.name.removesuffix(PART))))
-        held.enter_context(manifests.alone_with(folder / names[-1]))
-        if any((folder / name).exists() for name in unless):
+        for part in directory.glob(f"*{PART_SUFFIX}"):
+            locks.enter_context(PartialFile(part.with_name(part.name.removesuffix(PART_SUFFIX))))
+        locks.enter_context(manifests.lock_manifest(directory / names[-1]))
+        if any((directory / name).exists() for name in unless_present):
             raise NotAllowed(
-                f"A backup has reappeared in {folder}, so its manifest is kept.",
+                f"A backup has reappeared in {directory}, so its manifest is kept.",
                 "Check that directory.",
                 code=Refusal.FILE_EXISTS,
             )
         for name in names:
-            (folder / name).unlink(missing_ok=True)
-        for pattern in NOTES:
-            for path in folder.glob(pattern):
+            (directory / name).unlink(missing_ok=True)
+        for pattern in AUXILIARY_FILE_PATTERNS:
+            for path in directory.glob(pattern):
                 path.unlink(missing_ok=True)
-        sync_folder(folder)
+        sync_directory(directory)
         with suppress(OSError):  # keep the directory if it contains other files
-            folder.rmdir()
+            directory.rmdir()
 
 
-def _counts(backups: int, manifests: int) -> str:
-    words = []
-    if backups or not manifests:
-        words.append(counted(backups, "old backup"))
-    if manifests:
-        words.append(counted(manifests, "leftover manifest"))
-    return listed(words)
+def _format_counts(backup_count: int, manifest_count: int) -> str:
+    parts = []
+    if backup_count or not manifest_count:
+        parts.append(format_count(backup_count, "old backup"))
+    if manifest_count:
+        parts.append(format_count(manifest_count, "leftover manifest"))
+    return join_with_and(parts)
 
 
-def _kept(backup: Backup, copy: BackupCopy, cluster: RunningCluster) -> Kept:
+def _make_retention_entry(backup: Backup, copy: BackupCopy, cluster: RunningCluster) -> RetentionCandidate:
     manifest = copy.manifest
-    return Kept(
+    return RetentionCandidate(
         key=copy,
-        taken=manifest.taken.timestamp() if manifest else copy.set.taken,
-        origin=_origin(copy, cluster),
-        proven=copy.proven,
-        complete=copy.complete,
-        recognised=copy.set.packed is None,
-        busy=copy.set.writing,
-        dirty=copy.set.dirty,
+        taken_at=manifest.taken_at.timestamp() if manifest else copy.file_set.taken_at,
+        origin=_determine_origin(copy, cluster),
+        verified=copy.is_verified,
+        complete=copy.is_complete,
+        recognised=copy.file_set.compressed_snapshot is None,
+        busy=copy.file_set.writing,
+        dirty=copy.file_set.dirty,
         # This includes the copy that was rehearsed, which holds the only record of the failure.
-        doubted=backup.failed_rehearsal is not None,
-        backup=id(backup),
+        failed_rehearsal=backup.failed_rehearsal is not None,
+        backup_id=id(backup),
     )

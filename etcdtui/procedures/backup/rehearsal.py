@@ -13,37 +13,37 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from etcdtui.children.etcd_binaries import VARIABLE, Binaries
+from etcdtui.child_processes.etcd_binaries import ETCD_DIR_VARIABLE, EtcdBinaries
 from etcdtui.errors import Cancelled, EtcdTuiError
-from etcdtui.etcd.snapshot.bbolt import Damaged
-from etcdtui.etcd.snapshot.contents import Contents
-from etcdtui.etcd.snapshot.samples import Sample, sample_of, sampled
-from etcdtui.etcd.snapshot.verify import prove
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.etcd.snapshot.contents import SnapshotReader
+from etcdtui.etcd.snapshot.samples import Sample, parse_sample, read_samples
+from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.model.backups.manifest import BadManifest, Manifest
-from etcdtui.model.backups.manifest_check import corrected
+from etcdtui.model.backups.manifest_check import correct_cluster_identity
 from etcdtui.model.backups.verification import (
-    RESTORED,
-    UNPROVEN,
+    DATABASE_COPY_CAVEAT,
+    REHEARSAL_CHECK,
     Check,
+    CheckOutcome,
     FileKind,
-    Outcome,
-    Proof,
     SnapshotFacts,
-    counted_grouped,
+    SnapshotVerification,
+    format_large_count,
 )
 from etcdtui.procedures.backup import manifests
-from etcdtui.remote.scratch_etcd import Died, KeyRecord, ScratchEtcd
-from etcdtui.text import clean, counted, grouped, listed
+from etcdtui.remote.scratch_etcd import KeyRecord, ScratchEtcd, ScratchEtcdFailed
+from etcdtui.text import format_count, format_number, join_with_and, sanitize
 
 # keys whose values are compared, in addition to the first, the last and the newest
-SAMPLES = 64
-MOST = 5
+SAMPLED_KEYS = 64
+MAX_LISTED_DIFFERENCES = 5
 # Receives the current activity, the amount done and the total (0 if unknown).
-Tell = Callable[[str, int, int], None]
+RehearsalProgress = Callable[[str, int, int], None]
 
 
 @dataclass(frozen=True, slots=True)
-class Rehearsed:
+class RehearsalResult:
     """The result of a rehearsal.
 
     ``outcome`` is OK if the restored data matches what was verified, FAILED if it does not, and
@@ -53,254 +53,292 @@ class Rehearsed:
     """
 
     snapshot: Path
-    outcome: Outcome
-    sentence: str
+    outcome: CheckOutcome
+    message: str
     hint: str = ""
-    etcd: str = ""
-    at: float = 0.0
+    etcd_version: str = ""
+    started_at: float = 0.0
     seconds: float = 0.0
-    proof: Proof | None = None
+    verification: SnapshotVerification | None = None
     checks: tuple[Check, ...] = ()
-    kept: str = ""  # where the result was saved, or why it was not
+    manifest_note: str = ""  # where the result was saved, or why it was not
     cluster: str = ""
 
     @property
     def check(self) -> Check:
         """The result as a check for the manifest."""
-        moment = manifests.moment(self.at).isoformat(timespec="seconds")
-        details = (f"rehearsed {moment}", *([f"etcd {self.etcd}"] if self.etcd else []))
-        return Check(RESTORED, self.outcome, self.sentence, details)
+        timestamp = manifests.to_utc_datetime(self.started_at).isoformat(timespec="seconds")
+        details = (f"rehearsed {timestamp}", *([f"etcd {self.etcd_version}"] if self.etcd_version else []))
+        return Check(REHEARSAL_CHECK, self.outcome, self.message, details)
 
 
-def rehearse(
-    snapshot: Path, find: Callable[[], Binaries], tell: Tell, cancelled: Callable[[], bool]
-) -> Rehearsed:
+def rehearse_restore(
+    snapshot: Path,
+    find_binaries: Callable[[], EtcdBinaries],
+    on_progress: RehearsalProgress,
+    cancelled: Callable[[], bool],
+) -> RehearsalResult:
     """Verify the file, restore it with the etcd from ``find_binaries``, compare, clean up, and save the
     result.
 
     Raises Cancelled. All other errors are reported in the result.
     """
-    now, began = time.time(), time.monotonic()
+    now, started = time.time(), time.monotonic()
     try:
-        done = _tried(snapshot, find, tell, cancelled)
+        result = _run_rehearsal(snapshot, find_binaries, on_progress, cancelled)
     except Cancelled:
         raise
     except EtcdTuiError as error:
-        done = _untried(snapshot, error)
-    return _remembered(replace(done, at=now, seconds=time.monotonic() - began, cluster=_cluster(snapshot)))
+        result = _make_not_run_result(snapshot, error)
+    return _save_result(
+        replace(
+            result, started_at=now, seconds=time.monotonic() - started, cluster=_read_cluster_name(snapshot)
+        )
+    )
 
 
-def _tried(
-    snapshot: Path, find: Callable[[], Binaries], tell: Tell, cancelled: Callable[[], bool]
-) -> Rehearsed:
-    proof = prove(
+def _run_rehearsal(
+    snapshot: Path,
+    find_binaries: Callable[[], EtcdBinaries],
+    on_progress: RehearsalProgress,
+    cancelled: Callable[[], bool],
+) -> RehearsalResult:
+    verification = verify_snapshot(
         snapshot,
-        progress=lambda bytes_done, total: tell(f"verifying {snapshot.name}", bytes_done, total),
+        progress=lambda bytes_done, total: on_progress(f"verifying {snapshot.name}", bytes_done, total),
         cancelled=cancelled,
         etcd_hash=True,
     )
-    if not (proof.good or proof.unsealed) or proof.facts is None:
-        return Rehearsed(snapshot, Outcome.FAILED, f"It was not restored: {proof.verdict}", proof=proof)
-    other = _other(snapshot, proof)
-    if other:
-        return Rehearsed(snapshot, Outcome.FAILED, other, proof=proof)
-    binaries = find()
-    done = Rehearsed(snapshot, Outcome.OK, "", etcd=binaries.version, proof=proof)
-    older = _older(binaries.version, proof.facts)
-    if older:
-        return replace(done, outcome=Outcome.NOT_APPLICABLE, sentence=older[0], hint=older[1])
-    samples = sampled(snapshot, SAMPLES, seed=secrets.randbits(32), cancelled=cancelled)
+    if not (verification.is_good or verification.lacks_only_digest) or verification.facts is None:
+        return RehearsalResult(
+            snapshot,
+            CheckOutcome.FAILED,
+            f"It was not restored: {verification.verdict}",
+            verification=verification,
+        )
+    mismatch = _describe_manifest_mismatch(snapshot, verification)
+    if mismatch:
+        return RehearsalResult(snapshot, CheckOutcome.FAILED, mismatch, verification=verification)
+    binaries = find_binaries()
+    result = RehearsalResult(
+        snapshot, CheckOutcome.OK, "", etcd_version=binaries.version, verification=verification
+    )
+    version_problem = _describe_outdated_etcd(binaries.version, verification.facts)
+    if version_problem:
+        return replace(
+            result, outcome=CheckOutcome.NOT_APPLICABLE, message=version_problem[0], hint=version_problem[1]
+        )
+    samples = read_samples(snapshot, SAMPLED_KEYS, seed=secrets.randbits(32), cancelled=cancelled)
     try:
-        checks = tuple(_restored(snapshot, proof, samples, binaries, tell, cancelled))
-    except Died as died:
-        outcome = Outcome.NOT_APPLICABLE if died.ours else Outcome.FAILED
-        sentence = f"It could not be restored with etcd {binaries.version}: {died.message}"
-        return replace(done, outcome=outcome, sentence=sentence, hint=died.hint)
-    wrong = next((check for check in checks if not check.ok), None)
-    if wrong is not None:
-        sentence = f"Restored with etcd {binaries.version}, it does NOT match the backup: {wrong.sentence}"
-        return replace(done, outcome=Outcome.FAILED, sentence=sentence, checks=checks)
-    facts = proof.facts
-    sentence = (
+        checks = tuple(
+            _restore_and_compare(snapshot, verification, samples, binaries, on_progress, cancelled)
+        )
+    except ScratchEtcdFailed as error:
+        outcome = CheckOutcome.NOT_APPLICABLE if error.is_local_fault else CheckOutcome.FAILED
+        message = f"It could not be restored with etcd {binaries.version}: {error.message}"
+        return replace(result, outcome=outcome, message=message, hint=error.hint)
+    failed_check = next((check for check in checks if not check.ok), None)
+    if failed_check is not None:
+        message = (
+            f"Restored with etcd {binaries.version}, it does NOT match the backup: {failed_check.message}"
+        )
+        return replace(result, outcome=CheckOutcome.FAILED, message=message, checks=checks)
+    facts = verification.facts
+    message = (
         f"Restored with etcd {binaries.version}, it matches the backup: revision "
-        f"{grouped(max(1, facts.last_revision))}, {counted_grouped(facts.live_keys, 'live key')}, "
-        f"{counted(len(samples), 'object')} compared by value."
+        f"{format_number(max(1, facts.last_revision))}, {format_large_count(facts.live_keys, 'live key')}, "
+        f"{format_count(len(samples), 'object')} compared by value."
     )
     hint = ""
-    if proof.unsealed:
+    if verification.lacks_only_digest:
         hint = "It has no digest (--skip-hash-check), so a changed value would go unnoticed."
-    if proof.good and proof.kind is not FileKind.SNAPSHOT:
-        hint = f"It is a copy of etcd's database file: {UNPROVEN}."
-    return replace(done, sentence=sentence, hint=hint, checks=checks)
+    if verification.is_good and verification.kind is not FileKind.SNAPSHOT:
+        hint = f"It is a copy of etcd's database file: {DATABASE_COPY_CAVEAT}."
+    return replace(result, message=message, hint=hint, checks=checks)
 
 
-def _restored(
+def _restore_and_compare(
     snapshot: Path,
-    proof: Proof,
+    verification: SnapshotVerification,
     samples: tuple[Sample, ...],
-    binaries: Binaries,
-    tell: Tell,
+    binaries: EtcdBinaries,
+    on_progress: RehearsalProgress,
     cancelled: Callable[[], bool],
 ) -> Iterator[Check]:
-    facts = proof.facts
+    facts = verification.facts
     assert facts is not None
     with ScratchEtcd(binaries, cancelled) as etcd:
-        tell("reading the snapshot status with etcd's own tool", 0, 0)
-        yield _status(etcd, snapshot, facts, binaries)
-        tell("restoring it", 0, 0)
-        etcd.restore(snapshot, sealed=not proof.unsealed)
-        tell(f"starting etcd {binaries.version}", 0, 0)
+        on_progress("reading the snapshot status with etcd's own tool", 0, 0)
+        yield _check_etcd_hash(etcd, snapshot, facts, binaries)
+        on_progress("restoring it", 0, 0)
+        etcd.restore(snapshot, has_digest=not verification.lacks_only_digest)
+        on_progress(f"starting etcd {binaries.version}", 0, 0)
         etcd.start()
-        tell("comparing", 0, len(samples))
-        yield _revision(etcd.revision(), facts)
+        on_progress("comparing", 0, len(samples))
+        yield _check_revision(etcd.read_revision(), facts)
         if facts.auth:  # etcd would require a password, so read its database file instead
             etcd.stop()
-            yield from _on_disk(etcd.database, facts, samples, cancelled)
+            yield from _compare_database_file(etcd.database_path, facts, samples, cancelled)
             return
-        at = facts.last_revision
-        yield _count(etcd.count(at), facts)
-        wrong = []
+        revision = facts.last_revision
+        yield _check_key_count(etcd.count_keys(revision), facts)
+        mismatches = []
         for number, sample in enumerate(samples, 1):
             if cancelled():
                 raise Cancelled("The rehearsal was stopped. Nothing was left behind.")
-            wrong += _differs(sample, _as_sample(sample.key, etcd.key(sample.key, at)))
-            tell("comparing", number, len(samples))
-        yield _objects(wrong, len(samples))
+            mismatches += _list_mismatch(
+                sample, _convert_to_sample(sample.key, etcd.read_key(sample.key, revision))
+            )
+            on_progress("comparing", number, len(samples))
+        yield _check_objects(mismatches, len(samples))
 
 
-def _status(etcd: ScratchEtcd, snapshot: Path, facts: SnapshotFacts, binaries: Binaries) -> Check:
+def _check_etcd_hash(
+    etcd: ScratchEtcd, snapshot: Path, facts: SnapshotFacts, binaries: EtcdBinaries
+) -> Check:
     """Check that etcd computes the same revision, hash and key count for the file as etcdtui does."""
-    status = etcd.status_of(snapshot)
-    ours = (facts.revision, facts.etcd_hash)
-    theirs = (status.get("revision"), status.get("hash"))
+    status = etcd.read_snapshot_status(snapshot)
+    expected = (facts.revision, facts.etcd_hash)
+    reported = (status.get("revision"), status.get("hash"))
     # The entry of a raised revision counts as a stored key, but no request returns it.
-    counts = (facts.entries, facts.live_keys, facts.live_keys + facts.raised)
-    same = ours == theirs and status.get("totalKey") in counts
-    if same:
-        sentence = f"etcd {binaries.version} computes the same hash for the file: {facts.etcd_hash:x}."
-        return Check("etcd's hash", Outcome.OK, sentence)
-    sentence = (
-        f"etcd {binaries.version} reports revision and hash {clean(str(theirs), 60)}, "
-        f"but etcdtui computed {ours}."
+    acceptable_counts = (facts.entries, facts.live_keys, facts.live_keys + facts.revision_bumped)
+    matches = expected == reported and status.get("totalKey") in acceptable_counts
+    if matches:
+        message = f"etcd {binaries.version} computes the same hash for the file: {facts.etcd_hash:x}."
+        return Check("etcd's hash", CheckOutcome.OK, message)
+    message = (
+        f"etcd {binaries.version} reports revision and hash {sanitize(str(reported), 60)}, "
+        f"but etcdtui computed {expected}."
     )
-    return Check("etcd's hash", Outcome.FAILED, sentence)
+    return Check("etcd's hash", CheckOutcome.FAILED, message)
 
 
-def _revision(found: int, facts: SnapshotFacts) -> Check:
-    wanted = max(1, facts.last_revision)
+def _check_revision(actual: int, facts: SnapshotFacts) -> Check:
+    expected = max(1, facts.last_revision)
     # A lease that expires immediately deletes its keys, which adds a revision.
-    same = found == wanted or (facts.leases > 0 and found > wanted)
-    said = f"It is at revision {grouped(found)}"
-    said += "." if same else f", but the backup is at {grouped(wanted)}."
-    return Check("revision", Outcome.OK if same else Outcome.FAILED, said)
+    matches = actual == expected or (facts.leases > 0 and actual > expected)
+    message = f"It is at revision {format_number(actual)}"
+    message += "." if matches else f", but the backup is at {format_number(expected)}."
+    return Check("revision", CheckOutcome.OK if matches else CheckOutcome.FAILED, message)
 
 
-def _count(found: int, facts: SnapshotFacts) -> Check:
-    same = found == facts.live_keys
-    said = f"It has {counted_grouped(found, 'live key')}"
-    said += "." if same else f", but the backup has {grouped(facts.live_keys)}."
-    return Check("keys", Outcome.OK if same else Outcome.FAILED, said)
+def _check_key_count(actual: int, facts: SnapshotFacts) -> Check:
+    matches = actual == facts.live_keys
+    message = f"It has {format_large_count(actual, 'live key')}"
+    message += "." if matches else f", but the backup has {format_number(facts.live_keys)}."
+    return Check("keys", CheckOutcome.OK if matches else CheckOutcome.FAILED, message)
 
 
-def _objects(wrong: list[str], count: int) -> Check:
-    if wrong:
-        said = f"{len(wrong)} of {counted(count, 'object')} differ: {listed(wrong[:MOST])}."
-        return Check("objects", Outcome.FAILED, said)
-    return Check("objects", Outcome.OK, f"{counted(count, 'object')} sampled, no differences.")
+def _check_objects(mismatches: list[str], count: int) -> Check:
+    if mismatches:
+        message = (
+            f"{len(mismatches)} of {format_count(count, 'object')} differ: "
+            f"{join_with_and(mismatches[:MAX_LISTED_DIFFERENCES])}."
+        )
+        return Check("objects", CheckOutcome.FAILED, message)
+    return Check("objects", CheckOutcome.OK, f"{format_count(count, 'object')} sampled, no differences.")
 
 
-def _on_disk(
+def _compare_database_file(
     database: Path, facts: SnapshotFacts, samples: tuple[Sample, ...], cancelled: Callable[[], bool]
 ) -> Iterator[Check]:
-    with Contents(database, cancelled=cancelled) as contents:
-        found = {entry.key: entry.revision for entry in contents.live()}
-        yield _count(len(found), facts)
-        there = [found[sample.key] for sample in samples if sample.key in found]
-        now = {sample.key: sample for sample in map(sample_of, contents.values(there))}
-    wrong = [key for sample in samples for key in _differs(sample, now.get(sample.key))]
-    yield _objects(wrong, len(samples))
+    with SnapshotReader(database, cancelled=cancelled) as contents:
+        revisions = {entry.key: entry.revision for entry in contents.iter_live_keys()}
+        yield _check_key_count(len(revisions), facts)
+        sampled_revisions = [revisions[sample.key] for sample in samples if sample.key in revisions]
+        restored_samples = {
+            sample.key: sample for sample in map(parse_sample, contents.read_stored_values(sampled_revisions))
+        }
+    mismatches = [
+        key for sample in samples for key in _list_mismatch(sample, restored_samples.get(sample.key))
+    ]
+    yield _check_objects(mismatches, len(samples))
 
 
-def _as_sample(key: bytes, found: KeyRecord | None) -> Sample | None:
-    if found is None:
+def _convert_to_sample(key: bytes, record: KeyRecord | None) -> Sample | None:
+    if record is None:
         return None
-    digest = hashlib.sha256(found.value).hexdigest()
-    return Sample(key, found.created, found.modified, found.version, found.lease, digest)
+    digest = hashlib.sha256(record.value).hexdigest()
+    return Sample(key, record.created, record.modified, record.version, record.lease, digest)
 
 
-def _differs(proven: Sample, found: Sample | None) -> list[str]:
+def _list_mismatch(expected: Sample, actual: Sample | None) -> list[str]:
     """Return a list with the sample's key if the restored value differs, and an empty list otherwise."""
-    return [] if found == proven else [clean(proven.text, 100)]
+    return [] if actual == expected else [sanitize(expected.text, 100)]
 
 
-def _other(snapshot: Path, proof: Proof) -> str:
+def _describe_manifest_mismatch(snapshot: Path, verification: SnapshotVerification) -> str:
     """Return a message if the file is not the one in its manifest, or "" if it is or has no manifest."""
-    told = _valid_manifest(snapshot)
-    if told is None or told.snapshot.sha256 == proof.sha256:
+    manifest = _read_valid_manifest(snapshot)
+    if manifest is None or manifest.snapshot.sha256 == verification.sha256:
         return ""
-    return f"{proof.name} was not restored: its SHA-256 differs from that of the file that was verified."
-
-
-def _older(version: str, facts: SnapshotFacts) -> tuple[str, str] | None:
-    """Return a message and a hint if this etcd is too old to read the snapshot, and None otherwise."""
-    needed = max(_minor(facts.cluster_version), _minor(facts.storage_version))
-    if _minor(version) >= needed:
-        return None
-    wanted = f"{needed[0]}.{needed[1]}"
     return (
-        f"The local etcd is {version}, which is too old to restore a backup written by etcd {wanted}.",
-        f"Put etcd {wanted} in a directory and set {VARIABLE} to it.",
+        f"{verification.name} was not restored: its SHA-256 differs from that of the file that was verified."
     )
 
 
-def _minor(version: str) -> tuple[int, int]:
+def _describe_outdated_etcd(version: str, facts: SnapshotFacts) -> tuple[str, str] | None:
+    """Return a message and a hint if this etcd is too old to read the snapshot, and None otherwise."""
+    needed = max(_parse_minor_version(facts.cluster_version), _parse_minor_version(facts.storage_version))
+    if _parse_minor_version(version) >= needed:
+        return None
+    needed_text = f"{needed[0]}.{needed[1]}"
+    return (
+        f"The local etcd is {version}, which is too old to restore a backup written by etcd {needed_text}.",
+        f"Put etcd {needed_text} in a directory and set {ETCD_DIR_VARIABLE} to it.",
+    )
+
+
+def _parse_minor_version(version: str) -> tuple[int, int]:
     parts = version.split(".")
     if len(parts) >= 2 and parts[0].isdigit() and parts[1].isdigit():
         return int(parts[0]), int(parts[1])
     return 0, 0
 
 
-def reject(file: Path, error: EtcdTuiError) -> Rehearsed:
+def make_rejected_result(file: Path, error: EtcdTuiError) -> RehearsalResult:
     """Return the result for a file from which no snapshot could be extracted."""
-    done = replace(_untried(file, error), at=time.time())
-    if isinstance(error, Damaged):
-        return replace(done, outcome=Outcome.FAILED, sentence=f"It was not restored: {error.message}")
-    return done
+    result = replace(_make_not_run_result(file, error), started_at=time.time())
+    if isinstance(error, DamagedDatabase):
+        return replace(result, outcome=CheckOutcome.FAILED, message=f"It was not restored: {error.message}")
+    return result
 
 
-def _untried(snapshot: Path, error: EtcdTuiError) -> Rehearsed:
+def _make_not_run_result(snapshot: Path, error: EtcdTuiError) -> RehearsalResult:
     message = f"The rehearsal could not run: {error.message}"
-    return Rehearsed(snapshot, Outcome.NOT_APPLICABLE, message, error.hint)
+    return RehearsalResult(snapshot, CheckOutcome.NOT_APPLICABLE, message, error.hint)
 
 
-def _valid_manifest(snapshot: Path) -> Manifest | None:
+def _read_valid_manifest(snapshot: Path) -> Manifest | None:
     """Return the valid manifest next to the snapshot, if there is one. Raises LocalFault."""
     with suppress(BadManifest):
-        manifest = manifests.read(manifests.beside(snapshot))
+        manifest = manifests.read_manifest(manifests.get_manifest_path(snapshot))
         return manifest if manifest and manifest.snapshot.name == snapshot.name else None
     return None
 
 
-def _cluster(snapshot: Path) -> str:
+def _read_cluster_name(snapshot: Path) -> str:
     with suppress(EtcdTuiError):
-        told = _valid_manifest(snapshot)
-        return told.cluster if told else ""
+        manifest = _read_valid_manifest(snapshot)
+        return manifest.cluster if manifest else ""
     return ""
 
 
-def _remembered(done: Rehearsed) -> Rehearsed:
+def _save_result(result: RehearsalResult) -> RehearsalResult:
     """Save the result in the manifest. A failure to write it does not change the outcome."""
-    if done.outcome is Outcome.NOT_APPLICABLE:
-        return done
-    path = manifests.beside(done.snapshot)
+    if result.outcome is CheckOutcome.NOT_APPLICABLE:
+        return result
+    path = manifests.get_manifest_path(result.snapshot)
     try:
-        with manifests.alone_with(path):
-            if (manifest := _valid_manifest(done.snapshot)) is None:
-                return done
-            if done.proof is not None and done.proof.facts is not None:
-                manifest = corrected(manifest, done.proof.facts)
-            checks = [check for check in manifest.checks if check.name != RESTORED]
-            manifests.replace_with(path, replace(manifest, checks=(*checks, done.check)))
-    except EtcdTuiError as fault:
-        return replace(done, kept=f"The result could not be saved in the manifest: {fault.message}")
-    return replace(done, kept=f"The result is saved in {path.name}.")
+        with manifests.lock_manifest(path):
+            if (manifest := _read_valid_manifest(result.snapshot)) is None:
+                return result
+            if result.verification is not None and result.verification.facts is not None:
+                manifest = correct_cluster_identity(manifest, result.verification.facts)
+            checks = [check for check in manifest.checks if check.name != REHEARSAL_CHECK]
+            manifests.write_manifest(path, replace(manifest, checks=(*checks, result.check)))
+    except EtcdTuiError as error:
+        return replace(
+            result, manifest_note=f"The result could not be saved in the manifest: {error.message}"
+        )
+    return replace(result, manifest_note=f"The result is saved in {path.name}.")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 
-from etcdtui.etcd import stderr_causes as causes
-from etcdtui.procedures.engine.procedure import Explain
-from etcdtui.text import clean
+from etcdtui.etcd import stderr_causes
+from etcdtui.procedures.engine.procedure import FailureExplainer
+from etcdtui.text import sanitize
 
-_KNOWN = (
+_KNOWN_ERRORS = (
     (
         r"sudo: .*password is required|sudo: .*not allowed|is not in the sudoers",
         "sudo on {host} refused to run the script: “{line}”. Give the login user passwordless sudo there.",
@@ -63,32 +63,32 @@ _KNOWN = (
 )
 
 
-def explain(host: str, folder: str, script: str) -> Explain:
+def make_error_explainer(host: str, directory: str, script: str) -> FailureExplainer:
     """Return a function that explains a failure of cluster-backup.sh, or returns "" for an unknown one."""
 
-    def words(status: int, output: str) -> str:
-        for pattern, sentence in _KNOWN:
+    def explain_failure(status: int, output: str) -> str:
+        for pattern, template in _KNOWN_ERRORS:
             match = re.search(pattern.replace("{script}", re.escape(script)), output)
             if match:
-                return sentence.format(
+                return template.format(
                     host=host,
-                    folder=folder,
+                    folder=directory,
                     script=script,
-                    line=_line_of(output, match.start()),
+                    line=_extract_line_at(output, match.start()),
                     what=match.groupdict().get("what", ""),
                 )
-        problem = causes.explain(output)
+        problem = stderr_causes.find_cause(output)
         if problem is not None:
             return (
                 f"The script on {host} exited with code {status}: {problem.message}. Its last output was "
-                f"“{causes.last_words(output)}”."
+                f"“{stderr_causes.find_last_error_line(output)}”."
             )
         return ""
 
-    return words
+    return explain_failure
 
 
-def _line_of(said: str, position: int) -> str:
-    start = said.rfind("\n", 0, position) + 1
-    end = said.find("\n", position)
-    return clean(said[start : end if end >= 0 else len(said)].strip(), 200)
+def _extract_line_at(output: str, position: int) -> str:
+    start = output.rfind("\n", 0, position) + 1
+    end = output.find("\n", position)
+    return sanitize(output[start : end if end >= 0 else len(output)].strip(), 200)

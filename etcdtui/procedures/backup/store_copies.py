@@ -5,131 +5,182 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from etcdtui.local_files import alone_in
-from etcdtui.model.backups.file_names import AGE
-from etcdtui.model.backups.manifest import BadManifest, Copy, File, Manifest
+from etcdtui.local_files import lock_directory
+from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
+from etcdtui.model.backups.manifest import BadManifest, Manifest, ManifestFile, RecordedCopy
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.decision import BackupFolders
-from etcdtui.procedures.backup.download import FoldersOf
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.backup.decision import BackupPaths
+from etcdtui.procedures.backup.download import BackupPathsResolver
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.stores.backup_locations import ConfiguredStore
-from etcdtui.stores.base import Item, Store, Uploaded, already_in, upload
-from etcdtui.text import listed, size
+from etcdtui.stores.base import BackupStore, UploadedFile, UploadItem, find_matching_object, upload_and_verify
+from etcdtui.text import format_size, join_with_and
 
 
-def stored(name: str) -> Change:
+def make_upload_change(name: str) -> StepChange:
     """Return the change that an upload to the store ``name`` declares."""
-    return Change(f"a copy of the backup is in “{name}”")
+    return StepChange(f"a copy of the backup is in “{name}”")
 
 
 @deferred_work
-def put_into(world: StepContext, report: Reporter, name: str, homes_of: FoldersOf) -> CheckResult:
+def upload_to_store(
+    context: StepContext, report: Reporter, name: str, resolve_paths: BackupPathsResolver
+) -> CheckResult:
     """Upload both files to one store, verify them there, and record the copy in the local manifest."""
-    homes = homes_of(world)
-    with alone_in(homes.folder):
-        return _put(world, report, homes, name)
+    backup_paths = resolve_paths(context)
+    with lock_directory(backup_paths.directory):
+        return _upload_and_record(context, report, backup_paths, name)
 
 
-def _put(world: StepContext, report: Reporter, homes: BackupFolders, name: str) -> CheckResult:
-    path, manifest = manifests.kept(homes.folder)
-    configured = world.backup_locations.store(name)
+def _upload_and_record(
+    context: StepContext, report: Reporter, backup_paths: BackupPaths, name: str
+) -> CheckResult:
+    path, manifest = manifests.load_manifest(backup_paths.directory)
+    configured = context.backup_locations.get_store(name)
     store = configured.open()
-    items = [Item(homes.folder / f.name, f"{homes.prefix}/{f.name}", f.sha256) for f in manifest.files]
-    done = _sent(configured, store, items, homes.folder, f"{homes.prefix}/{path.name}", report)
-    how = listed(list(dict.fromkeys(uploaded.how for uploaded in done)))
-    sealed: tuple[File, ...] = ()
-    if configured.seal:
-        sealed = tuple(File(s.name.rpartition("/")[2], s.size, s.sha256) for s in done)
-    copy = Copy(name, homes.prefix, manifests.moment(world.now()), f"sha256, {how}", sealed)
-    manifests.note_copy(path, manifest, copy)
-    total = size(sum(uploaded.size for uploaded in done))
-    words = ", encrypted" if sealed else ""
-    return CheckResult(True, f"“{name}” has both files{words} ({total}); compared by {how}.")
+    items = [
+        UploadItem(backup_paths.directory / file.name, f"{backup_paths.prefix}/{file.name}", file.sha256)
+        for file in manifest.files
+    ]
+    uploads = _encrypt_and_upload(
+        configured, store, items, backup_paths.directory, f"{backup_paths.prefix}/{path.name}", report
+    )
+    comparison_method = join_with_and(list(dict.fromkeys(uploaded.verified_by for uploaded in uploads)))
+    encrypted_files: tuple[ManifestFile, ...] = ()
+    if configured.encrypt:
+        encrypted_files = tuple(
+            ManifestFile(stored_object.name.rpartition("/")[2], stored_object.size, stored_object.sha256)
+            for stored_object in uploads
+        )
+    copy = RecordedCopy(
+        name,
+        backup_paths.prefix,
+        manifests.to_utc_datetime(context.now()),
+        f"sha256, {comparison_method}",
+        encrypted_files,
+    )
+    manifests.record_copy(path, manifest, copy)
+    total = format_size(sum(uploaded.size for uploaded in uploads))
+    encrypted_note = ", encrypted" if encrypted_files else ""
+    return CheckResult(
+        True, f"“{name}” has both files{encrypted_note} ({total}); compared by {comparison_method}."
+    )
 
 
-def _sent(
+def _encrypt_and_upload(
     configured: ConfiguredStore,
-    store: Store,
-    items: list[Item],
-    folder: Path,
-    manifest: str,
+    store: BackupStore,
+    items: list[UploadItem],
+    directory: Path,
+    manifest_name: str,
     report: Reporter,
-) -> tuple[Uploaded, ...]:
+) -> tuple[UploadedFile, ...]:
     """Encrypt the files if configured, and upload them. Leftovers of an interrupted upload are deleted first.
 
     Objects without a manifest are such leftovers, because the manifest is uploaded last.
     """
-    broke_off = store.stat(manifest) is None
-    if configured.seal is None:
-        return _upload(configured, store, items, report, renew=broke_off)
-    _, ours = manifests.kept(folder)
-    theirs = None if broke_off else _same_backup(store, manifest, ours)
-    there, missing = _encrypted_there(configured, store, items, [m for m in (ours, theirs) if m], report)
+    manifest_missing = store.stat(manifest_name) is None
+    if configured.encrypt is None:
+        return _upload_items(configured, store, items, report, replace_leftovers=manifest_missing)
+    _, local_manifest = manifests.load_manifest(directory)
+    store_manifest = (
+        None if manifest_missing else _read_matching_manifest(store, manifest_name, local_manifest)
+    )
+    in_store, missing = _partition_by_uploaded(
+        configured,
+        store,
+        items,
+        [known_manifest for known_manifest in (local_manifest, store_manifest) if known_manifest],
+        report,
+    )
     if missing:
-        with configured.seal(missing, folder, report.moved, report.cancelled) as sealed:
+        with configured.encrypt(
+            missing, directory, report.report_progress, report.cancelled
+        ) as encrypted_items:
             # If the store has a manifest of this backup, objects that it does not list are leftovers too.
-            renew = broke_off or theirs is not None
-            there += _upload(configured, store, sealed, report, renew=renew)
-    recorded = {(file.size, file.sha256) for file in _encrypted_in(theirs)} if theirs else set()
-    if recorded and not {(s.size, s.sha256) for s in there} <= recorded:
+            replace_leftovers = manifest_missing or store_manifest is not None
+            in_store += _upload_items(
+                configured, store, encrypted_items, report, replace_leftovers=replace_leftovers
+            )
+    recorded = (
+        {(file.size, file.sha256) for file in _list_encrypted_files(store_manifest)}
+        if store_manifest
+        else set()
+    )
+    if (
+        recorded
+        and not {(stored_object.size, stored_object.sha256) for stored_object in in_store} <= recorded
+    ):
         # It lists objects that were replaced; a new one is written later
-        store.delete(manifest)
-    return there
+        store.delete(manifest_name)
+    return in_store
 
 
-def _encrypted_there(
+def _partition_by_uploaded(
     configured: ConfiguredStore,
-    store: Store,
-    items: Sequence[Item],
-    known: Sequence[Manifest],
+    store: BackupStore,
+    items: Sequence[UploadItem],
+    known_manifests: Sequence[Manifest],
     report: Reporter,
-) -> tuple[tuple[Uploaded, ...], list[Item]]:
+) -> tuple[tuple[UploadedFile, ...], list[UploadItem]]:
     """Return the items that are already in the store, and those that are missing.
 
     Encrypting a file twice gives different objects, so only a manifest can identify them.
     """
-    there: list[Uploaded] = []
-    missing: list[Item] = []
+    in_store: list[UploadedFile] = []
+    missing: list[UploadItem] = []
     for item in items:
-        name = item.name + AGE
-        recorded = [f for m in known for f in _encrypted_in(m) if f.name == name.rpartition("/")[2]]
-        uploaded = already_in(store, name, recorded, report.moved, report.cancelled)
+        name = item.name + ENCRYPTED_SUFFIX
+        recorded = [
+            file
+            for known_manifest in known_manifests
+            for file in _list_encrypted_files(known_manifest)
+            if file.name == name.rpartition("/")[2]
+        ]
+        uploaded = find_matching_object(store, name, recorded, report.report_progress, report.cancelled)
         if uploaded is None:
             missing.append(item)
         else:
-            report.say(f"{name} is already in {configured.name} and intact, so it is not uploaded again.")
-            there.append(uploaded)
-    return tuple(there), missing
+            report.log(f"{name} is already in {configured.name} and intact, so it is not uploaded again.")
+            in_store.append(uploaded)
+    return tuple(in_store), missing
 
 
-def _encrypted_in(manifest: Manifest) -> list[File]:
+def _list_encrypted_files(manifest: Manifest) -> list[ManifestFile]:
     return [file for copy in manifest.copies for file in copy.encrypted]
 
 
-def _same_backup(store: Store, name: str, ours: Manifest) -> Manifest | None:
+def _read_matching_manifest(store: BackupStore, name: str, local_manifest: Manifest) -> Manifest | None:
     """Return the store's manifest if it describes the same two files as the local one."""
     try:
-        theirs = manifests.parsed(manifests.raw_in(store, name), name)
+        store_manifest = manifests.decode_manifest(manifests.read_from_store(store, name), name)
     except BadManifest:
         return None
-    return theirs if theirs.files == ours.files else None
+    return store_manifest if store_manifest.files == local_manifest.files else None
 
 
-def _upload(
-    configured: ConfiguredStore, store: Store, items: Sequence[Item], report: Reporter, *, renew: bool
-) -> tuple[Uploaded, ...]:
-    for item in items if renew else ():
-        if _differs(store, item, report):
-            report.say(f"Replacing {item.name} in {configured.name}, left by an interrupted upload.")
+def _upload_items(
+    configured: ConfiguredStore,
+    store: BackupStore,
+    items: Sequence[UploadItem],
+    report: Reporter,
+    *,
+    replace_leftovers: bool,
+) -> tuple[UploadedFile, ...]:
+    for item in items if replace_leftovers else ():
+        if _has_conflicting_object(store, item, report):
+            report.log(f"Replacing {item.name} in {configured.name}, left by an interrupted upload.")
             store.delete(item.name)
-    return upload(store, items, report.moved, report.cancelled)
+    return upload_and_verify(store, items, report.report_progress, report.cancelled)
 
 
-def _differs(store: Store, item: Item, report: Reporter) -> bool:
+def _has_conflicting_object(store: BackupStore, item: UploadItem, report: Reporter) -> bool:
     """Return whether the store has a different object under the item's name."""
-    here = File(item.path.name, item.path.stat().st_size, item.sha256)
-    there = already_in(store, item.name, [here], report.moved, report.cancelled)
-    return there is None and store.stat(item.name) is not None
+    local_file = ManifestFile(item.path.name, item.path.stat().st_size, item.sha256)
+    matching_object = find_matching_object(
+        store, item.name, [local_file], report.report_progress, report.cancelled
+    )
+    return matching_object is None and store.stat(item.name) is not None

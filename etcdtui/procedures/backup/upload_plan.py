@@ -8,21 +8,25 @@ from pathlib import Path
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed, NothingToDo
-from etcdtui.model.backups.file_names import safe
-from etcdtui.model.backups.locations import HERE, Backup
-from etcdtui.model.cluster.backup_inventory import owed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.file_names import make_safe_name
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
+from etcdtui.model.cluster.backup_inventory import find_pending_uploads
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.decision import BackupFolders
-from etcdtui.procedures.backup.prune_steps import LOOK
-from etcdtui.procedures.backup.store_copies import put_into, stored
-from etcdtui.procedures.backup.verified_copies import WRITTEN, put_manifest, whereabouts
+from etcdtui.procedures.backup.decision import BackupPaths
+from etcdtui.procedures.backup.prune_steps import LISTING_TIMEOUT
+from etcdtui.procedures.backup.store_copies import make_upload_change, upload_to_store
+from etcdtui.procedures.backup.verified_copies import (
+    MANIFEST_WRITTEN,
+    describe_copy_locations,
+    distribute_manifest,
+)
 from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Reporter, Step, StepContext
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
-from etcdtui.text import listed
+from etcdtui.text import join_with_and
 
 KIND = "upload"
 
@@ -42,20 +46,20 @@ class UploadRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         locations = context.cluster.backup_locations
-        lacking = owed(context.view, [store.name for store in locations.stores])
-        if not lacking:
+        pending_uploads = find_pending_uploads(context.view, [store.name for store in locations.stores])
+        if not pending_uploads:
             raise NothingToDo("Every reachable store already has the last verified backup.")
-        newest = next((found for found, _ in lacking if not found.dirty), lacking[0][0])
-        stores = [name for found, name in lacking if found == newest]
-        return plan(locations, newest, stores, procedure_id=context.new_id(KIND))
+        newest = next((backup for backup, _ in pending_uploads if not backup.dirty), pending_uploads[0][0])
+        stores = [name for backup, name in pending_uploads if backup == newest]
+        return plan_upload(locations, newest, stores, procedure_id=context.make_run_id(KIND))
 
 
-def plan(
+def plan_upload(
     locations: BackupLocations, backup: Backup, stores: Sequence[str], *, procedure_id: str
 ) -> Procedure:
     """Plan to upload the local copy of ``backup`` to ``stores``. Raises NotAllowed."""
-    copy = backup.copy_in(HERE)
-    if copy is None or not copy.proven:
+    copy = backup.find_copy(LOCAL_MACHINE)
+    if copy is None or not copy.is_verified:
         raise NotAllowed(
             f"The backup {backup.stamp} is not verified on this machine, so it cannot be uploaded.",
             f"Resume the run that copied it ({WriteKey.RESUME}), or copy it from the cluster again.",
@@ -64,59 +68,63 @@ def plan(
     if not stores:
         raise NotAllowed(f"No store is missing the backup {backup.stamp}.", code=Refusal.NOTHING_TO_DO)
     for name in stores:
-        locations.store(name)
-    decided = UploadDecision(Path(copy.set.directory).name, backup.stamp, tuple(stores))
-    return build(procedure_id, locations.cluster, decided)
+        locations.get_store(name)
+    decision = UploadDecision(Path(copy.file_set.directory).name, backup.stamp, tuple(stores))
+    return build(procedure_id, locations.cluster, decision)
 
 
-def build(procedure_id: str, cluster: str, decided: UploadDecision) -> Procedure:
-    folder, stamp, stores = decided.folder, decided.stamp, decided.stores
+def build(procedure_id: str, cluster: str, decision: UploadDecision) -> Procedure:
+    directory_name, stamp, stores = decision.folder, decision.stamp, decision.stores
 
-    def homes(context: StepContext) -> BackupFolders:
-        return BackupFolders(
-            context.backup_locations.locate(folder), f"{safe(context.backup_locations.cluster)}/{folder}"
+    def resolve_paths(context: StepContext) -> BackupPaths:
+        return BackupPaths(
+            context.backup_locations.get_backup_directory(directory_name),
+            f"{make_safe_name(context.backup_locations.cluster)}/{directory_name}",
         )
 
-    stays = "The copy on this machine is kept, and the upload can be started again."
-    uploads = (
+    cancel_note = "The copy on this machine is kept, and the upload can be started again."
+    upload_steps = (
         Step(
             key=f"store {name}",
             title=f"Upload to “{name}”",
-            why=f"“{name}” does not have this backup. The uploaded copy is compared with the local files.",
-            action=LocalWork(put_into(name, homes)),
-            cancel=stays,
-            changes=(stored(name),),
+            explanation=f"“{name}” does not have this backup. "
+            "The uploaded copy is compared with the local files.",
+            action=LocalWork(upload_to_store(name, resolve_paths)),
+            cancel_note=cancel_note,
+            changes=(make_upload_change(name),),
         )
         for name in stores
     )
-    manifest = Step(
+    manifest_step = Step(
         key="manifest",
         title="Write the manifest to every copy",
-        why="A copy counts as verified only if it has a manifest.",
-        action=LocalWork(put_manifest(homes)),
-        cancel=stays,
+        explanation="A copy counts as verified only if it has a manifest.",
+        action=LocalWork(distribute_manifest(resolve_paths)),
+        cancel_note=cancel_note,
         skippable=False,
-        changes=(WRITTEN,),
+        changes=(MANIFEST_WRITTEN,),
     )
 
-    def said(context: StepContext, report: Reporter) -> CheckResult:
-        _, found = manifests.kept(homes(context).folder)
-        there = whereabouts(context.look_at_places(LOOK), context.backup_locations, found, stores)
-        return CheckResult(True, f"The backup {stamp} is {there}")
+    def report_copies(context: StepContext, report: Reporter) -> CheckResult:
+        _, local_manifest = manifests.load_manifest(resolve_paths(context).directory)
+        locations_text = describe_copy_locations(
+            context.refresh_backup_listings(LISTING_TIMEOUT), context.backup_locations, local_manifest, stores
+        )
+        return CheckResult(True, f"The backup {stamp} is {locations_text}")
 
-    end = Step(
+    summary_step = Step(
         key="end",
         title="List the verified copies",
-        why="Every location is listed again.",
-        action=LocalWork(said),
+        explanation="Every location is listed again.",
+        action=LocalWork(report_copies),
         skippable=False,
         changes=(),
     )
-    to = listed([f"“{name}”" for name in stores])
+    destinations = join_with_and([f"“{name}”" for name in stores])
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Upload a backup of {cluster}", decided),
-        steps=(*uploads, manifest, end),
-        summary=(("Backup", f"{stamp}, verified"), ("From", "this machine"), ("To", to)),
+        *(KIND, procedure_id, cluster, f"Upload a backup of {cluster}", decision),
+        steps=(*upload_steps, manifest_step, summary_step),
+        summary=(("Backup", f"{stamp}, verified"), ("From", "this machine"), ("To", destinations)),
         action="Upload",
         noun="upload",
     )

@@ -7,87 +7,103 @@ from hashlib import sha256
 from typing import Final
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.model.backups.host_files import stamp_of
-from etcdtui.model.backups.locations import HERE, Location, LocationKind
-from etcdtui.model.backups.manifest import SUFFIX, BadManifest, Copy, File, Manifest
-from etcdtui.model.cluster.backup_inventory import silent
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.backups.host_files import parse_stamp
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Location, LocationKind
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX, BadManifest, Manifest, ManifestFile, RecordedCopy
+from etcdtui.model.cluster.backup_inventory import find_unavailable_locations
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.backup.download import FoldersOf, folders_of
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.backup.download import BackupPathsResolver, resolve_backup_paths
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
-from etcdtui.refusals import Refusal
 from etcdtui.stores.backup_locations import BackupLocations
-from etcdtui.stores.base import Item, Store, upload
-from etcdtui.text import counted, listed
+from etcdtui.stores.base import BackupStore, UploadItem, upload_and_verify
+from etcdtui.text import format_count, join_with_and
 
-WRITTEN: Final = Change("the backup's manifest is stored with every copy")
+MANIFEST_WRITTEN: Final = StepChange("the backup's manifest is stored with every copy")
 """The change that ``distribute_manifest`` declares."""
 
 
-def manifest_of(world: StepContext, decided: BackupDecision) -> Manifest:
+def load_run_manifest(context: StepContext, decision: BackupDecision) -> Manifest:
     """Load the local manifest of this run's backup. Raises like ``manifests.load_manifest``."""
-    return manifests.kept(folders_of(decided)(world).folder)[1]
+    return manifests.load_manifest(resolve_backup_paths(decision)(context).directory)[1]
 
 
 @deferred_work
-def put_manifest(
-    world: StepContext, report: Reporter, homes_of: FoldersOf, decided: BackupDecision | None = None
+def distribute_manifest(
+    context: StepContext,
+    report: Reporter,
+    resolve_paths: BackupPathsResolver,
+    decision: BackupDecision | None = None,
 ) -> CheckResult:
     """Write the final manifest next to every copy. A copy counts only if it has a manifest.
 
     Copies on hosts get it only if the ``decision`` of the run that made them is passed.
     """
-    homes = homes_of(world)
-    path, manifest, raw = manifests.kept_as_written(homes.folder)
+    backup_paths = resolve_paths(context)
+    path, manifest, raw = manifests.load_manifest_with_bytes(backup_paths.directory)
     digest = sha256(raw).hexdigest()
-    done = [HERE]
-    failed: list[str] = []
-    for host, folder in _on_hosts(decided, manifest):
-        there, sudo = f"{folder}/{path.name}", world.layout_of(host).sudo
+    written_to = [LOCAL_MACHINE]
+    errors: list[str] = []
+    for host, directory in _list_host_copies(decision, manifest):
+        remote_path, sudo = f"{directory}/{path.name}", context.get_layout(host).sudo
         try:
-            manifests.place_on_host(world.runner(host), sudo, there, raw, digest)
-            done.append(Location(LocationKind.HOST, host))
+            manifests.write_to_host(context.runner(host), sudo, remote_path, raw, digest)
+            written_to.append(Location(LocationKind.HOST, host))
         except EtcdTuiError as exc:
-            failed.append(str(exc))
-    item = Item(path, f"{homes.prefix}/{path.name}", digest)
+            errors.append(str(exc))
+    item = UploadItem(path, f"{backup_paths.prefix}/{path.name}", digest)
     for copy in manifest.copies:
-        configured = next((s for s in world.backup_locations.stores if s.name == copy.place), None)
+        configured = next(
+            (
+                candidate
+                for candidate in context.backup_locations.stores
+                if candidate.name == copy.location_name
+            ),
+            None,
+        )
         if configured is None:
             continue
         try:
-            store, names = configured.open(), [file.name for file in _files(manifest, copy)]
-            if gone := [name for name in names if store.stat(f"{homes.prefix}/{name}") is None]:
-                report.say(f"{configured.name} no longer has {listed(gone)}, so it gets no manifest.")
+            store, names = configured.open(), [file.name for file in _get_stored_files(manifest, copy)]
+            if missing := [name for name in names if store.stat(f"{backup_paths.prefix}/{name}") is None]:
+                report.log(
+                    f"{configured.name} no longer has {join_with_and(missing)}, so it gets no manifest."
+                )
                 continue
-            _renew(store, item, manifest, report)
-            done.append(Location(LocationKind.STORE, configured.name))
+            _upload_manifest(store, item, manifest, report)
+            written_to.append(Location(LocationKind.STORE, configured.name))
         except EtcdTuiError as exc:
-            failed.append(str(exc))
-    where = listed([_at(place) for place in done])
-    if failed:
-        return CheckResult(False, f"The manifest is only stored {where}. {' '.join(failed)}")
-    return CheckResult(True, f"The manifest is stored {where}.")
+            errors.append(str(exc))
+    locations_text = join_with_and([_format_location(location) for location in written_to])
+    if errors:
+        return CheckResult(False, f"The manifest is only stored {locations_text}. {' '.join(errors)}")
+    return CheckResult(True, f"The manifest is stored {locations_text}.")
 
 
-def _on_hosts(decided: BackupDecision | None, manifest: Manifest) -> Iterator[tuple[str, str]]:
+def _list_host_copies(decision: BackupDecision | None, manifest: Manifest) -> Iterator[tuple[str, str]]:
     """Yield each host on which this run made a copy, with the copy's directory."""
-    if decided is None:
+    if decision is None:
         return
-    yield decided.host, decided.folder
-    if decided.second:
-        yield from ((copy.place, copy.location) for copy in manifest.copies if copy.place == decided.second)
+    yield decision.host, decision.directory
+    if decision.second:
+        yield from (
+            (copy.location_name, copy.location)
+            for copy in manifest.copies
+            if copy.location_name == decision.second
+        )
 
 
-def whereabouts(
+def describe_copy_locations(
     view: ClusterView,
     locations: BackupLocations,
     manifest: Manifest,
     stores: Sequence[str],
-    second: str = "",
+    second_node: str = "",
 ) -> str:
     """Describe where the verified copies are, and which of ``stores`` and ``second_node`` have none.
 
@@ -97,89 +113,113 @@ def whereabouts(
     store's listing does not show the copy, each file is queried, because some stores update their listings
     late or never.
     """
-    backups = [b for b in view.known_backups if b.manifest and b.manifest.snapshot == manifest.snapshot]
-    unlisted = silent(view)
-    proven = [c.place for b in backups for c in b.copies if c.proven and c.place not in unlisted]
+    backups = [
+        backup
+        for backup in view.known_backups
+        if backup.manifest and backup.manifest.snapshot == manifest.snapshot
+    ]
+    unlisted = find_unavailable_locations(view)
+    verified = [
+        copy.location
+        for backup in backups
+        for copy in backup.copies
+        if copy.is_verified and copy.location not in unlisted
+    ]
     unknown: list[str] = []
-    short: list[Location] = []
-    wanted = [Location(LocationKind.STORE, name) for name in stores]
-    if second:
-        wanted.append(Location(LocationKind.HOST, second))
-    for place in wanted:
-        if place in proven:
+    unverified: list[Location] = []
+    expected = [Location(LocationKind.STORE, name) for name in stores]
+    if second_node:
+        expected.append(Location(LocationKind.HOST, second_node))
+    for location in expected:
+        if location in verified:
             continue
         try:
-            if place.is_host and place in unlisted:
-                unknown.append(place.name)
-            elif not place.is_host and _asked(locations, manifest, place.name):
-                proven.append(place)
+            if location.is_host and location in unlisted:
+                unknown.append(location.name)
+            elif not location.is_host and _has_complete_copy(locations, manifest, location.name):
+                verified.append(location)
             else:
-                short.append(place)
+                unverified.append(location)
         except EtcdTuiError:
-            unknown.append(place.name)
-    stamp = stamp_of(manifest.snapshot.name)
-    whole = {c.place for b in view.known_backups if b.stamp == stamp for c in b.copies if c.complete}
-    bare = [place.name for place in short if place in whole]
-    lacking = [place for place in short if place not in whole]
-    stored = list(dict.fromkeys(_at(place) for place in proven))
-    sentences = ["not in any location that is reachable now."]
-    if stored:
-        sentences = [f"stored {listed(stored)}: {counted(len(stored), 'copy', 'copies')}."]
-    if missing := [f"“{place.name}”" for place in lacking if not place.is_host]:
-        sentences.append(f"It is NOT in {listed(missing)}. The upload is offered again at the next start.")
-    sentences += [f"It is NOT on {place.name}." for place in lacking if place.is_host]
-    if bare:
-        sentences.append(f"{listed(bare)} has the files but no manifest, so that copy is not verified.")
+            unknown.append(location.name)
+    stamp = parse_stamp(manifest.snapshot.name)
+    complete = {
+        copy.location
+        for backup in view.known_backups
+        if backup.stamp == stamp
+        for copy in backup.copies
+        if copy.is_complete
+    }
+    without_manifest = [location.name for location in unverified if location in complete]
+    absent = [location for location in unverified if location not in complete]
+    verified_labels = list(dict.fromkeys(_format_location(location) for location in verified))
+    messages = ["not in any location that is reachable now."]
+    if verified_labels:
+        messages = [
+            f"stored {join_with_and(verified_labels)}: "
+            f"{format_count(len(verified_labels), 'copy', 'copies')}."
+        ]
+    if missing_stores := [f"“{location.name}”" for location in absent if not location.is_host]:
+        messages.append(
+            f"It is NOT in {join_with_and(missing_stores)}. The upload is offered again at the next start."
+        )
+    messages += [f"It is NOT on {location.name}." for location in absent if location.is_host]
+    if without_manifest:
+        messages.append(
+            f"{join_with_and(without_manifest)} has the files but no manifest, so that copy is not verified."
+        )
     if unknown:
-        sentences.append(f"{listed(unknown)} is not responding, so it may or may not have the backup.")
-    return " ".join(sentences)
+        messages.append(f"{join_with_and(unknown)} is not responding, so it may or may not have the backup.")
+    return " ".join(messages)
 
 
-def _asked(locations: BackupLocations, manifest: Manifest, name: str) -> bool:
+def _has_complete_copy(locations: BackupLocations, manifest: Manifest, name: str) -> bool:
     """Return whether the store has all files of its copy, and the manifest. Raises the store's errors."""
-    copy = next((copy for copy in manifest.copies if copy.place == name), None)
+    copy = next((copy for copy in manifest.copies if copy.location_name == name), None)
     if copy is None:
         return False
-    store = locations.store(name).open()
-    sizes = {file.name: file.size for file in _files(manifest, copy)}
-    there = {file: store.stat(f"{copy.location}/{file}") for file in sizes}
-    whole = all(found is not None and found.size == sizes[file] for file, found in there.items())
-    beside = manifest.snapshot.name.removesuffix(".db") + SUFFIX
-    return whole and store.stat(f"{copy.location}/{beside}") is not None
+    store = locations.get_store(name).open()
+    sizes = {file.name: file.size for file in _get_stored_files(manifest, copy)}
+    objects = {file: store.stat(f"{copy.location}/{file}") for file in sizes}
+    is_complete = all(
+        object_info is not None and object_info.size == sizes[file] for file, object_info in objects.items()
+    )
+    manifest_name = manifest.snapshot.name.removesuffix(".db") + MANIFEST_SUFFIX
+    return is_complete and store.stat(f"{copy.location}/{manifest_name}") is not None
 
 
-def _files(manifest: Manifest, copy: Copy) -> tuple[File, ...]:
+def _get_stored_files(manifest: Manifest, copy: RecordedCopy) -> tuple[ManifestFile, ...]:
     """Return the files of a copy as they are stored: encrypted, if the copy is."""
     return copy.encrypted or manifest.files
 
 
-def _at(place: Location) -> str:
+def _format_location(location: Location) -> str:
     """Format a location for use inside a sentence: here, on masternode2, in “nexus”."""
-    if place == HERE:
-        return place.label
-    return f"on {place.name}" if place.is_host else f"in “{place.name}”"
+    if location == LOCAL_MACHINE:
+        return location.label
+    return f"on {location.name}" if location.is_host else f"in “{location.name}”"
 
 
-def _renew(store: Store, item: Item, manifest: Manifest, report: Reporter) -> None:
+def _upload_manifest(store: BackupStore, item: UploadItem, manifest: Manifest, report: Reporter) -> None:
     """Upload the manifest, replacing an invalid one.
 
     An existing manifest of the same backup is kept, because the copy would not count while it is being
     replaced.
     """
     if store.stat(item.name) is not None:
-        raw = manifests.raw_in(store, item.name)
+        raw = manifests.read_from_store(store, item.name)
         try:
-            there = manifests.parsed(raw, item.name)
+            existing = manifests.decode_manifest(raw, item.name)
         except BadManifest:
             store.delete(item.name)
         else:
-            if there.files != manifest.files:
+            if existing.files != manifest.files:
                 raise NotAllowed(
                     f"{item.name} in {store.name} is another backup's manifest, so it was not overwritten.",
                     "Check it in the store, and move it away if it is not needed.",
                     code=Refusal.FILE_EXISTS,
                 )
             if sha256(raw).hexdigest() != item.sha256:
-                report.say(f"{store.name} keeps its existing manifest, which describes the same files.")
+                report.log(f"{store.name} keeps its existing manifest, which describes the same files.")
             return
-    upload(store, [item], None, report.cancelled)
+    upload_and_verify(store, [item], None, report.cancelled)

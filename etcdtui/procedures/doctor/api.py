@@ -9,88 +9,131 @@ from typing import TYPE_CHECKING
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, Forbidden
 from etcdtui.openshift import debug_pod, etcd_pod
-from etcdtui.openshift.rights import REVIEWS, TO_CHANGE, TO_LOOK, Right, is_granted, list_exec_rights
-from etcdtui.procedures.doctor.results import Code, Result, Topic
-from etcdtui.text import counted
+from etcdtui.openshift.permissions import (
+    ACCESS_REVIEWS_PATH,
+    READ_PERMISSIONS,
+    WRITE_PERMISSIONS,
+    Permission,
+    is_granted,
+    list_exec_permissions,
+)
+from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
+from etcdtui.text import format_count
 
 if TYPE_CHECKING:
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.api_client import ApiClient
 
 Commands = tuple[tuple[str, ...], ...]
 
 
-def check_api(config: ClusterConfig, log_in: Callable[[], Api]) -> list[Result]:
+def check_api(config: ClusterConfig, log_in: Callable[[], ApiClient]) -> list[DoctorResult]:
     if config.kubeconfig is None:
-        sentence = "No kubeconfig: replace, recover and restore need the API."
+        message = "No kubeconfig: replace, recover and restore need the API."
         return [
-            Result(Topic.API, Code.NOT_CONFIGURED, sentence, "Set one in clusters.toml, or use --kubeconfig.")
+            DoctorResult(
+                Topic.API,
+                DoctorCode.NOT_CONFIGURED,
+                message,
+                "Set one in clusters.toml, or use --kubeconfig.",
+            )
         ]
-    answers: dict[Right, bool] = {}
+    cache: dict[Permission, bool] = {}
 
-    def may(right: Right) -> bool:
-        if right not in answers:
-            answers[right] = is_granted(api.review(REVIEWS, right.review))
-        return answers[right]
+    def is_permitted(permission: Permission) -> bool:
+        if permission not in cache:
+            cache[permission] = is_granted(api.post_review(ACCESS_REVIEWS_PATH, permission.access_review))
+        return cache[permission]
 
     try:
         api = log_in()
-        rights = judge_rights(config, api.namespace, may)
+        permission_results = check_permissions(config, api.namespace, is_permitted)
     except EtcdTuiError as error:
-        return [_explain(error, _aim_login(config))]
-    return [Result(Topic.API, Code.OK, f"Logged in to {api.server}."), *rights]
+        return [_explain_api_error(error, _build_login_command(config))]
+    return [DoctorResult(Topic.API, DoctorCode.OK, f"Logged in to {api.server}."), *permission_results]
 
 
-def judge_rights(config: ClusterConfig, namespace: str, may: Callable[[Right], bool]) -> list[Result]:
+def check_permissions(
+    config: ClusterConfig, namespace: str, is_permitted: Callable[[Permission], bool]
+) -> list[DoctorResult]:
     """Check that the login has the permissions for each feature. ``namespace`` is its current namespace."""
-    needs: dict[str, Sequence[Right]] = {**TO_LOOK, **({} if config.read_only else TO_CHANGE)}
+    required_by_feature: dict[str, Sequence[Permission]] = {
+        **READ_PERMISSIONS,
+        **({} if config.read_only else WRITE_PERMISSIONS),
+    }
     if config.reach != "ssh":
-        needs["status without SSH"] = list_exec_rights(etcd_pod.NAMESPACE)
-        etcd = Right("get", "pods", namespace=etcd_pod.NAMESPACE)
-        needs["diagnose without SSH"] = (etcd, replace(etcd, subresource="log"))
+        required_by_feature["status without SSH"] = list_exec_permissions(etcd_pod.NAMESPACE)
+        get_etcd_pods = Permission("get", "pods", namespace=etcd_pod.NAMESPACE)
+        required_by_feature["diagnose without SSH"] = (
+            get_etcd_pods,
+            replace(get_etcd_pods, subresource="log"),
+        )
         if not config.read_only:  # one namespace that allows a debug pod is enough
             choices = [
                 # The debug pod uses the etcd pod's image, and is polled until it runs.
-                (*debug_pod.list_rights(each), etcd, replace(etcd, namespace=each))
-                for each in debug_pod.namespaces(namespace)
+                (
+                    *debug_pod.list_permissions(pod_namespace),
+                    get_etcd_pods,
+                    replace(get_etcd_pods, namespace=pod_namespace),
+                )
+                for pod_namespace in debug_pod.list_candidate_namespaces(namespace)
             ]
-            needs["backup without SSH"] = next((c for c in choices if all(map(may, c))), choices[0])
-    lacking = {name: [right for right in rights if not may(right)] for name, rights in needs.items()}
-    results = [_sum_up(lacking, _aim_login(config))]
+            required_by_feature["backup without SSH"] = next(
+                (choice for choice in choices if all(map(is_permitted, choice))), choices[0]
+            )
+    missing_by_feature = {
+        feature: [permission for permission in permissions if not is_permitted(permission)]
+        for feature, permissions in required_by_feature.items()
+    }
+    results = [_summarise_permissions(missing_by_feature, _build_login_command(config))]
     if config.read_only:
         results.append(
-            Result(Topic.RIGHTS, Code.NOT_CONFIGURED, "Read-only: procedures cannot change the cluster.")
+            DoctorResult(
+                Topic.PERMISSIONS,
+                DoctorCode.NOT_CONFIGURED,
+                "Read-only: procedures cannot change the cluster.",
+            )
         )
     return results
 
 
-def _aim_login(config: ClusterConfig) -> Commands:
+def _build_login_command(config: ClusterConfig) -> Commands:
     """Build the ``oc login`` command. Without --kubeconfig, oc would log in with its default kubeconfig."""
     kubeconfig_flag = ("--kubeconfig", config.kubeconfig) if config.kubeconfig else ()
     return (("oc", "login", *kubeconfig_flag),)
 
 
-def _sum_up(lacking: Mapping[str, Sequence[Right]], login: Commands) -> Result:
-    missing = tuple(dict.fromkeys(str(right) for rights in lacking.values() for right in rights))
+def _summarise_permissions(
+    missing_by_feature: Mapping[str, Sequence[Permission]], login_commands: Commands
+) -> DoctorResult:
+    missing = tuple(
+        dict.fromkeys(
+            str(permission) for permissions in missing_by_feature.values() for permission in permissions
+        )
+    )
     if not missing:
-        return Result(Topic.RIGHTS, Code.OK, "The login has all required permissions.")
-    return Result(
-        Topic.RIGHTS,
-        Code.RIGHT_MISSING,
-        f"The login lacks {counted(len(missing), 'permission')}:",
+        return DoctorResult(Topic.PERMISSIONS, DoctorCode.OK, "The login has all required permissions.")
+    return DoctorResult(
+        Topic.PERMISSIONS,
+        DoctorCode.PERMISSION_MISSING,
+        f"The login lacks {format_count(len(missing), 'permission')}:",
         "Ask an administrator for access, or log in as one:",
-        login,
+        login_commands,
         missing,
-        tuple(name for name, rights in lacking.items() if rights),
+        tuple(feature for feature, permissions in missing_by_feature.items() if permissions),
     )
 
 
-def _explain(error: EtcdTuiError, login: Commands) -> Result:
+def _explain_api_error(error: EtcdTuiError, login_commands: Commands) -> DoctorResult:
     # Only the anonymous user is forbidden to query its own permissions.
     if isinstance(error, AuthFailed | Forbidden):
-        code, sentence = Code.LOGIN_REFUSED, "The API does not accept the login."
+        code, message = DoctorCode.LOGIN_REFUSED, "The API does not accept the login."
     elif isinstance(error, ConfigError):
-        code, sentence = Code.BAD_CONFIGURATION, "The kubeconfig cannot be used."
+        code, message = DoctorCode.BAD_CONFIGURATION, "The kubeconfig cannot be used."
     else:
-        code, sentence = Code.UNREACHABLE, "The API cannot be reached."
-    cure, commands = ("Log in again:", login) if code is Code.LOGIN_REFUSED else (error.hint, ())
-    return Result(Topic.API, code, sentence, cure, commands, (error.message,), blocked=(Topic.RIGHTS,))
+        code, message = DoctorCode.UNREACHABLE, "The API cannot be reached."
+    remedy, commands = (
+        ("Log in again:", login_commands) if code is DoctorCode.LOGIN_REFUSED else (error.hint, ())
+    )
+    return DoctorResult(
+        Topic.API, code, message, remedy, commands, (error.message,), blocked=(Topic.PERMISSIONS,)
+    )

@@ -2,68 +2,87 @@
 
 from __future__ import annotations
 
-from etcdtui.model.backups.locations import HERE, Backup, LocationKind
-from etcdtui.model.backups.verification import RESTORED
-from etcdtui.model.cluster.backup_inventory import foreign_to, last_proven
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, LocationKind
+from etcdtui.model.backups.verification import REHEARSAL_CHECK
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.backup_copies import verified
+from etcdtui.model.findings.backup_copies import check_latest_verified_backup
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.procedures.doctor.results import Code, Result, Topic
-from etcdtui.text import age
+from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
+from etcdtui.text import format_duration
 
-REHEARSED = 31 * 86400.0  # of the last backup that was rehearsed
-_BACKUP = (("etcdtui", "backup"),)
+MAX_REHEARSED_AGE_SECONDS = 31 * 86400.0  # of the last backup that was rehearsed
+_BACKUP_COMMANDS = (("etcdtui", "backup"),)
 
 
-def find_verdict(view: ClusterView) -> Finding | None:
+def find_backup_finding(view: ClusterView) -> Finding | None:
     """Return the finding about the last verified backup, or None while locations are still being listed."""
-    return next(verified(view, judge(view)), None)
+    return next(check_latest_verified_backup(view, assess_cluster_health(view)), None)
 
 
-def judge_backups(view: ClusterView) -> list[Result]:
-    finding, last = find_verdict(view), last_proven(view)
-    blocked = () if last else (Topic.REHEARSAL,)
+def check_backups(view: ClusterView) -> list[DoctorResult]:
+    finding, last_verified = find_backup_finding(view), find_latest_verified_backup(view)
+    blocked = () if last_verified else (Topic.REHEARSAL,)
     # Until a host has been read, it is also unknown which cluster a backup belongs to.
-    unread = not any(host.facts.value for host in view.hosts)
-    unlisted = unread or any(not seen.listed for seen in view.places if not seen.place.is_host)
+    no_host_read = not any(host.facts.value for host in view.hosts)
+    listing_incomplete = no_host_read or any(
+        not location_view.is_listed for location_view in view.locations if not location_view.location.is_host
+    )
     if finding is not None and finding.severity is Severity.GOOD:
-        result = Result(Topic.BACKUP, Code.OK, finding.sentence)
-    elif finding is None or unlisted:
-        sentence = "No recent backup found, but some locations were not listed."
-        result = Result(Topic.BACKUP, Code.NO_ANSWER, sentence, blocked=blocked)
+        result = DoctorResult(Topic.BACKUP, DoctorCode.OK, finding.summary)
+    elif finding is None or listing_incomplete:
+        message = "No recent backup found, but some locations were not listed."
+        result = DoctorResult(Topic.BACKUP, DoctorCode.NO_ANSWER, message, blocked=blocked)
     else:
-        code = Code(finding.code.value)
-        result = Result(Topic.BACKUP, code, finding.sentence, "Take one:", _BACKUP, blocked=blocked)
-    return [result, _judge_rehearsal(view, last)] if last else [result]
+        code = DoctorCode(finding.code.value)
+        result = DoctorResult(
+            Topic.BACKUP, code, finding.summary, "Take one:", _BACKUP_COMMANDS, blocked=blocked
+        )
+    return [result, _check_rehearsal(view, last_verified)] if last_verified else [result]
 
 
-def _judge_rehearsal(view: ClusterView, last: Backup) -> Result:
-    ours = (backup for backup in view.known_backups if foreign_to(view, backup) is False)
-    tried = next((backup for backup in ours if backup.failed_rehearsal or _was_restored(backup)), None)
-    here = last.copy_in(HERE)
-    stored = any(copy.proven and copy.place.kind is LocationKind.STORE for copy in last.copies)
+def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
+    own_backups = (backup for backup in view.known_backups if is_from_other_cluster(view, backup) is False)
+    rehearsed = next(
+        (backup for backup in own_backups if backup.failed_rehearsal or _has_passed_rehearsal(backup)), None
+    )
+    local_copy = last_verified.find_copy(LOCAL_MACHINE)
+    is_in_store = any(
+        copy.is_verified and copy.location.kind is LocationKind.STORE for copy in last_verified.copies
+    )
     # `etcdtui fetch` only downloads from stores, so a backup that is only on a host has to be taken again.
-    bring = (("etcdtui", "fetch", last.stamp),) if stored else _BACKUP
-    preparation = () if here is not None and here.proven else bring
-    rehearse = (*preparation, ("etcdtui", "rehearse", "last"))
-    if tried is None:
-        sentence = "None of the existing backups has been rehearsed."
-        return Result(Topic.REHEARSAL, Code.REHEARSAL_MISSING, sentence, "Rehearse one:", rehearse)
-    if failed := tried.failed_rehearsal:
-        sentence = f"Backup {tried.stamp} failed its rehearsal."
-        again = (*_BACKUP, rehearse[-1])
-        cure = "Take another, and rehearse it:"
-        return Result(Topic.REHEARSAL, Code.REHEARSAL_FAILED, sentence, cure, again, (failed.sentence,))
-    old = tried.age(view.now)
-    age_text = "of unknown age" if old is None else f"{age(old)} old"
-    sentence = f"Last rehearsed backup: {age_text}."
+    download_commands = (("etcdtui", "fetch", last_verified.stamp),) if is_in_store else _BACKUP_COMMANDS
+    preparation = () if local_copy is not None and local_copy.is_verified else download_commands
+    commands = (*preparation, ("etcdtui", "rehearse", "last"))
+    if rehearsed is None:
+        message = "None of the existing backups has been rehearsed."
+        return DoctorResult(Topic.REHEARSAL, DoctorCode.REHEARSAL_MISSING, message, "Rehearse one:", commands)
+    if failed_check := rehearsed.failed_rehearsal:
+        message = f"Backup {rehearsed.stamp} failed its rehearsal."
+        retry_commands = (*_BACKUP_COMMANDS, commands[-1])
+        remedy = "Take another, and rehearse it:"
+        return DoctorResult(
+            Topic.REHEARSAL,
+            DoctorCode.REHEARSAL_FAILED,
+            message,
+            remedy,
+            retry_commands,
+            (failed_check.message,),
+        )
+    backup_age = rehearsed.age(view.now)
+    age_text = "of unknown age" if backup_age is None else f"{format_duration(backup_age)} old"
+    message = f"Last rehearsed backup: {age_text}."
     # If the last backup is itself that old, the backup check already reports it.
-    if tried.stamp != last.stamp and (old is None or old > REHEARSED):
-        return Result(Topic.REHEARSAL, Code.REHEARSAL_OLD, sentence, "Rehearse a newer one:", rehearse)
-    return Result(Topic.REHEARSAL, Code.OK, sentence)
+    if rehearsed.stamp != last_verified.stamp and (
+        backup_age is None or backup_age > MAX_REHEARSED_AGE_SECONDS
+    ):
+        return DoctorResult(
+            Topic.REHEARSAL, DoctorCode.REHEARSAL_OLD, message, "Rehearse a newer one:", commands
+        )
+    return DoctorResult(Topic.REHEARSAL, DoctorCode.OK, message)
 
 
-def _was_restored(backup: Backup) -> bool:
+def _has_passed_rehearsal(backup: Backup) -> bool:
     checks = (check for copy in backup.copies if copy.manifest for check in copy.manifest.checks)
-    return any(check.name == RESTORED and check.ok for check in checks)
+    return any(check.name == REHEARSAL_CHECK and check.ok for check in checks)

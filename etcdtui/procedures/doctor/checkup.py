@@ -11,71 +11,100 @@ from pathlib import Path
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError
-from etcdtui.model.cluster.health import judge, not_in_cluster
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import assess_cluster_health, is_host_outside_cluster
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.problems import Fault
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
-from etcdtui.monitoring.readiness import hosts_read, places_listed
+from etcdtui.monitoring.readiness import are_hosts_inspected, are_locations_listed
 from etcdtui.procedures.doctor import hosts
 from etcdtui.procedures.doctor.api import check_api
-from etcdtui.procedures.doctor.backups import find_verdict, judge_backups
-from etcdtui.procedures.doctor.places import check_local, check_store
-from etcdtui.procedures.doctor.results import Code, Result, Topic, attribute, blame_api, merge
+from etcdtui.procedures.doctor.backups import check_backups, find_backup_finding
+from etcdtui.procedures.doctor.results import (
+    DoctorCode,
+    DoctorResult,
+    Topic,
+    assign_subject,
+    fold_into_api_failure,
+    merge_results,
+)
+from etcdtui.procedures.doctor.storage import check_local_directories, check_store
 
-FIRST_VIEW = 30.0  # seconds to discover and read the hosts, and to list the stores
-CHECK = 25.0  # seconds for each check after that
-MANIFESTS = 5.0  # seconds to read the manifests on hosts
-_INCLUDED = {Topic.API: (Topic.RIGHTS,), Topic.SSH: (Topic.SUDO, *hosts.AS_ROOT), Topic.STORE: (Topic.KEY,)}
+FIRST_VIEW_TIMEOUT = 30.0  # seconds to discover and read the hosts, and to list the stores
+CHECK_TIMEOUT = 25.0  # seconds for each check after that
+MANIFEST_READ_TIMEOUT = 5.0  # seconds to read the manifests on hosts
+_DEPENDENT_TOPICS = {
+    Topic.API: (Topic.PERMISSIONS,),
+    Topic.SSH: (Topic.SUDO, *hosts.ROOT_TOPICS),
+    Topic.STORE: (Topic.KEY,),
+}
 
 
-class Task:
+class CheckTask:
     """Runs a check in a daemon thread, because an unreachable network share can block forever."""
 
-    def __init__(self, topic: Topic, check: Callable[[], list[Result]], seconds: float = CHECK) -> None:
-        self._late = Result(
-            topic, Code.NO_ANSWER, f"No answer within {seconds:g} s.", blocked=_INCLUDED.get(topic, ())
+    def __init__(
+        self, topic: Topic, check: Callable[[], list[DoctorResult]], timeout: float = CHECK_TIMEOUT
+    ) -> None:
+        self._timeout_result = DoctorResult(
+            topic,
+            DoctorCode.NO_ANSWER,
+            f"No answer within {timeout:g} s.",
+            blocked=_DEPENDENT_TOPICS.get(topic, ()),
         )
-        self._end = time.monotonic() + seconds
-        self._future: Future[list[Result]] = Future()
+        self._deadline = time.monotonic() + timeout
+        self._future: Future[list[DoctorResult]] = Future()
         threading.Thread(target=self._run, args=(check,), name=f"check {topic}", daemon=True).start()
 
-    def _run(self, check: Callable[[], list[Result]]) -> None:
+    def _run(self, check: Callable[[], list[DoctorResult]]) -> None:
         try:
             self._future.set_result(check())
         except Exception as error:  # a bug; ``wait`` raises it again
             self._future.set_exception(error)
 
-    def wait(self) -> list[Result]:
+    def wait(self) -> list[DoctorResult]:
         try:
-            return self._future.result(max(0.0, self._end - time.monotonic()))
+            return self._future.result(max(0.0, self._deadline - time.monotonic()))
         except TimeoutError:
-            return [self._late]
+            return [self._timeout_result]
 
 
-def check_all(cluster: Cluster, config: ClusterConfig, state: Path) -> tuple[Result, ...]:
+def run_all_checks(
+    cluster: Cluster, config: ClusterConfig, state_directory: Path
+) -> tuple[DoctorResult, ...]:
     """Run every check and return the merged results.
 
     ``cluster`` must be started, and is read-only whatever ``config`` says. ``state_directory`` is where the
     journal is kept.
     """
-    api = Task(Topic.API, partial(check_api, config, cluster.objects), FIRST_VIEW + CHECK)
-    end = time.monotonic() + FIRST_VIEW
+    api_task = CheckTask(
+        Topic.API, partial(check_api, config, cluster.get_api_client), FIRST_VIEW_TIMEOUT + CHECK_TIMEOUT
+    )
+    deadline = time.monotonic() + FIRST_VIEW_TIMEOUT
     if config.hosts or config.kubeconfig is not None:
-        cluster.wait(are_hosts_known, FIRST_VIEW)
-    on_hosts = Task(Topic.SSH, partial(_check_hosts, cluster, config), CHECK + MANIFESTS)
-    view = cluster.wait(places_listed, max(MANIFESTS, end - time.monotonic()))
-    local = Task(Topic.LOCAL, partial(check_local, view, config.backups.directory, state))
-    keys = {store.name: store.identity for store in cluster.backup_locations.stores}
-    stores = {s.name: Task(Topic.STORE, partial(check_store, view, s, keys[s.name])) for s in config.stores}
-    results = judge_backups(cluster.wait(lambda later: find_verdict(later) is not None, MANIFESTS))
-    results += [*api.wait(), *on_hosts.wait(), *local.wait()]
-    for name, task in stores.items():
-        results += attribute(name, task.wait())
-    if not stores:
-        sentence = "No store: off the cluster, only this machine has backups."
-        results.append(Result(Topic.STORE, Code.NOT_CONFIGURED, sentence))
-    return merge(blame_api(results))
+        cluster.wait(are_hosts_known, FIRST_VIEW_TIMEOUT)
+    hosts_task = CheckTask(
+        Topic.SSH, partial(_check_hosts, cluster, config), CHECK_TIMEOUT + MANIFEST_READ_TIMEOUT
+    )
+    view = cluster.wait(are_locations_listed, max(MANIFEST_READ_TIMEOUT, deadline - time.monotonic()))
+    local_task = CheckTask(
+        Topic.LOCAL, partial(check_local_directories, view, config.backups.directory, state_directory)
+    )
+    identities = {store.name: store.identity for store in cluster.backup_locations.stores}
+    store_tasks = {
+        store.name: CheckTask(Topic.STORE, partial(check_store, view, store, identities[store.name]))
+        for store in config.stores
+    }
+    results = check_backups(
+        cluster.wait(lambda later_view: find_backup_finding(later_view) is not None, MANIFEST_READ_TIMEOUT)
+    )
+    results += [*api_task.wait(), *hosts_task.wait(), *local_task.wait()]
+    for name, task in store_tasks.items():
+        results += assign_subject(name, task.wait())
+    if not store_tasks:
+        message = "No store: off the cluster, only this machine has backups."
+        results.append(DoctorResult(Topic.STORE, DoctorCode.NOT_CONFIGURED, message))
+    return merge_results(fold_into_api_failure(results))
 
 
 def are_hosts_known(view: ClusterView) -> bool:
@@ -86,35 +115,52 @@ def are_hosts_known(view: ClusterView) -> bool:
     """
     problems = [host.facts.problem for host in view.hosts if host.link.problem is None]
     if view.api.problem is None:
-        problems += [host.link.problem for host in view.hosts if host.reach is Reach.API]
-    return hosts_read(view) and not any(one and one.fault is Fault.SILENT for one in problems)
+        problems += [host.link.problem for host in view.hosts if host.access_method is AccessMethod.API]
+    return are_hosts_inspected(view) and not any(
+        problem and problem.fault is Fault.SILENT for problem in problems
+    )
 
 
-def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[Result]:
+def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[DoctorResult]:
     view = cluster.view()
-    health, named = judge(view), {host.name for host in config.hosts}
-    current = [h for h in view.hosts if h.name in named or not not_in_cluster(view, health, h)]
-    if not current:
+    health, configured_names = assess_cluster_health(view), {host.name for host in config.hosts}
+    current_hosts = [
+        host
+        for host in view.hosts
+        if host.name in configured_names or not is_host_outside_cluster(view, health, host)
+    ]
+    if not current_hosts:
         return [hosts.explain_no_host(config, view)]
-    tasks = {host.name: Task(Topic.SSH, partial(_check_host, cluster, view, host)) for host in current}
-    found = {name: task.wait() for name, task in tasks.items()}
+    tasks = {
+        host.name: CheckTask(Topic.SSH, partial(_check_host, cluster, view, host)) for host in current_hosts
+    }
+    results_by_host = {name: task.wait() for name, task in tasks.items()}
     # SSH may only have been tried speculatively. It is not tried at all with reach = "api", or if a node has
     # this machine's address.
-    only_tried = hosts.lacks_ssh(config, found) and any(found.values())
-    without = {name: cluster.layout_of(name) for name, got in found.items() if only_tried or not got}
-    results = [one for name, got in found.items() if name not in without for one in attribute(name, got)]
-    if without:
-        tried = [one for name in without for one in found[name]]
-        results += hosts.judge_without_ssh(cluster.view(), without, tried)
-    return [*results, *hosts.explain_hostless(cluster.view())]
+    ssh_unconfigured = hosts.is_ssh_unconfigured(config, results_by_host) and any(results_by_host.values())
+    layouts_without_ssh = {
+        name: cluster.get_layout(name)
+        for name, host_results in results_by_host.items()
+        if ssh_unconfigured or not host_results
+    }
+    results = [
+        result
+        for name, host_results in results_by_host.items()
+        if name not in layouts_without_ssh
+        for result in assign_subject(name, host_results)
+    ]
+    if layouts_without_ssh:
+        ssh_results = [result for name in layouts_without_ssh for result in results_by_host[name]]
+        results += hosts.check_hosts_without_ssh(cluster.view(), layouts_without_ssh, ssh_results)
+    return [*results, *hosts.explain_members_without_host(cluster.view())]
 
 
-def _check_host(cluster: Cluster, view: ClusterView, host: HostView) -> list[Result]:
+def _check_host(cluster: Cluster, view: ClusterView, host: HostView) -> list[DoctorResult]:
     """Check one host over SSH. Return no results if it is not reached by SSH."""
     try:
-        way = cluster.runner(host.name)
+        transport = cluster.runner(host.name)
     except ConfigError as error:  # its settings do not allow any transport
         problem = host.link.problem or error
-        return [hosts.explain_login(ConfigError(problem.message, problem.hint))]
-    way.reconnect()  # an earlier failure may have been temporary
-    return hosts.check_host(view, host, way.layout, way.ssh) if way.ssh else []
+        return [hosts.explain_ssh_error(ConfigError(problem.message, problem.hint))]
+    transport.reconnect()  # an earlier failure may have been temporary
+    return hosts.check_host(view, host, transport.layout, transport.ssh) if transport.ssh else []

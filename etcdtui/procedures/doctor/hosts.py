@@ -11,194 +11,252 @@ from dataclasses import replace
 
 from etcdtui import errors
 from etcdtui.config.clusters import ClusterConfig, SshOptions
-from etcdtui.model.cluster.topology import keeper
+from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.problems import ACCESS
-from etcdtui.openshift.host.host_output import script_failed
+from etcdtui.model.sources.problems import ACCESS_FAULTS
+from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.paths import Layout
-from etcdtui.openshift.restore_scripts import HostReport, recognise, unfit
-from etcdtui.procedures.backup.checks import check_script
-from etcdtui.procedures.backup.choose_host import Unfit, find_room, needed
-from etcdtui.procedures.doctor.results import Code, Result, Topic, attribute
-from etcdtui.procedures.restore.survey import ask_report, node_of
-from etcdtui.remote import jobs
+from etcdtui.openshift.restore_scripts import HostReport, list_restore_obstacles, recognise_restore_script
+from etcdtui.procedures.backup.checks import check_script_executable
+from etcdtui.procedures.backup.host_selection import UnsuitableHost, compute_required_bytes, find_backup_disk
+from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic, assign_subject
+from etcdtui.procedures.restore.survey import find_node_name, run_report_script
+from etcdtui.remote import background_jobs
 from etcdtui.remote.runner import Runner
-from etcdtui.shell import script
-from etcdtui.text import listed
+from etcdtui.shell import load_script
+from etcdtui.text import join_with_and
 
-ASK = 12.0  # seconds for a login, or for a short command
-AS_ROOT = (Topic.SCRIPTS, Topic.JOBS, Topic.ROOM)
-_NO_SSH = (Code.UNREACHABLE, Code.CONNECTION_REFUSED, Code.HOST_KEY_UNKNOWN)
+COMMAND_TIMEOUT = 12.0  # seconds for a login, or for a short command
+ROOT_TOPICS = (Topic.SCRIPTS, Topic.JOBS, Topic.DISK_SPACE)
+_NO_SSH_CODES = (DoctorCode.UNREACHABLE, DoctorCode.CONNECTION_REFUSED, DoctorCode.HOST_KEY_UNKNOWN)
 
 
-def check_host(view: ClusterView, host: HostView, layout: Layout, ssh: Runner) -> list[Result]:
+def check_host(view: ClusterView, host: HostView, layout: Layout, ssh: Runner) -> list[DoctorResult]:
     try:
-        ssh.run(("true",), timeout=ASK)
+        ssh.run(("true",), timeout=COMMAND_TIMEOUT)
     except errors.EtcdTuiError as error:
-        return [explain_login(error)]
-    results = [Result(Topic.SSH, Code.OK, "The login works.")]
-    pending = [Topic.SUDO, *AS_ROOT]
-    checks: tuple[Callable[[], Result], ...] = (
+        return [explain_ssh_error(error)]
+    results = [DoctorResult(Topic.SSH, DoctorCode.OK, "The login works.")]
+    pending = [Topic.SUDO, *ROOT_TOPICS]
+    checks: tuple[Callable[[], DoctorResult], ...] = (
         lambda: _check_sudo(ssh, layout),
-        lambda: _check_scripts(ssh, layout, ask_report(ssh, layout, view, host), node_of(view, host)),
-        lambda: check_jobs(ssh, layout),
-        lambda: _check_room(view, host, layout),
+        lambda: _check_scripts(
+            ssh, layout, run_report_script(ssh, layout, view, host), find_node_name(view, host)
+        ),
+        lambda: check_job_directory(ssh, layout),
+        lambda: _check_disk_space(view, host, layout),
     )
     for check in checks:
         topic = pending.pop(0)
         try:
             result = check()
         except errors.EtcdTuiError as error:
-            late = Result(topic, Code.NO_ANSWER, "No usable answer.", error.hint, details=(error.message,))
-            return [*results, replace(late, blocked=tuple(pending))]
-        if result.code in (Code.SUDO_REFUSED, Code.DISK_FULL):  # jobs and backups usually share a disk
+            no_answer = DoctorResult(
+                topic, DoctorCode.NO_ANSWER, "No usable answer.", error.hint, details=(error.message,)
+            )
+            return [*results, replace(no_answer, blocked=tuple(pending))]
+        if result.code in (
+            DoctorCode.SUDO_REFUSED,
+            DoctorCode.DISK_FULL,
+        ):  # jobs and backups usually share a disk
             return [*results, replace(result, blocked=tuple(pending))]
         results.append(result)
     return results
 
 
-def explain_login(error: errors.EtcdTuiError) -> Result:
-    failed = Result(Topic.SSH, Code.UNREACHABLE, "Unreachable.", error.hint, details=(error.message,))
+def explain_ssh_error(error: errors.EtcdTuiError) -> DoctorResult:
+    result = DoctorResult(
+        Topic.SSH, DoctorCode.UNREACHABLE, "Unreachable.", error.hint, details=(error.message,)
+    )
     match error:
         case errors.HostKeyUnknown():
-            cure = "Open the dashboard to compare and trust the fingerprint:"
-            failed = replace(failed, code=Code.HOST_KEY_UNKNOWN, sentence="The host key is unknown.")
-            failed = replace(failed, cure=cure, commands=(("etcdtui",),), details=())
+            remedy = "Open the dashboard to compare and trust the fingerprint:"
+            result = replace(result, code=DoctorCode.HOST_KEY_UNKNOWN, message="The host key is unknown.")
+            result = replace(result, remedy=remedy, commands=(("etcdtui",),), details=())
         case errors.HostKeyChanged():
-            failed = replace(failed, code=Code.HOST_KEY_CHANGED, sentence="The host key is not accepted.")
+            result = replace(
+                result, code=DoctorCode.HOST_KEY_CHANGED, message="The host key is not accepted."
+            )
         case errors.AuthFailed():
-            failed = replace(failed, code=Code.LOGIN_REFUSED, sentence="The login was refused.")
+            result = replace(result, code=DoctorCode.LOGIN_REFUSED, message="The login was refused.")
         case errors.ConnectionRefused():
-            failed = replace(failed, code=Code.CONNECTION_REFUSED, sentence="The connection was refused.")
-            start = ("sudo", "systemctl", "start", "sshd")
-            failed = replace(failed, cure="Check the port, or run on the console:", commands=(start,))
+            result = replace(
+                result, code=DoctorCode.CONNECTION_REFUSED, message="The connection was refused."
+            )
+            start_sshd = ("sudo", "systemctl", "start", "sshd")
+            result = replace(result, remedy="Check the port, or run on the console:", commands=(start_sshd,))
         case errors.ConfigError():
-            failed = replace(failed, code=Code.BAD_CONFIGURATION, sentence="Its settings cannot be used.")
-    return replace(failed, blocked=(Topic.SUDO, *AS_ROOT))
+            result = replace(
+                result, code=DoctorCode.BAD_CONFIGURATION, message="Its settings cannot be used."
+            )
+    return replace(result, blocked=(Topic.SUDO, *ROOT_TOPICS))
 
 
-def explain_no_host(config: ClusterConfig, view: ClusterView) -> Result:
-    other = keeper(view)
+def explain_no_host(config: ClusterConfig, view: ClusterView) -> DoctorResult:
+    external_manager = find_external_manager(view)
     if config.kubeconfig is None:
-        code, cure = Code.BAD_CONFIGURATION, "Set hosts or a kubeconfig in clusters.toml."
+        code, remedy = DoctorCode.BAD_CONFIGURATION, "Set hosts or a kubeconfig in clusters.toml."
     else:
-        code, cure = Code.NO_ANSWER, other.hint if other else "Specify one with --ssh core@HOST"
-    return Result(Topic.SSH, code, "No host is known.", cure, blocked=(Topic.SUDO, *AS_ROOT))
+        code, remedy = (
+            DoctorCode.NO_ANSWER,
+            external_manager.hint if external_manager else "Specify one with --ssh core@HOST",
+        )
+    return DoctorResult(Topic.SSH, code, "No host is known.", remedy, blocked=(Topic.SUDO, *ROOT_TOPICS))
 
 
-def explain_hostless(view: ClusterView) -> list[Result]:
+def explain_members_without_host(view: ClusterView) -> list[DoctorResult]:
     """Report the members that have no known host. They were not checked, and no procedure reaches them."""
     members = view.members.value.members if view.members.value else ()
-    names = tuple(one.name for one in members if one.name and view.holds_name(one) and not view.host_of(one))
-    cure = "Add its host to clusters.toml under the member's name."
-    result = Result(Topic.SSH, Code.NO_ANSWER, "No host is known for this member.", cure, subjects=names)
-    return [replace(result, blocked=(Topic.SUDO, *AS_ROOT))] if names else []
+    names = tuple(
+        member.name
+        for member in members
+        if member.name and view.is_name_owner(member) and not view.find_member_host(member)
+    )
+    remedy = "Add its host to clusters.toml under the member's name."
+    result = DoctorResult(
+        Topic.SSH, DoctorCode.NO_ANSWER, "No host is known for this member.", remedy, subjects=names
+    )
+    return [replace(result, blocked=(Topic.SUDO, *ROOT_TOPICS))] if names else []
 
 
-def _check_sudo(ssh: Runner, layout: Layout) -> Result:
-    done = ssh.run((*layout.sudo, "true"), timeout=ASK)
-    if done.ok:
-        return Result(Topic.SUDO, Code.OK, "Commands can be run as root.")
-    cure = script_failed(ssh.host, done.status, done.err()).hint or "Give the login user sudo there."
-    return Result(Topic.SUDO, Code.SUDO_REFUSED, f"{done.reason}.", cure)
+def _check_sudo(ssh: Runner, layout: Layout) -> DoctorResult:
+    completed = ssh.run((*layout.sudo, "true"), timeout=COMMAND_TIMEOUT)
+    if completed.ok:
+        return DoctorResult(Topic.SUDO, DoctorCode.OK, "Commands can be run as root.")
+    remedy = (
+        make_script_error(ssh.host, completed.status, completed.stderr_text()).hint
+        or "Give the login user sudo there."
+    )
+    return DoctorResult(Topic.SUDO, DoctorCode.SUDO_REFUSED, f"{completed.reason}.", remedy)
 
 
-def _check_scripts(ssh: Runner, layout: Layout, report: HostReport, node: str) -> Result:
-    backup = layout.at(layout.backup_script)
+def _check_scripts(ssh: Runner, layout: Layout, report: HostReport, node: str) -> DoctorResult:
+    backup_script = layout.resolve(layout.backup_script)
     present = {
-        backup: check_script(ssh, layout.sudo, ssh.host, backup).allowed,
-        layout.at(layout.restore_script): bool(report.script),
+        backup_script: check_script_executable(ssh, layout.sudo, ssh.host, backup_script).allowed,
+        layout.resolve(layout.restore_script): bool(report.script),
         layout.common_tools: bool(report.tools),
     }
-    return judge_scripts(ssh.host, node, report, [path for path, there in present.items() if not there])
+    return evaluate_scripts(
+        ssh.host, node, report, [path for path, is_present in present.items() if not is_present]
+    )
 
 
-def judge_scripts(host: str, node: str, report: HostReport, missing: Sequence[str]) -> Result:
+def evaluate_scripts(host: str, node: str, report: HostReport, missing: Sequence[str]) -> DoctorResult:
     if missing:
-        return Result(
+        return DoctorResult(
             Topic.SCRIPTS,
-            Code.SCRIPT_MISSING,
-            f"No usable {listed([posixpath.basename(path) for path in missing])}.",
+            DoctorCode.SCRIPT_MISSING,
+            f"No usable {join_with_and([posixpath.basename(path) for path in missing])}.",
             "Copy from another control plane node, or set layout in clusters.toml.",
             details=tuple(missing),
         )
     try:
-        release = recognise(host, report.script, report.tools).does.way
+        release = recognise_restore_script(host, report.script, report.tools).traits.variant
     except errors.NotAllowed as error:
-        return Result(
-            Topic.SCRIPTS, Code.SCRIPT_UNKNOWN, "cluster-restore.sh is from an unknown release.", error.hint
-        )
-    if reasons := unfit(report, node):
-        return Result(
+        return DoctorResult(
             Topic.SCRIPTS,
-            Code.HOST_UNFIT,
+            DoctorCode.SCRIPT_UNKNOWN,
+            "cluster-restore.sh is from an unknown release.",
+            error.hint,
+        )
+    if reasons := list_restore_obstacles(report, node):
+        return DoctorResult(
+            Topic.SCRIPTS,
+            DoctorCode.HOST_UNFIT,
             "A restore could not run there.",
             "See what is wrong with the member:",
             (("etcdtui", "diagnose"),),
             tuple(f"{host}: {reason}." for reason in reasons),
         )
-    return Result(Topic.SCRIPTS, Code.OK, f"Present, from OpenShift {release}.")
+    return DoctorResult(Topic.SCRIPTS, DoctorCode.OK, f"Present, from OpenShift {release}.")
 
 
-def check_jobs(ssh: Runner, layout: Layout) -> Result:
-    folder = layout.at(layout.jobs).rstrip("/")
-    done = ssh.run((*layout.sudo, "sh", "-c", script("jobs/check"), "etcdtui-job", folder), timeout=ASK)
-    if done.status == jobs.FOREIGN:
-        why, cure = jobs.failure(done, folder)
-        return Result(Topic.JOBS, Code.FOLDER_UNTRUSTED, f"{why}.", cure)
-    parent = posixpath.dirname(folder)
-    match done.out().split()[-1:]:
+def check_job_directory(ssh: Runner, layout: Layout) -> DoctorResult:
+    directory = layout.resolve(layout.jobs).rstrip("/")
+    completed = ssh.run(
+        (*layout.sudo, "sh", "-c", load_script("jobs/check"), "etcdtui-job", directory),
+        timeout=COMMAND_TIMEOUT,
+    )
+    if completed.status == background_jobs.UNTRUSTED_DIRECTORY_EXIT_CODE:
+        reason, remedy = background_jobs.describe_script_failure(completed, directory)
+        return DoctorResult(Topic.JOBS, DoctorCode.DIRECTORY_UNTRUSTED, f"{reason}.", remedy)
+    parent = posixpath.dirname(directory)
+    match completed.stdout_text().split()[-1:]:
         case ["usable"]:
-            return Result(Topic.JOBS, Code.OK, "The job directory is usable.")
+            return DoctorResult(Topic.JOBS, DoctorCode.OK, "The job directory is usable.")
         case ["unwritable"]:
-            cure = "Make it writable, or set layout.jobs. Check its mount:"
-            mount = ("findmnt", "-T", parent)  # findmnt prints nothing for a missing directory
-            return Result(Topic.JOBS, Code.FOLDER_UNWRITABLE, f"{folder} is not writable.", cure, (mount,))
+            remedy = "Make it writable, or set layout.jobs. Check its mount:"
+            mount_command = ("findmnt", "-T", parent)  # findmnt prints nothing for a missing directory
+            return DoctorResult(
+                Topic.JOBS,
+                DoctorCode.DIRECTORY_UNWRITABLE,
+                f"{directory} is not writable.",
+                remedy,
+                (mount_command,),
+            )
         case ["full"]:
-            usage = ("sudo", "du", "-hd2", parent)
-            cure = "Free some space or inodes. On the host, start with:"
-            return Result(Topic.JOBS, Code.DISK_FULL, f"The disk of {folder} is full.", cure, (usage,))
-    raise script_failed(ssh.host, done.status, done.err())
+            usage_command = ("sudo", "du", "-hd2", parent)
+            remedy = "Free some space or inodes. On the host, start with:"
+            return DoctorResult(
+                Topic.JOBS,
+                DoctorCode.DISK_FULL,
+                f"The disk of {directory} is full.",
+                remedy,
+                (usage_command,),
+            )
+    raise make_script_error(ssh.host, completed.status, completed.stderr_text())
 
 
-def _check_room(view: ClusterView, host: HostView, layout: Layout) -> Result:
+def _check_disk_space(view: ClusterView, host: HostView, layout: Layout) -> DoctorResult:
     facts = host.facts.value
-    if facts is None or (facts.backup_disk if facts.whole else facts.data_disk) is None:
+    if facts is None or (facts.backup_disk if facts.has_host_access else facts.data_disk) is None:
         details = (host.facts.problem.message,) if host.facts.problem else ()
-        return Result(Topic.ROOM, Code.NO_ANSWER, "Free space is unknown.", details=details)
-    room = find_room(facts, host, layout, needed(view))
-    if isinstance(room, Unfit):
-        cure = "Free some space there. To list old backups:"
-        details = (f"{room.why[0].upper()}{room.why[1:]}.",)
-        return Result(
-            Topic.ROOM, Code.DISK_FULL, "No space for a backup.", cure, (("etcdtui", "backups"),), details
+        return DoctorResult(Topic.DISK_SPACE, DoctorCode.NO_ANSWER, "Free space is unknown.", details=details)
+    disk = find_backup_disk(facts, host, layout, compute_required_bytes(view))
+    if isinstance(disk, UnsuitableHost):
+        remedy = "Free some space there. To list old backups:"
+        details = (f"{disk.reason[0].upper()}{disk.reason[1:]}.",)
+        return DoctorResult(
+            Topic.DISK_SPACE,
+            DoctorCode.DISK_FULL,
+            "No space for a backup.",
+            remedy,
+            (("etcdtui", "backups"),),
+            details,
         )
-    return Result(Topic.ROOM, Code.OK, "Enough space for a backup.")
+    return DoctorResult(Topic.DISK_SPACE, DoctorCode.OK, "Enough space for a backup.")
 
 
-def lacks_ssh(config: ClusterConfig, found: Mapping[str, Sequence[Result]]) -> bool:
+def is_ssh_unconfigured(config: ClusterConfig, results_by_host: Mapping[str, Sequence[DoctorResult]]) -> bool:
     """Return whether SSH was only tried speculatively: it is not configured, and no host has a known key."""
-    named = config.hosts or config.reach == "ssh" or replace(config.ssh, user=None) != SshOptions()
-    logins = [result for results in found.values() for result in results if result.topic is Topic.SSH]
-    return not named and config.kubeconfig is not None and all(login.code in _NO_SSH for login in logins)
+    is_configured = config.hosts or config.reach == "ssh" or replace(config.ssh, user=None) != SshOptions()
+    logins = [
+        result for results in results_by_host.values() for result in results if result.topic is Topic.SSH
+    ]
+    return (
+        not is_configured
+        and config.kubeconfig is not None
+        and all(login.code in _NO_SSH_CODES for login in logins)
+    )
 
 
-def judge_without_ssh(
-    view: ClusterView, layouts: Mapping[str, Layout], tried: Sequence[Result]
-) -> list[Result]:
+def check_hosts_without_ssh(
+    view: ClusterView, layouts: Mapping[str, Layout], ssh_results: Sequence[DoctorResult]
+) -> list[DoctorResult]:
     """Check the hosts that only the API reaches. ``ssh_results`` is empty if SSH was not tried."""
     results = [
-        Result(
+        DoctorResult(
             Topic.SSH,
-            Code.NOT_CONFIGURED,
+            DoctorCode.NOT_CONFIGURED,
             "Not set up. SSH is needed to restore, or if the API is down.",
             "Set it up as described in:",
             (("etcdtui", "help", "reach"),),
-            next((result.details for result in tried), ()),
+            next((result.details for result in ssh_results), ()),
         ),
-        Result(
+        DoctorResult(
             Topic.SCRIPTS,
-            Code.NEEDS_WRITE,
+            DoctorCode.NEEDS_WRITE,
             "Without SSH, checking them needs a debug pod.",
             "A backup tests the pod, script and job directory:",
             (("etcdtui", "backup"),),
@@ -207,17 +265,31 @@ def judge_without_ssh(
     ]
     for host in view.hosts:
         if host.name in layouts:
-            results += attribute(host.name, _judge_exec(view, host, layouts[host.name]))
+            results += assign_subject(host.name, _check_pod_exec(view, host, layouts[host.name]))
     return results
 
 
-def _judge_exec(view: ClusterView, host: HostView, layout: Layout) -> list[Result]:
+def _check_pod_exec(view: ClusterView, host: HostView, layout: Layout) -> list[DoctorResult]:
     problem = host.link.problem
-    if problem is None and host.link.at is not None:
-        exec_result = Result(Topic.EXEC, Code.OK, "Commands can be run in the etcd pod.")
-        return [exec_result, _check_room(view, host, layout)]
-    if problem is None or view.api.problem is not None or problem.fault in ACCESS:
+    if problem is None and host.link.read_at is not None:
+        exec_result = DoctorResult(Topic.EXEC, DoctorCode.OK, "Commands can be run in the etcd pod.")
+        return [exec_result, _check_disk_space(view, host, layout)]
+    if problem is None or view.api.problem is not None or problem.fault in ACCESS_FAULTS:
         # A failed login or API is reported by its own check.
-        return [Result(Topic.EXEC, Code.NO_ANSWER, "The API ran no command there.", blocked=(Topic.ROOM,))]
-    sentence, details = "Unreachable through the API.", (problem.message,)
-    return [Result(Topic.EXEC, Code.UNREACHABLE, sentence, problem.hint, (), details, blocked=(Topic.ROOM,))]
+        return [
+            DoctorResult(
+                Topic.EXEC, DoctorCode.NO_ANSWER, "The API ran no command there.", blocked=(Topic.DISK_SPACE,)
+            )
+        ]
+    message, details = "Unreachable through the API.", (problem.message,)
+    return [
+        DoctorResult(
+            Topic.EXEC,
+            DoctorCode.UNREACHABLE,
+            message,
+            problem.hint,
+            (),
+            details,
+            blocked=(Topic.DISK_SPACE,),
+        )
+    ]

@@ -11,13 +11,13 @@ class Topic(StrEnum):
     """What is checked, in the order of the output."""
 
     API = "api"
-    RIGHTS = "rights"
+    PERMISSIONS = "rights"
     EXEC = "exec"
     SSH = "ssh"
     SUDO = "sudo"
     SCRIPTS = "scripts"
     JOBS = "jobs"
-    ROOM = "room"
+    DISK_SPACE = "room"
     LOCAL = "local"
     STORE = "store"
     KEY = "key"
@@ -25,14 +25,14 @@ class Topic(StrEnum):
     REHEARSAL = "rehearsal"
 
 
-class State(StrEnum):
+class DoctorState(StrEnum):
     OK = "ok"
     FAILED = "failed"
     UNCHECKED = "unchecked"
     UNCONFIGURED = "unconfigured"
 
 
-class Code(StrEnum):
+class DoctorCode(StrEnum):
     """What a check found. The codes for backups are the same as those of the findings."""
 
     OK = "ok"
@@ -43,15 +43,15 @@ class Code(StrEnum):
     UNREACHABLE = "unreachable"
     CONNECTION_REFUSED = "connection-refused"
     LOGIN_REFUSED = "login-refused"
-    RIGHT_MISSING = "right-missing"
+    PERMISSION_MISSING = "right-missing"
     HOST_KEY_UNKNOWN = "host-key-unknown"
     HOST_KEY_CHANGED = "host-key-changed"
     SUDO_REFUSED = "sudo-refused"
     SCRIPT_MISSING = "script-missing"
     SCRIPT_UNKNOWN = "script-unknown"
     HOST_UNFIT = "host-unfit"
-    FOLDER_UNTRUSTED = "folder-untrusted"
-    FOLDER_UNWRITABLE = "folder-unwritable"
+    DIRECTORY_UNTRUSTED = "folder-untrusted"
+    DIRECTORY_UNWRITABLE = "folder-unwritable"
     DISK_FULL = "disk-full"
     LOCATION_UNLISTED = "location-unlisted"
     UPLOAD_MISSING = "upload-missing"
@@ -66,19 +66,19 @@ class Code(StrEnum):
     REHEARSAL_FAILED = "rehearsal-failed"
 
 
-_STATES = {
-    Code.OK: State.OK,
-    Code.NOT_CONFIGURED: State.UNCONFIGURED,
-    Code.NEEDS_WRITE: State.UNCHECKED,
-    Code.NO_ANSWER: State.UNCHECKED,
+_STATE_BY_CODE = {
+    DoctorCode.OK: DoctorState.OK,
+    DoctorCode.NOT_CONFIGURED: DoctorState.UNCONFIGURED,
+    DoctorCode.NEEDS_WRITE: DoctorState.UNCHECKED,
+    DoctorCode.NO_ANSWER: DoctorState.UNCHECKED,
 }
-SOUND = 0
-BROKEN = 1
-UNKNOWN = 3
+EXIT_CHECKS_PASSED = 0
+EXIT_CHECKS_FAILED = 1
+EXIT_CHECKS_UNKNOWN = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Result:
+class DoctorResult:
     """The result of one check.
 
     ``subjects`` are the hosts, stores or procedures that ``message`` is about. ``commands`` belong to the
@@ -86,55 +86,62 @@ class Result:
     """
 
     topic: Topic
-    code: Code
-    sentence: str
-    cure: str = ""
+    code: DoctorCode
+    message: str
+    remedy: str = ""
     commands: tuple[tuple[str, ...], ...] = ()
     details: tuple[str, ...] = ()
     subjects: tuple[str, ...] = ()
     blocked: tuple[Topic, ...] = ()
 
     @property
-    def state(self) -> State:
-        return _STATES.get(self.code, State.FAILED)
+    def state(self) -> DoctorState:
+        return _STATE_BY_CODE.get(self.code, DoctorState.FAILED)
 
 
-def attribute(subject: str, results: Iterable[Result]) -> list[Result]:
+def assign_subject(subject: str, results: Iterable[DoctorResult]) -> list[DoctorResult]:
     return [replace(result, subjects=(subject,)) for result in results]
 
 
-def merge(results: Iterable[Result]) -> tuple[Result, ...]:
+def merge_results(results: Iterable[DoctorResult]) -> tuple[DoctorResult, ...]:
     """Merge results that differ only in their subjects and details, and sort them by topic."""
-    merged: dict[Result, Result] = {}
+    merged: dict[DoctorResult, DoctorResult] = {}
     for result in results:
-        kind = replace(result, subjects=(), details=())
-        first = merged.get(kind, kind)
-        details = tuple(dict.fromkeys(first.details + result.details))
-        merged[kind] = replace(kind, subjects=first.subjects + result.subjects, details=details)
+        key = replace(result, subjects=(), details=())
+        earlier = merged.get(key, key)
+        details = tuple(dict.fromkeys(earlier.details + result.details))
+        merged[key] = replace(key, subjects=earlier.subjects + result.subjects, details=details)
     return tuple(sorted(merged.values(), key=lambda result: list(Topic).index(result.topic)))
 
 
-def blame_api(results: Sequence[Result]) -> list[Result]:
+def fold_into_api_failure(results: Sequence[DoctorResult]) -> list[DoctorResult]:
     """If the API check failed, fold the host checks that depend only on the API into its result."""
-    api = next((r for r in results if r.topic is Topic.API and r.state is State.FAILED), None)
-    if api is None:
+    api_failure = next(
+        (result for result in results if result.topic is Topic.API and result.state is DoctorState.FAILED),
+        None,
+    )
+    if api_failure is None:
         return list(results)
-    effects = [
-        r
-        for r in results
-        if r.code is Code.NO_ANSWER and (r.topic is Topic.EXEC or (r.topic is Topic.SSH and not r.subjects))
+    consequences = [
+        result
+        for result in results
+        if result.code is DoctorCode.NO_ANSWER
+        and (result.topic is Topic.EXEC or (result.topic is Topic.SSH and not result.subjects))
     ]
-    blocked = (*api.blocked, *(topic for effect in effects for topic in (effect.topic, *effect.blocked)))
-    rest = (result for result in results if result is not api and result not in effects)
-    return [replace(api, blocked=tuple(dict.fromkeys(blocked))), *rest]
+    blocked = (
+        *api_failure.blocked,
+        *(topic for consequence in consequences for topic in (consequence.topic, *consequence.blocked)),
+    )
+    other_results = (result for result in results if result is not api_failure and result not in consequences)
+    return [replace(api_failure, blocked=tuple(dict.fromkeys(blocked))), *other_results]
 
 
-def choose_exit_code(results: Iterable[Result]) -> int:
+def choose_exit_code(results: Iterable[DoctorResult]) -> int:
     """Return the exit code for these results.
 
     Checks that would need a write are ignored. Otherwise every run would end as unknown.
     """
     codes = {result.code for result in results}
-    if codes - _STATES.keys():
-        return BROKEN
-    return UNKNOWN if Code.NO_ANSWER in codes else SOUND
+    if codes - _STATE_BY_CODE.keys():
+        return EXIT_CHECKS_FAILED
+    return EXIT_CHECKS_UNKNOWN if DoctorCode.NO_ANSWER in codes else EXIT_CHECKS_PASSED

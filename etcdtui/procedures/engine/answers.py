@@ -15,61 +15,61 @@ class Mailbox:
     def __init__(self) -> None:
         self._changed = threading.Condition()
         self._answers: deque[UserAnswer] = deque()
-        self._cancel = False
-        self._leave = False
+        self._cancel_requested = False
+        self._leave_requested = False
 
     def put(self, answer: UserAnswer) -> None:
         with self._changed:
             self._answers.append(answer)
             self._changed.notify_all()
 
-    def cancel(self) -> None:
+    def request_cancel(self) -> None:
         with self._changed:
-            self._cancel = True
+            self._cancel_requested = True
             self._changed.notify_all()
 
-    def leave(self) -> None:
+    def request_leave(self) -> None:
         with self._changed:
-            self._leave = True
+            self._leave_requested = True
             self._changed.notify_all()
 
-    def nudge(self) -> None:
+    def wake(self) -> None:
         """Wake a waiting thread, so that it checks its condition."""
         with self._changed:
             self._changed.notify_all()
 
     @property
-    def leaving(self) -> bool:
-        return self._leave
+    def is_leave_requested(self) -> bool:
+        return self._leave_requested
 
     @property
-    def cancelling(self) -> bool:
-        return self._cancel
+    def is_cancel_requested(self) -> bool:
+        return self._cancel_requested
 
-    def take_cancel(self) -> bool:
+    def take_cancel_request(self) -> bool:
         """Return whether a cancel was requested since the last call, and clear the request."""
         with self._changed:
-            asked, self._cancel = self._cancel, False
-            return asked
+            was_requested, self._cancel_requested = self._cancel_requested, False
+            return was_requested
 
-    def forget(self) -> None:
+    def clear_answers(self) -> None:
         """Drop the answers to earlier questions. Call this before asking a new one."""
         with self._changed:
             self._answers.clear()
 
-    def take(self, timeout: float | None) -> UserAnswer | None:
+    def take_answer(self, timeout: float | None) -> UserAnswer | None:
         """Wait for the next answer. Return None after a request, a ``wake`` or ``timeout`` seconds."""
         with self._changed:
-            if not self._answers and not self._cancel and not self._leave:
+            if not self._answers and not self._cancel_requested and not self._leave_requested:
                 self._changed.wait(timeout)
             return self._answers.popleft() if self._answers else None
 
     def wait_for(self, done: threading.Event, timeout: float) -> None:
         """Wait for ``done``, a request to leave, or ``timeout``. Whoever sets ``done`` must call ``wake``."""
-        end = time.monotonic() + timeout
+        deadline = time.monotonic() + timeout
         with self._changed:
-            while not done.is_set() and not self._leave:
-                left = end - time.monotonic()
-                if left <= 0:
+            while not done.is_set() and not self._leave_requested:
+                remaining = deadline - time.monotonic()
+                if remaining <= 0:
                     return
-                self._changed.wait(left)
+                self._changed.wait(remaining)

@@ -10,7 +10,7 @@ from etcdtui.procedures.states import StepState
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class StepChange:
     """A change to the cluster or its backups, and how to undo it.
 
     ``description`` is a clause. If ``moved_to`` is set, it only names the thing that was moved there.
@@ -22,43 +22,43 @@ class Change:
     exists.
     """
 
-    what: str
+    description: str
     undo: str = ""
     host: str = ""
-    kept: str = ""
-    sure: bool = True
-    turn: int = 0
+    moved_to: str = ""
+    is_certain: bool = True
+    undo_order: int = 0
     path: str = ""
-    places: tuple[str, ...] = ()
+    undo_sources: tuple[str, ...] = ()
 
     @property
-    def to_undo(self) -> bool:
+    def needs_undo(self) -> bool:
         """Whether something is left on a host that has to be undone."""
         return bool(self.undo and self.host)
 
     @property
     def clause(self) -> str:
         """The change as a clause, for use inside a sentence."""
-        done = f"{self.what} was moved to {self.kept}" if self.kept else self.what
-        return done if self.sure else f"perhaps {done}"
+        text = f"{self.description} was moved to {self.moved_to}" if self.moved_to else self.description
+        return text if self.is_certain else f"perhaps {text}"
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """The change as a sentence, with advice if it is not certain."""
-        doubt = "" if self.sure else " The record does not show whether this happened. Check the host."
-        return f"{self.clause[:1].upper()}{self.clause[1:]}.{doubt}"
+        advice = "" if self.is_certain else " The record does not show whether this happened. Check the host."
+        return f"{self.clause[:1].upper()}{self.clause[1:]}.{advice}"
 
 
-Changed = Callable[[StepHistory], Iterable[Change]]
+ChangesFromHistory = Callable[[StepHistory], Iterable[StepChange]]
 """Derives the changes from a step's record alone, because the hosts may be unreachable."""
 
 
-def recorded(declared: Sequence[Change], past: StepHistory) -> Iterable[Change]:
+def filter_recorded_changes(declared: Sequence[StepChange], history: StepHistory) -> Iterable[StepChange]:
     """Yield the declared changes of a started step, except those that its record rules out."""
-    if past.failed:
+    if history.failed:
         return
     for change in declared:
         # A path was moved only if it existed. The step's facts list the paths that were moved.
-        if change.kept and past.state is StepState.DONE and change.kept not in past.paths:
+        if change.moved_to and history.state is StepState.DONE and change.moved_to not in history.moved_paths:
             continue
-        yield replace(change, sure=past.succeeded)
+        yield replace(change, is_certain=history.succeeded)

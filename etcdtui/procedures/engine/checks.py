@@ -6,10 +6,11 @@ import time
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import (
-    PASSES_BY_ITSELF,
+    TEMPORARY_REFUSAL_FACT,
     Check,
     ClusterAccess,
     Failure,
@@ -21,34 +22,33 @@ from etcdtui.procedures.engine.procedure import (
     ManualTask,
     Step,
 )
-from etcdtui.procedures.engine.session import CancelAsked, RunSession, Stopwatch
-from etcdtui.procedures.engine.step_outcome import NotNeeded, choices_of, turn
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.refusals import Refusal
-from etcdtui.text import age
+from etcdtui.procedures.engine.session import CancelRequested, RunSession, Stopwatch
+from etcdtui.procedures.engine.step_outcome import NotNeeded, build_choices, raise_for_answer
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.text import format_duration
 
-READING = "Reading the state of the cluster"
+READING_CLUSTER_MESSAGE = "Reading the state of the cluster"
 
 
 class RunContext:
     """The context of every check: the cluster, plus the output and facts of this run's earlier steps."""
 
-    def __init__(self, world: ClusterAccess, history: RunHistory) -> None:
-        self._world, self._history = world, history
+    def __init__(self, cluster: ClusterAccess, history: RunHistory) -> None:
+        self._cluster, self._history = cluster, history
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._world, name)  # everything that ``ClusterAccess`` declares
+        return getattr(self._cluster, name)  # everything that ``ClusterAccess`` declares
 
-    def output_of(self, step: str) -> str:
-        return self._history.of(step).said
+    def get_step_output(self, step: str) -> str:
+        return self._history.get_step(step).last_output
 
-    def sentence_of(self, step: str) -> str:
-        past = self._history.of(step)
-        return past.sentence if past.settled else ""
+    def get_step_message(self, step: str) -> str:
+        step_history = self._history.get_step(step)
+        return step_history.message if step_history.is_settled else ""
 
-    def fact(self, step: str, name: str) -> Any:
-        past = self._history.of(step)
-        return past.facts.get(name) if past.settled else None
+    def get_fact(self, step: str, name: str) -> Any:
+        step_history = self._history.get_step(step)
+        return step_history.facts.get(name) if step_history.is_settled else None
 
 
 class Checker:
@@ -57,55 +57,59 @@ class Checker:
     def __init__(self, session: RunSession, context: RunContext) -> None:
         self._session, self.context = session, context
         # combined result of the last prechecks, if they all passed
-        self.found = CheckResult(True, "")
+        self.precheck_result = CheckResult(True, "")
         # The step for which all sources were last polled, and the time since then.
-        self._looked: tuple[str, Stopwatch] | None = None
+        self._last_refresh: tuple[str, Stopwatch] | None = None
 
-    def already(self, step: Step) -> CheckResult | None:
+    def check_already_done(self, step: Step) -> CheckResult | None:
         """Return the result if the step's goal is known to be reached already, and None otherwise."""
         if step.already_done is None:
             return None
-        self.look_again(step)
-        self._looked = (step.key, Stopwatch())
-        verdict = self.check(step, step.already_done, "Checking if this is already done")
-        self._note(step, "done", verdict)
-        return verdict if verdict.allowed else None
+        self.refresh_view(step)
+        self._last_refresh = (step.key, Stopwatch())
+        result = self.run_check(step, step.already_done, "Checking if this is already done")
+        self._record_result(step, "done", result)
+        return result if result.allowed else None
 
-    def pass_over(self, step: Step) -> None:
+    def skip_if_unneeded(self, step: Step) -> None:
         """Raise NotNeeded if the earlier steps of this run have left nothing to do."""
         if step.skip_if is None:
             return
-        verdict = self.check(step, step.skip_if, "Checking if this is needed")
-        self._note(step, "needless", verdict)
-        if verdict.allowed:
-            raise NotNeeded(verdict.reason)
+        result = self.run_check(step, step.skip_if, "Checking if this is needed")
+        self._record_result(step, "needless", result)
+        if result.allowed:
+            raise NotNeeded(result.reason)
 
-    def more(self, step: Step) -> bool:
+    def needs_repeat(self, step: Step) -> bool:
         """Return whether the step has to run again because more work has come up."""
         if not isinstance(step.action, LocalWork) or step.action.repeat_if is None:
             return False
-        verdict = self.check(step, step.action.repeat_if, "Checking for more")
-        self._note(step, "again", verdict)
-        return verdict.allowed
+        result = self.run_check(step, step.action.repeat_if, "Checking for more")
+        self._record_result(step, "again", result)
+        return result.allowed
 
-    def gate(self, step: Step) -> Gate:
+    def resolve_gate(self, step: Step) -> Gate:
         """Return the step's gate for the current state. Errors from reading that state are passed on."""
-        if step.ask is None:
+        if step.make_gate is None:
             return step.gate
-        ask = step.ask
-        return self._session.during(step, lambda: ask(self.context), "Checking")
+        make_gate = step.make_gate
+        return self._session.run_with_progress(step, lambda: make_gate(self.context), "Checking")
 
-    def refusal(self, step: Step) -> CheckResult | None:
+    def find_precheck_refusal(self, step: Step) -> CheckResult | None:
         """Poll all sources, run the prechecks, and return the first refusal, or None.
 
         As long as a refusal is of the kind that clears by itself, all prechecks are repeated.
         """
         session, waited = self._session, Stopwatch()
         refusal = self._run_prechecks(step)
-        while refusal and refusal.facts.get(PASSES_BY_ITSELF) and waited.seconds < session.pace.rollout:
-            session.progress(step, refusal.reason)
-            session.listen(step, session.pace.poll)
-            session.go_on()
+        while (
+            refusal
+            and refusal.facts.get(TEMPORARY_REFUSAL_FACT)
+            and waited.seconds < session.intervals.rollout_timeout
+        ):
+            session.report_progress(step, refusal.reason)
+            session.wait_for_answer(step, session.intervals.goal_poll_interval)
+            session.raise_if_interrupted()
             refusal = self._run_prechecks(step, refusal.reason)
         return refusal
 
@@ -114,186 +118,204 @@ class Checker:
 
         ``waiting_for`` is the previous refusal, which stays on the screen and is not recorded again.
         """
-        self.found = CheckResult(True, "")
+        self.precheck_result = CheckResult(True, "")
         if not step.prechecks:
             return None
-        if not self._just_looked(step):
-            self.look_again(step, waiting_for or READING)
-        agreed: list[CheckResult] = []
+        if not self._consume_recent_refresh(step):
+            self.refresh_view(step, waiting_for or READING_CLUSTER_MESSAGE)
+        passed: list[CheckResult] = []
         for check in step.prechecks:
-            verdict = self.check(step, check, waiting_for or "Checking before this step")
-            if not waiting_for or (not verdict.allowed and verdict.reason != waiting_for):
-                self._note(step, "precheck", verdict)
-            if not verdict.allowed:
-                return verdict
-            agreed.append(verdict)
+            result = self.run_check(step, check, waiting_for or "Checking before this step")
+            if not waiting_for or (not result.allowed and result.reason != waiting_for):
+                self._record_result(step, "precheck", result)
+            if not result.allowed:
+                return result
+            passed.append(result)
         if waiting_for:
-            for verdict in agreed:
-                self._note(step, "precheck", verdict)
-        facts = {name: fact for verdict in agreed for name, fact in verdict.facts.items()}
-        self.found = CheckResult(True, " ".join(verdict.reason for verdict in agreed), facts)
+            for result in passed:
+                self._record_result(step, "precheck", result)
+        facts = {name: fact for result in passed for name, fact in result.facts.items()}
+        self.precheck_result = CheckResult(True, " ".join(result.reason for result in passed), facts)
         return None
 
-    def _just_looked(self, step: Step) -> bool:
+    def _consume_recent_refresh(self, step: Step) -> bool:
         """Return whether ``check_already_done`` has just polled all sources, with no command or question
         since.
 
         Polling again could take seconds for each host that is down. That poll can be reused only once,
         because a retry needs current data.
         """
-        looked, self._looked = self._looked, None
-        if looked is None:
+        last_refresh, self._last_refresh = self._last_refresh, None
+        if last_refresh is None:
             return False
-        step_key, stopwatch = looked
-        return step_key == step.key and stopwatch.seconds <= self._session.pace.stale
+        step_key, stopwatch = last_refresh
+        return step_key == step.key and stopwatch.seconds <= self._session.intervals.max_precheck_age
 
-    def outdate(self) -> None:
+    def invalidate_refresh(self) -> None:
         """Make the next prechecks poll all sources again, because something may have changed."""
-        self._looked = None
+        self._last_refresh = None
 
-    def afterwards(self, step: Step) -> str:
+    def describe_state_after_cancel(self, step: Step) -> str:
         """Return a message about what a cancelled step left behind, or "" if the step has no such check."""
         if not isinstance(step.action, HostJob) or step.action.after_cancel is None:
             return ""
-        verdict = self.check(step, step.action.after_cancel, "Checking what was left behind", cut=False)
-        self._note(step, "after cancel", verdict)
-        return verdict.reason
-
-    def examine(self, step: Step, status: int, said: str) -> Failure | None:
-        """Find out what the failed command left on the host. Return None if the step has no such check."""
-        if not isinstance(step.action, HostJob) or step.action.examine is None:
-            return None
-        look = step.action.examine
-        found = self._session.during(
-            step, lambda: look(self.context, status, said), "Checking what was left behind"
+        result = self.run_check(
+            step, step.action.after_cancel, "Checking what was left behind", interruptible=False
         )
-        self._session.note("verdict", step, check="after a failure", allowed=False, reason=found.sentence)
-        return found
+        self._record_result(step, "after cancel", result)
+        return result.reason
 
-    def verify(self, step: Step) -> CheckResult | None:
+    def diagnose_failure(self, step: Step, status: int, output: str) -> Failure | None:
+        """Find out what the failed command left on the host. Return None if the step has no such check."""
+        if not isinstance(step.action, HostJob) or step.action.diagnose is None:
+            return None
+        diagnose = step.action.diagnose
+        failure = self._session.run_with_progress(
+            step, lambda: diagnose(self.context, status, output), "Checking what was left behind"
+        )
+        self._session.write_entry(
+            "verdict", step, check="after a failure", allowed=False, reason=failure.message
+        )
+        return failure
+
+    def wait_for_goal(self, step: Step) -> CheckResult | None:
         """Wait until the step's goal is reached. Return None if it has no goal.
 
         Raises a StepOutcome, LeftRunning or CancelRequested.
         """
-        if step.verify is None:
+        if step.goal is None:
             return None
-        return _Wait(self, self._session, step, step.verify).until_true()
+        return _GoalWaiter(self, self._session, step, step.goal).wait()
 
-    def look_again(self, step: Step, awaiting: str = READING) -> None:
+    def refresh_view(self, step: Step, awaiting: str = READING_CLUSTER_MESSAGE) -> None:
         session = self._session
-        timeout = session.pace.again
+        timeout = session.intervals.refresh_timeout
         # Report progress immediately, because the step's question can be read and answered from now on.
-        session.progress(step, awaiting)
+        session.report_progress(step, awaiting)
         try:
-            session.during(step, lambda: self.context.look_again(timeout), awaiting)
+            session.run_with_progress(step, lambda: self.context.refresh_view(timeout), awaiting)
         except EtcdTuiError as exc:
             # Carry on: the checks take the age of their data into account.
-            session.note("trouble", step, sentence=str(exc))
+            session.write_entry("trouble", step, sentence=str(exc))
 
-    def check(self, step: Step, check: Check, awaiting: str, *, cut: bool = True) -> CheckResult:
+    def run_check(
+        self, step: Step, check: Check, awaiting: str, *, interruptible: bool = True
+    ) -> CheckResult:
         """Run a check and return its result. An error counts as a refusal, with the error's message."""
         try:
-            return self._session.during(step, lambda: check(self.context), awaiting, cut=cut)
+            return self._session.run_with_progress(
+                step, lambda: check(self.context), awaiting, interruptible=interruptible
+            )
         except EtcdTuiError as exc:
             code = exc.code if isinstance(exc, NotAllowed) else Refusal.STALE_DATA
             return CheckResult(False, str(exc), code=code)
 
-    def _note(self, step: Step, what: str, verdict: CheckResult) -> None:
-        self._session.note("verdict", step, check=what, allowed=verdict.allowed, reason=verdict.reason)
+    def _record_result(self, step: Step, check_name: str, result: CheckResult) -> None:
+        self._session.write_entry(
+            "verdict", step, check=check_name, allowed=result.allowed, reason=result.reason
+        )
 
 
-class _Wait:
+class _GoalWaiter:
     """Waits for one step's goal, and keeps polling while the user is asked whether to continue waiting."""
 
     def __init__(self, checker: Checker, session: RunSession, step: Step, goal: Goal) -> None:
         self._checker, self._session, self._step, self._goal = checker, session, step, goal
-        self._manual = isinstance(step.action, ManualTask)
-        self._choices: tuple[Choice, ...] = ()
+        self._is_manual = isinstance(step.action, ManualTask)
+        self._choices: tuple[UserChoice, ...] = ()
         self._state = StepState.VERIFYING
-        self._seen = ""
-        self._patience_from = time.monotonic()
+        self._last_reason = ""
+        self._wait_started = time.monotonic()
 
-    def until_true(self) -> CheckResult:
-        self._session.begin()
-        self._announce()
+    def wait(self) -> CheckResult:
+        self._session.start_step_clock()
+        self._start_waiting()
         while True:
             # The last result stays on the screen during the next query.
-            self._checker.look_again(self._step, self._awaiting())
-            verdict = self._checker.check(self._step, self._goal.check, self._awaiting())
-            if verdict.allowed or verdict.reason != self._seen:
-                self._session.note(
-                    "verdict", self._step, check="verify", allowed=verdict.allowed, reason=verdict.reason
+            self._checker.refresh_view(self._step, self._describe_progress())
+            result = self._checker.run_check(self._step, self._goal.check, self._describe_progress())
+            if result.allowed or result.reason != self._last_reason:
+                self._session.write_entry(
+                    "verdict", self._step, check="verify", allowed=result.allowed, reason=result.reason
                 )
-            self._seen = verdict.reason
-            if verdict.allowed:
-                return verdict
-            self._lose_patience()
-            self._listen()
+            self._last_reason = result.reason
+            if result.allowed:
+                return result
+            self._prompt_if_overdue()
+            self._wait_for_next_poll()
 
-    def _announce(self) -> None:
+    def _start_waiting(self) -> None:
         step = self._step
-        self._patience_from = time.monotonic()
-        if self._manual:
-            self._state, self._choices = StepState.WAITING, choices_of(step)
-            words = f"{step.title}. etcdtui is waiting for you to do that."
-            self._session.offer(step, self._state, words, self._choices)
+        self._wait_started = time.monotonic()
+        if self._is_manual:
+            self._state, self._choices = StepState.WAITING, build_choices(step)
+            message = f"{step.title}. etcdtui is waiting for you to do that."
+            self._session.show_prompt(step, self._state, message, self._choices)
         else:
             self._state, self._choices = StepState.VERIFYING, ()
-            self._session.change(step, self._state)
+            self._session.set_step_state(step, self._state)
 
-    def _lose_patience(self) -> None:
-        waited = time.monotonic() - self._patience_from
+    def _prompt_if_overdue(self) -> None:
+        waited = time.monotonic() - self._wait_started
         if waited < self._goal.timeout:
             return
         step, session = self._step, self._session
-        if self._manual:
-            self._patience_from = time.monotonic()
-            words = f"{step.title}. Still waiting: {self._seen}{self._ways()}"
-            session.offer(step, self._state, words, self._choices)
+        if self._is_manual:
+            self._wait_started = time.monotonic()
+            message = f"{step.title}. Still waiting: {self._last_reason}{self._describe_options()}"
+            session.show_prompt(step, self._state, message, self._choices)
         elif step.action is None and not self._choices:
-            self._choices = choices_of(step, Choice.WAIT)
+            self._choices = build_choices(step, UserChoice.WAIT)
             self._state = StepState.FAILED
-            waited_for = f" Waited for {age(waited)}." if self._goal.usual_seconds else ""
-            session.offer(step, self._state, f"{self._seen}{waited_for}{self._ways()}", self._choices)
+            waited_for = f" Waited for {format_duration(waited)}." if self._goal.usual_seconds else ""
+            session.show_prompt(
+                step, self._state, f"{self._last_reason}{waited_for}{self._describe_options()}", self._choices
+            )
         elif not self._choices:
-            self._choices = choices_of(step, Choice.WAIT, Choice.RETRY)
+            self._choices = build_choices(step, UserChoice.WAIT, UserChoice.RETRY)
             self._state = StepState.WAITING
-            session.offer(step, self._state, self._impatient(waited), self._choices)
+            session.show_prompt(step, self._state, self._describe_timeout(waited), self._choices)
 
-    def _impatient(self, waited: float) -> str:
+    def _describe_timeout(self, waited: float) -> str:
         has_command = isinstance(self._step.action, HostCommand | HostJob)
-        ran = "The command ran, but after" if has_command else "After"
-        late = f"{ran} {age(waited)} the result is still missing"
-        return f"{late}: {self._seen}{self._ways()}"
+        prefix = "The command ran, but after" if has_command else "After"
+        message = f"{prefix} {format_duration(waited)} the result is still missing"
+        return f"{message}: {self._last_reason}{self._describe_options()}"
 
-    def _ways(self) -> str:
+    def _describe_options(self) -> str:
         """Describe the usual duration and the alternatives to waiting."""
         goal = self._goal
-        usual = f" It usually takes up to {age(goal.usual_seconds)}." if goal.usual_seconds else ""
+        usual = (
+            f" It usually takes up to {format_duration(goal.usual_seconds)}." if goal.usual_seconds else ""
+        )
         return f"{usual} {goal.alternatives}".rstrip()
 
-    def _listen(self) -> None:
+    def _wait_for_next_poll(self) -> None:
         session, step = self._session, self._step
-        end = time.monotonic() + session.pace.poll
-        while (left := end - time.monotonic()) > 0:
-            session.progress(step, self._awaiting())
-            answer = session.listen(step, min(left, session.pace.tick))
-            if session.mail.cancelling:
-                raise CancelAsked
+        deadline = time.monotonic() + session.intervals.goal_poll_interval
+        while (remaining := deadline - time.monotonic()) > 0:
+            session.report_progress(step, self._describe_progress())
+            answer = session.wait_for_answer(step, min(remaining, session.intervals.progress_interval))
+            if session.mailbox.is_cancel_requested:
+                raise CancelRequested
             if answer is None or not self._choices:
                 continue
-            if not session.acceptable(step, self._state, answer, self._choices):
+            if not session.accept_answer(step, self._state, answer, self._choices):
                 continue
             ending = Ending.FAILED if step.action is None else Ending.STOPPED
-            if self._manual and not session.history.touched:
+            if self._is_manual and not session.history.has_side_effects:
                 ending = Ending.CANCELLED  # no command has run, so there is nothing to resume
-            turn(answer, ending, f"Stopped at “{step.title}”: {self._seen}")
-            self._announce()
+            raise_for_answer(answer, ending, f"Stopped at “{step.title}”: {self._last_reason}")
+            self._start_waiting()
             return
 
-    def _awaiting(self) -> str:
-        if self._seen:
-            return self._seen
-        usual = f", usually within {age(self._goal.usual_seconds)}" if self._goal.usual_seconds else ""
-        activity = "Waiting for you" if self._manual else "Checking the result"
+    def _describe_progress(self) -> str:
+        if self._last_reason:
+            return self._last_reason
+        usual = (
+            f", usually within {format_duration(self._goal.usual_seconds)}"
+            if self._goal.usual_seconds
+            else ""
+        )
+        activity = "Waiting for you" if self._is_manual else "Checking the result"
         return f"{activity}{usual}"

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Concatenate, ParamSpec, TypeVar
 
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.procedure import Check, Reporter, StepContext, Work
-from etcdtui.refusals import Refusal
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -20,8 +20,8 @@ T = TypeVar("T")
 def deferred(function: Callable[Concatenate[StepContext, P], T]) -> Callable[P, Callable[[StepContext], T]]:
     """Decorate a check or a gate factory, so that calling it binds every argument except the context."""
 
-    def bind(*bound: P.args, **named: P.kwargs) -> Callable[[StepContext], T]:
-        return lambda world: function(world, *bound, **named)
+    def bind(*args: P.args, **kwargs: P.kwargs) -> Callable[[StepContext], T]:
+        return lambda context: function(context, *args, **kwargs)
 
     return bind
 
@@ -31,8 +31,8 @@ def deferred_work(
 ) -> Callable[P, Work]:
     """Decorate local work like ``deferred``. The engine also passes it a reporter for its progress."""
 
-    def bind(*bound: P.args, **named: P.kwargs) -> Work:
-        return lambda world, report: function(world, report, *bound, **named)
+    def bind(*args: P.args, **kwargs: P.kwargs) -> Work:
+        return lambda context, report: function(context, report, *args, **kwargs)
 
     return bind
 
@@ -48,8 +48,8 @@ def precheck(
         return replace(result, code=code)
 
     def decorate(function: Callable[Concatenate[StepContext, P], CheckResult]) -> Callable[P, Check]:
-        def bind(*bound: P.args, **named: P.kwargs) -> Check:
-            return lambda world: add_code(function(world, *bound, **named))
+        def bind(*args: P.args, **kwargs: P.kwargs) -> Check:
+            return lambda context: add_code(function(context, *args, **kwargs))
 
         return bind
 

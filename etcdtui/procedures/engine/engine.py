@@ -13,20 +13,21 @@ from dataclasses import replace
 from functools import partial
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
-from etcdtui.procedures.engine.history import StepHistory, history_of
-from etcdtui.procedures.engine.job_cleanup import tidy
-from etcdtui.procedures.engine.job_follower import Ended, Jobs, failure
-from etcdtui.procedures.engine.locks import Locks
+from etcdtui.procedures.engine.history import StepHistory, build_history
+from etcdtui.procedures.engine.job_cleanup import clean_up_job_records
+from etcdtui.procedures.engine.job_follower import CommandOutcome, JobBackend, describe_command_failure
+from etcdtui.procedures.engine.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
-    FOUND_DONE,
-    LEFT,
-    NEXT_STEPS,
+    ALREADY_DONE_FACT,
+    INCOMPLETE_FACT,
+    NEXT_STEPS_FACT,
     ClusterAccess,
     HostCommand,
     HostJob,
@@ -34,29 +35,28 @@ from etcdtui.procedures.engine.procedure import (
     Procedure,
     Step,
 )
-from etcdtui.procedures.engine.session import CancelAsked, Intervals, LeftRunning, RunSession, Stopwatch
+from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_outcome import (
     Declined,
     EndRun,
     Retry,
     SameAttempt,
     Skipped,
-    examined,
-    stuck,
+    prompt_after_diagnosis,
+    prompt_after_failure,
 )
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.kinds import refuse_read_only
-from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
-from etcdtui.refusals import Refusal
-from etcdtui.remote.jobs import Job
-from etcdtui.text import clean, counted, listed
+from etcdtui.procedures.kinds import make_read_only_error
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.remote.background_jobs import Job
+from etcdtui.text import format_count, join_with_and, sanitize
 
-__all__ = ["Engine", "Intervals", "Jobs"]
+__all__ = ["Engine", "Intervals", "JobBackend"]
 
-TIDY = 5.0  # seconds to delete the record of a finished job from its host
+JOB_CLEANUP_TIMEOUT = 5.0  # seconds to delete the record of a finished job from its host
 # No retry can get past these refusals, so the run ends and a new plan is needed.
-FINAL = {Refusal.DATABASE_FULL, Refusal.ALL_REFUSED}
+FINAL_REFUSALS = {Refusal.DATABASE_FULL, Refusal.ALL_REFUSED}
 
 log = logging.getLogger(__name__)
 
@@ -67,56 +67,58 @@ class Engine:
     def __init__(
         self,
         procedure: Procedure,
-        world: ClusterAccess,
+        cluster: ClusterAccess,
         journal: Journal,
         emit: Callable[[Event], None],
         *,
-        jobs: Jobs | None = None,
-        pace: Intervals | None = None,
+        jobs: JobBackend | None = None,
+        intervals: Intervals | None = None,
     ) -> None:
-        self._procedure, self._world, self._journal, self._emit = procedure, world, journal, emit
-        self._jobs = jobs if jobs is not None else _host_jobs()
-        self._pace = pace or Intervals()
-        self._mail = Mailbox()
+        self._procedure, self._cluster, self._journal, self._emit = procedure, cluster, journal, emit
+        self._jobs = jobs if jobs is not None else _load_default_jobs()
+        self._intervals = intervals or Intervals()
+        self._mailbox = Mailbox()
 
     def answer(self, answer: UserAnswer) -> None:
         """Pass on the user's answer. An unexpected answer is dropped."""
-        self._mail.put(answer)
+        self._mailbox.put(answer)
 
     def cancel(self) -> None:
         """Request a cancellation.
 
         If a job is running, the user is asked first: STOP ends it, and WAIT lets it continue.
         """
-        self._mail.cancel()
+        self._mailbox.request_cancel()
 
     def leave(self) -> None:
         """Stop following the run immediately. Commands on hosts keep running, and the run can be resumed."""
-        self._mail.leave()
+        self._mailbox.request_leave()
 
     def run(self) -> Finished:
         """Run the procedure to its end, starting where its record ends if it has one. Never raises."""
-        procedure, now = self._procedure, self._world.now
+        procedure, now = self._procedure, self._cluster.now
         try:
-            if procedure.writes and self._world.view().read_only:
-                raise refuse_read_only(procedure.cluster)
-            record, past = self._journal.begin(procedure, now())
+            if procedure.writes and self._cluster.view().read_only:
+                raise make_read_only_error(procedure.cluster)
+            writer, previous = self._journal.open_run(procedure, now())
         except EtcdTuiError as exc:
             code = exc.code if isinstance(exc, NotAllowed) else Refusal.UNREADABLE_RECORD
-            return self._show(Finished(Ending.REFUSED, str(exc), code=code))
+            return self._report_finished(Finished(Ending.REFUSED, str(exc), code=code))
         try:
-            session = RunSession(record, history_of(past.entries), self._mail, self._emit, now, self._pace)
-            finished = _StepSequence(procedure, self._world, session, self._jobs, self._journal).finish()
+            session = RunSession(
+                writer, build_history(previous.entries), self._mailbox, self._emit, now, self._intervals
+            )
+            finished = _StepSequence(procedure, self._cluster, session, self._jobs, self._journal).run()
             with suppress(JournalError):
-                session.note(
-                    "finished", ending=finished.ending.value, sentence=finished.sentence, code=finished.code
+                session.write_entry(
+                    "finished", ending=finished.ending.value, sentence=finished.message, code=finished.code
                 )
         finally:
-            record.close()
-        return self._show(finished)
+            writer.close()
+        return self._report_finished(finished)
 
-    def _show(self, finished: Finished) -> Finished:
-        log.info("%s: %s: %s", self._procedure.id, finished.word, finished.sentence)
+    def _report_finished(self, finished: Finished) -> Finished:
+        log.info("%s: %s: %s", self._procedure.id, finished.status_text, finished.message)
         try:
             self._emit(finished)
         except Exception:
@@ -124,295 +126,326 @@ class Engine:
         return finished
 
 
-def _host_jobs() -> Jobs:
-    from etcdtui.remote import jobs
+def _load_default_jobs() -> JobBackend:
+    from etcdtui.remote import background_jobs
 
-    return jobs
+    return background_jobs
 
 
 class _StepSequence:
     """Runs the steps of one run in order."""
 
     def __init__(
-        self, procedure: Procedure, world: ClusterAccess, session: RunSession, jobs: Jobs, journal: Journal
+        self,
+        procedure: Procedure,
+        cluster: ClusterAccess,
+        session: RunSession,
+        jobs: JobBackend,
+        journal: Journal,
     ) -> None:
-        self._procedure, self._world, self._session, self._jobs = procedure, world, session, jobs
+        self._procedure, self._cluster, self._session, self._jobs = procedure, cluster, session, jobs
         self._journal = journal
-        self._checker = Checker(session, RunContext(world, session.history))
-        self._locks = Locks(procedure, world, session, journal)
+        self._checker = Checker(session, RunContext(cluster, session.history))
+        self._locks = RunLocks(procedure, cluster, session, journal)
         self._executor = Executor(procedure.id, session, jobs, self._checker.context)
-        self._step: Step | None = None
-        self._worked = CheckResult(True, "")  # result of the last LocalWork
+        self._current_step: Step | None = None
+        self._work_result = CheckResult(True, "")  # result of the last LocalWork
 
-    def finish(self) -> Finished:
-        finished = self._with_changes(self._to_its_end())
+    def run(self) -> Finished:
+        finished = self._append_changes(self._run_and_handle_errors())
         return self._locks.release(finished)
 
-    def _with_changes(self, finished: Finished) -> Finished:
+    def _append_changes(self, finished: Finished) -> Finished:
         """If the run ended early, append a description of the changes made so far to its message."""
-        told, history = self._procedure.changed, self._session.history
-        if told is None or not history.touched or finished.ending is Ending.DONE:
+        describe_changes, history = self._procedure.describe_changes, self._session.history
+        if describe_changes is None or not history.has_side_effects or finished.ending is Ending.DONE:
             return finished
-        return replace(finished, sentence=f"{finished.sentence} {told(self._procedure, history)}".strip())
+        return replace(
+            finished, message=f"{finished.message} {describe_changes(self._procedure, history)}".strip()
+        )
 
-    def _to_its_end(self) -> Finished:
+    def _run_and_handle_errors(self) -> Finished:
         try:
-            return self._conclude(self._all())
+            return self._make_done_result(self._run_all_steps())
         except EndRun as end:
             return end.finished
         except LeftRunning:
-            return self._left()
-        except CancelAsked:
-            return self._cancelled_between()
+            return self._make_detached_result()
+        except CancelRequested:
+            return self._make_cancelled_result()
         except JournalError as exc:
-            ending = self._failed if self._session.history.touched else Ending.REFUSED
-            return Finished(ending, f"{exc} {self._where()}".strip())
+            ending = self._ending_after_error if self._session.history.has_side_effects else Ending.REFUSED
+            return Finished(ending, f"{exc} {self._describe_position()}".strip())
         except EtcdTuiError as exc:
-            return self._broken(str(exc))
+            return self._record_failure(str(exc))
         except Exception as exc:
             log.exception("%s failed", self._procedure.id)
             with suppress(JournalError):
-                self._session.note("error", self._step, traceback=traceback.format_exc())
-            return self._broken(
-                f"Internal error in etcdtui: {type(exc).__name__}: {clean(str(exc))}. "
+                self._session.write_entry("error", self._current_step, traceback=traceback.format_exc())
+            return self._record_failure(
+                f"Internal error in etcdtui: {type(exc).__name__}: {sanitize(str(exc))}. "
                 "This is a bug. The details are in the journal of this run."
             )
 
-    def _all(self) -> str:
+    def _run_all_steps(self) -> str:
         """Run the remaining steps, and return the message of the last completed step that has one."""
-        sentence = ""
+        message = ""
         for step in self._procedure.steps:
-            self._step = step
-            past = self._session.history.of(step.key)
-            if past.settled and not step.transient:
-                self._session.tell(self._session.settled(step))
+            self._current_step = step
+            step_history = self._session.history.get_step(step.key)
+            if step_history.is_settled and not step.transient:
+                self._session.send_event(self._session.make_state_event(step))
             else:
-                self._complete(step)
-            if past.state is StepState.DONE:
-                sentence = past.sentence or sentence
-        self._tidy()
-        return sentence
+                self._run_step(step)
+            if step_history.state is StepState.DONE:
+                message = step_history.message or message
+        self._clean_up_jobs()
+        return message
 
-    def _conclude(self, sentence: str) -> Finished:
+    def _make_done_result(self, message: str) -> Finished:
         """Build the result of a run that reached its end.
 
         Skipped steps are named first, because the last step's message does not know about them.
         """
         procedure = self._procedure
-        facts = self._session.history.of(procedure.steps[-1].key).facts
-        left = str(facts.get(LEFT) or procedure.left)
-        next_steps = tuple(map(str, facts.get(NEXT_STEPS) or ()))
-        skipped = [f"“{s.title}”" for s in procedure.steps if self._checker.context.fact(s.key, "skipped")]
+        facts = self._session.history.get_step(procedure.steps[-1].key).facts
+        incomplete = str(facts.get(INCOMPLETE_FACT) or procedure.incomplete)
+        next_steps = tuple(map(str, facts.get(NEXT_STEPS_FACT) or ()))
+        skipped = [
+            f"“{step.title}”"
+            for step in procedure.steps
+            if self._checker.context.get_fact(step.key, "skipped")
+        ]
         if skipped:
-            sentence = f"Not done: {listed(skipped)}. {sentence}".strip()
-            left = left or f"{counted(len(skipped), 'step')} skipped"
-        return Finished(Ending.DONE, sentence or f"{procedure.title}: done.", left, next_steps)
+            message = f"Not done: {join_with_and(skipped)}. {message}".strip()
+            incomplete = incomplete or f"{format_count(len(skipped), 'step')} skipped"
+        return Finished(Ending.DONE, message or f"{procedure.title}: done.", incomplete, next_steps)
 
-    def _complete(self, step: Step) -> None:
+    def _run_step(self, step: Step) -> None:
         """Attempt a step until it is done or skipped, and record its final state."""
-        past = self._session.history.of(step.key)
-        self._session.begin()
+        step_history = self._session.history.get_step(step.key)
+        self._session.start_step_clock()
         while True:
             try:
-                found = self._once(step, past)
+                result = self._attempt_step(step, step_history)
             except SameAttempt:
                 continue
             except Retry:
-                if past.announced and (
-                    past.confirmed or past.status is not None or isinstance(step.action, HostCommand)
+                if step_history.announced and (
+                    step_history.job_started
+                    or step_history.status is not None
+                    or isinstance(step.action, HostCommand)
                 ):
-                    self._session.note("attempt", step, number=past.attempt + 1)
+                    self._session.write_entry("attempt", step, number=step_history.attempt + 1)
             except Skipped as skipped:
-                self._session.change(step, StepState.SKIPPED, skipped.sentence, facts=skipped.facts)
+                self._session.set_step_state(step, StepState.SKIPPED, skipped.message, facts=skipped.facts)
                 return
             else:
-                self._session.change(step, StepState.DONE, found.reason, facts=found.facts)
+                self._session.set_step_state(step, StepState.DONE, result.reason, facts=result.facts)
                 return
 
-    def _once(self, step: Step, past: StepHistory) -> CheckResult:
+    def _attempt_step(self, step: Step, step_history: StepHistory) -> CheckResult:
         """Make one attempt at a step. Return its result, or raise a StepOutcome."""
-        if not past.announced:
-            self._session.go_on()
-            self._checker.pass_over(step)
-        if past.status is None:
-            already = self._already(step, past)
-            if already is not None:
-                return already
-            ended = self._execute(step, past)
+        if not step_history.announced:
+            self._session.raise_if_interrupted()
+            self._checker.skip_if_unneeded(step)
+        if step_history.status is None:
+            already_done = self._check_already_done(step, step_history)
+            if already_done is not None:
+                return already_done
+            command_result = self._execute_action(step, step_history)
         else:
-            ended = Ended(past.status, past.said, past.cancelling and past.status != 0)
-        if past.cancelling and ended is not None:
-            self._cancelled(step, ended)
-        if ended is not None and ended.status != 0:
-            left = self._checker.examine(step, ended.status, ended.said)
-            if left is not None:
-                return CheckResult(True, examined(self._session, step, left))
-            stuck(self._session, step, failure(step, ended))
-        proven = self._checker.verify(step)
-        if self._checker.more(step):
+            command_result = CommandOutcome(
+                step_history.status,
+                step_history.last_output,
+                step_history.cancelling and step_history.status != 0,
+            )
+        if step_history.cancelling and command_result is not None:
+            self._end_cancelled_run(step, command_result)
+        if command_result is not None and command_result.status != 0:
+            diagnosis = self._checker.diagnose_failure(step, command_result.status, command_result.output)
+            if diagnosis is not None:
+                return CheckResult(True, prompt_after_diagnosis(self._session, step, diagnosis))
+            prompt_after_failure(self._session, step, describe_command_failure(step, command_result))
+        goal_result = self._checker.wait_for_goal(step)
+        if self._checker.needs_repeat(step):
             raise Retry
-        if proven is not None:
-            return proven
-        if ended is not None:
+        if goal_result is not None:
+            return goal_result
+        if command_result is not None:
             return CheckResult(True, f"The command on {step.host} succeeded.")
-        return self._worked if isinstance(step.action, LocalWork) else self._checker.found
+        return self._work_result if isinstance(step.action, LocalWork) else self._checker.precheck_result
 
-    def _already(self, step: Step, past: StepHistory) -> CheckResult | None:
-        if past.announced and isinstance(step.action, HostJob | LocalWork):
+    def _check_already_done(self, step: Step, step_history: StepHistory) -> CheckResult | None:
+        if step_history.announced and isinstance(step.action, HostJob | LocalWork):
             # A job tracks its own state, and local work detects what it has already done.
             return None
-        already = self._checker.already(step)
+        result = self._checker.check_already_done(step)
         repeatable = isinstance(step.action, HostCommand) and step.action.repeatable
-        if already is None and past.announced and step.already_done is None and not repeatable:
-            stuck(
+        if result is None and step_history.announced and step.already_done is None and not repeatable:
+            prompt_after_failure(
                 self._session,
                 step,
                 f"“{step.title}” was about to run on {step.host} when etcdtui exited. Check whether it ran, "
                 "then retry or skip the step.",
             )
-        if already is not None and not past.begun:
-            return replace(already, facts={**already.facts, FOUND_DONE: True})
-        return already
+        if result is not None and not step_history.has_started:
+            return replace(result, facts={**result.facts, ALREADY_DONE_FACT: True})
+        return result
 
-    def _execute(self, step: Step, past: StepHistory) -> Ended | None:
-        if isinstance(step.action, HostJob) and past.announced:
-            ended = self._executor.pick_up(step, past)
-            if ended is not None:
-                return ended
-        self._refuse(step, past)
-        waited = self._gate(step)
-        if waited > self._session.pace.stale:
-            self._refuse(step, past)
-        self._session.go_on()
+    def _execute_action(self, step: Step, step_history: StepHistory) -> CommandOutcome | None:
+        if isinstance(step.action, HostJob) and step_history.announced:
+            job_result = self._executor.resume_job(step, step_history)
+            if job_result is not None:
+                return job_result
+        self._enforce_prechecks(step, step_history)
+        waited = self._wait_for_confirmation(step)
+        if waited > self._session.intervals.max_precheck_age:
+            self._enforce_prechecks(step, step_history)
+        self._session.raise_if_interrupted()
         match step.action:
             case HostCommand(timeout=timeout):
-                return self._executor.command(step, timeout)
+                return self._executor.run_command(step, timeout)
             case HostJob():
-                return self._executor.job(step, past, partial(self._refuse, step, past))
+                return self._executor.run_job(
+                    step, step_history, partial(self._enforce_prechecks, step, step_history)
+                )
             case LocalWork(run=work):
-                self._worked = self._executor.work(step, work, partial(self._refuse, step, past))
+                self._work_result = self._executor.run_local_work(
+                    step, work, partial(self._enforce_prechecks, step, step_history)
+                )
         return None
 
     # -- Before a step
 
-    def _refuse(self, step: Step, past: StepHistory) -> None:
+    def _enforce_prechecks(self, step: Step, step_history: StepHistory) -> None:
         # Lock first, because until then another run could change what is being checked.
         """Take the locks and run the prechecks. On a refusal, raise Retry or EndRun."""
-        if self._locks.hold(step):
-            self._checker.outdate()
-        refusal = self._checker.refusal(step)
+        if self._locks.acquire(step):
+            self._checker.invalidate_refresh()
+        refusal = self._checker.find_precheck_refusal(step)
         if refusal is None:
             return
         reason, code = refusal.reason, refusal.code
-        if isinstance(step.action, HostJob) and past.announced and self._executor.began(step, past):
+        if (
+            isinstance(step.action, HostJob)
+            and step_history.announced
+            and self._executor.has_job_started(step, step_history)
+        ):
             raise Retry  # the job did start, and that is why the precheck failed
-        touched = self._session.history.touched
-        if not touched or code in FINAL:
-            self._session.change(step, StepState.FAILED, reason)
-            raise EndRun(Ending.FAILED if touched else Ending.REFUSED, reason, code)
-        answer = self._session.ask(step, StepState.FAILED, reason, (Choice.RETRY, Choice.STOP))
-        if answer.choice is Choice.RETRY:
+        has_side_effects = self._session.history.has_side_effects
+        if not has_side_effects or code in FINAL_REFUSALS:
+            self._session.set_step_state(step, StepState.FAILED, reason)
+            raise EndRun(Ending.FAILED if has_side_effects else Ending.REFUSED, reason, code)
+        answer = self._session.prompt(step, StepState.FAILED, reason, (UserChoice.RETRY, UserChoice.STOP))
+        if answer.choice is UserChoice.RETRY:
             raise Retry
         raise EndRun(Ending.STOPPED, f"Stopped before “{step.title}”: {reason}", code)
 
-    def _gate(self, step: Step) -> float:
+    def _wait_for_confirmation(self, step: Step) -> float:
         """Wait for the user's confirmation, and return how many seconds that took."""
         waited = Stopwatch()
         try:
-            gate = self._checker.gate(step)
+            gate = self._checker.resolve_gate(step)
         except EtcdTuiError as exc:  # the current state could not be read
-            stuck(self._session, step, str(exc))
+            prompt_after_failure(self._session, step, str(exc))
         if gate.kind is GateKind.NONE:
             return waited.seconds
-        choices = (Choice.GO, Choice.NO, Choice.STOP) if gate.optional else (Choice.GO, Choice.STOP)
-        phrase = gate.kind is GateKind.PHRASE
-        words = gate.prompt or f"{step.title}?"
+        choices = (
+            (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
+            if gate.optional
+            else (UserChoice.PROCEED, UserChoice.STOP)
+        )
+        needs_phrase = gate.kind is GateKind.PHRASE
+        prompt = gate.prompt or f"{step.title}?"
         while True:
-            answer = self._session.ask(step, StepState.WAITING, words, choices, gate)
-            if answer.choice is Choice.STOP:
+            answer = self._session.prompt(step, StepState.WAITING, prompt, choices, gate)
+            if answer.choice is UserChoice.STOP:
                 raise self._stop_before(step)
-            if answer.choice is Choice.NO:
+            if answer.choice is UserChoice.NO:
                 raise Declined
-            if not phrase or answer.text.strip() == gate.phrase:
+            if not needs_phrase or answer.text.strip() == gate.phrase:
                 return waited.seconds
-            typed = f"“{clean(answer.text.strip(), 60)}”" if answer.text.strip() else "nothing"
-            words = f"You typed {typed}, not “{gate.phrase}”. Nothing has run. {gate.prompt}"
+            typed = f"“{sanitize(answer.text.strip(), 60)}”" if answer.text.strip() else "nothing"
+            prompt = f"You typed {typed}, not “{gate.phrase}”. Nothing has run. {gate.prompt}"
 
     def _stop_before(self, step: Step) -> EndRun:
-        if self._session.history.touched:
+        if self._session.history.has_side_effects:
             return EndRun(
                 Ending.STOPPED, f"Stopped before “{step.title}”. {WriteKey.RESUME} continues from there."
             )
-        self._session.change(step, StepState.CANCELLED, "Stopped before it ran.")
+        self._session.set_step_state(step, StepState.CANCELLED, "Stopped before it ran.")
         return EndRun(Ending.CANCELLED, f"Stopped before “{step.title}”. Nothing has run.")
 
     # -- Ending a run
 
-    def _tidy(self) -> None:
+    def _clean_up_jobs(self) -> None:
         """Delete the records of finished jobs from their hosts. The journal has their results."""
-        if self._world.view().read_only:
+        if self._cluster.view().read_only:
             return
         step = self._procedure.steps[-1]
 
-        def forget(host: str, job: Job) -> None:
-            call = partial(self._jobs.forget, self._world.runner(host), job, TIDY)
-            self._session.during(step, call, f"Cleaning up on {host}")
+        def delete_record(host: str, job: Job) -> None:
+            call = partial(self._jobs.remove_job_record, self._cluster.runner(host), job, JOB_CLEANUP_TIMEOUT)
+            self._session.run_with_progress(step, call, f"Cleaning up on {host}")
 
-        with suppress(EtcdTuiError, CancelAsked, LeftRunning):
-            tidy(self._journal, self._procedure.id, forget, self._world.now)
+        with suppress(EtcdTuiError, CancelRequested, LeftRunning):
+            clean_up_job_records(self._journal, self._procedure.id, delete_record, self._cluster.now)
 
-    def _cancelled(self, step: Step, ended: Ended) -> None:
-        if not ended.cancelled:
+    def _end_cancelled_run(self, step: Step, job_result: CommandOutcome) -> None:
+        if not job_result.cancelled:
             raise EndRun(
                 Ending.STOPPED,
                 f"The command on {step.host} had succeeded before it could be stopped. "
                 f"{WriteKey.RESUME} checks what it did.",
             )
-        left = self._checker.afterwards(step)
-        sentence = f"Stopped: the command on {step.host} was terminated. {left}".strip()
-        self._session.change(step, StepState.CANCELLED, sentence)
-        if any(change.to_undo for change in self._procedure.changes_in(self._session.history)):
-            raise EndRun(Ending.STOPPED, f"{sentence} {WriteKey.RESUME} offers to run it again.")
-        raise EndRun(Ending.CANCELLED, sentence)
+        leftovers = self._checker.describe_state_after_cancel(step)
+        message = f"Stopped: the command on {step.host} was terminated. {leftovers}".strip()
+        self._session.set_step_state(step, StepState.CANCELLED, message)
+        if any(change.needs_undo for change in self._procedure.list_changes(self._session.history)):
+            raise EndRun(Ending.STOPPED, f"{message} {WriteKey.RESUME} offers to run it again.")
+        raise EndRun(Ending.CANCELLED, message)
 
-    def _cancelled_between(self) -> Finished:
-        if not self._session.history.touched:
+    def _make_cancelled_result(self) -> Finished:
+        if not self._session.history.has_side_effects:
             return Finished(Ending.CANCELLED, "Stopped. Nothing has run.")
-        return Finished(Ending.STOPPED, f"Stopped. Completed steps are not undone. {self._where()}".strip())
+        return Finished(
+            Ending.STOPPED, f"Stopped. Completed steps are not undone. {self._describe_position()}".strip()
+        )
 
-    def _left(self) -> Finished:
-        if self._at_work:
+    def _make_detached_result(self) -> Finished:
+        if self._busy_host:
             return Finished(
                 Ending.STOPPED,
-                f"The command on {self._at_work} is still running. {WriteKey.RESUME} shows how it ends.",
+                f"The command on {self._busy_host} is still running. {WriteKey.RESUME} shows how it ends.",
             )
-        return Finished(Ending.STOPPED, f"Left the run. {self._where()}".strip())
+        return Finished(Ending.STOPPED, f"Left the run. {self._describe_position()}".strip())
 
-    def _broken(self, sentence: str) -> Finished:
-        step = self._step
+    def _record_failure(self, message: str) -> Finished:
+        step = self._current_step
         if step is not None:
             with suppress(JournalError):
-                self._session.change(step, StepState.FAILED, sentence)
-        return Finished(self._failed, f"{sentence} {self._where()}".strip())
+                self._session.set_step_state(step, StepState.FAILED, message)
+        return Finished(self._ending_after_error, f"{message} {self._describe_position()}".strip())
 
     @property
-    def _failed(self) -> Ending:
+    def _ending_after_error(self) -> Ending:
         """The ending after an error. While a command may still be running, the run stays resumable and
         locked.
         """
-        return Ending.STOPPED if self._at_work else Ending.FAILED
+        return Ending.STOPPED if self._busy_host else Ending.FAILED
 
     @property
-    def _at_work(self) -> str:
+    def _busy_host(self) -> str:
         """The host on which the current step's command may still be running, or ""."""
-        step = self._step
+        step = self._current_step
         if step is None or not isinstance(step.action, HostJob):
             return ""
-        past = self._session.history.of(step.key)
-        return step.host if past.announced and past.status is None else ""
+        step_history = self._session.history.get_step(step.key)
+        return step.host if step_history.announced and step_history.status is None else ""
 
-    def _where(self) -> str:
-        if self._step is None:
+    def _describe_position(self) -> str:
+        if self._current_step is None:
             return ""
-        runs = f" Its command may still be running on {self._at_work}." if self._at_work else ""
-        return f"It stopped at “{self._step.title}”.{runs}"
+        running_note = f" Its command may still be running on {self._busy_host}." if self._busy_host else ""
+        return f"It stopped at “{self._current_step.title}”.{running_note}"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.procedure import Gate
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.refusals import Refusal
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,7 +15,7 @@ class UserAnswer:
     one.
     """
 
-    choice: Choice
+    choice: UserChoice
     text: str = ""
     step: str = ""
 
@@ -32,13 +32,13 @@ class StepChanged:
 
     step: str
     state: StepState
-    sentence: str = ""
-    choices: tuple[Choice, ...] = ()
+    message: str = ""
+    choices: tuple[UserChoice, ...] = ()
     gate: Gate | None = None
-    needless: bool = False
+    not_needed: bool = False
     declined: bool = False
     warning: str = ""
-    found_done: bool = False
+    already_done: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,11 +59,11 @@ class Progress:
 
     step: str
     elapsed: float
-    measured: int | None = None
+    measured_bytes: int | None = None
     awaiting: str = ""
     total: int | None = None
     rate: float | None = None
-    left: float | None = None
+    seconds_left: float | None = None
     note: str = ""  # why a transfer is stalled
 
 
@@ -76,15 +76,15 @@ class Finished:
     """
 
     ending: Ending
-    sentence: str
-    left: str = ""
+    message: str
+    incomplete: str = ""
     next_steps: tuple[str, ...] = ()
     code: Refusal | None = None  # set for a refusal
 
     @property
-    def word(self) -> str:
+    def status_text(self) -> str:
         """For example "done", or "done, 2 members are missing"."""
-        return f"{self.ending.value}, {self.left}" if self.left else self.ending.value
+        return f"{self.ending.value}, {self.incomplete}" if self.incomplete else self.ending.value
 
 
 Event = StepChanged | Output | Progress | Finished

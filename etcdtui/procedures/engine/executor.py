@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.errors import Dropped, EtcdTuiError, KubeletSilent, PodMissing, Unreachable
+from etcdtui.errors import ConnectionDropped, EtcdTuiError, KubeletUnreachable, PodMissing, Unreachable
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.job_follower import Ended, Follower, Jobs, Lost, job_of
+from etcdtui.procedures.engine.job_follower import CommandOutcome, JobBackend, JobFollower, JobLost, make_job
 from etcdtui.procedures.engine.local_work import ChecksOutdated, Worker
 from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import RunSession
-from etcdtui.procedures.engine.step_outcome import stuck, unsure
+from etcdtui.procedures.engine.step_outcome import prompt_after_failure, prompt_after_unknown_result
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.states import StepState
 
@@ -24,110 +24,124 @@ class Executor:
     After a failure it asks the user what to do, and raises the StepOutcome for their answer.
     """
 
-    def __init__(self, procedure_id: str, session: RunSession, jobs: Jobs, context: RunContext) -> None:
+    def __init__(self, procedure_id: str, session: RunSession, jobs: JobBackend, context: RunContext) -> None:
         self._procedure_id, self._session, self._jobs, self._context = procedure_id, session, jobs, context
 
-    def command(self, step: Step, timeout: float) -> Ended:
+    def run_command(self, step: Step, timeout: float) -> CommandOutcome:
         """Run a short command to its end."""
         session, runner = self._session, self._context.runner(step.host)
-        session.begin()
-        session.change(step, StepState.RUNNING)
-        session.note("command", step, host=step.host, argv=list(step.argv))
+        session.start_step_clock()
+        session.set_step_state(step, StepState.RUNNING)
+        session.write_entry("command", step, host=step.host, argv=list(step.argv))
         try:
-            done = session.during(
+            completed = session.run_with_progress(
                 step,
                 lambda: runner.run(step.argv, timeout=timeout),
                 f"Waiting for the command on {step.host}",
-                cut=False,
+                interruptible=False,
             )
-        except (KubeletSilent, PodMissing) as exc:  # the command did not start
-            stuck(session, step, str(exc))
+        except (KubeletUnreachable, PodMissing) as exc:  # the command did not start
+            prompt_after_failure(session, step, str(exc))
         except Unreachable as exc:
             # its hint would repeat the next sentence
-            said = exc.message if isinstance(exc, Dropped) else exc
-            unsure(session, step, f"{said} The command may or may not have run.")
+            message = exc.message if isinstance(exc, ConnectionDropped) else exc
+            prompt_after_unknown_result(session, step, f"{message} The command may or may not have run.")
         except EtcdTuiError as exc:
-            stuck(session, step, str(exc))
-        session.output(step, done.out(), stderr=False)
-        session.output(step, done.err(), stderr=True)
-        session.note("ended", step, status=done.status, stdout=done.out(), stderr=done.err())
-        return Ended(done.status, done.out() + done.err())
+            prompt_after_failure(session, step, str(exc))
+        session.report_output(step, completed.stdout_text(), stderr=False)
+        session.report_output(step, completed.stderr_text(), stderr=True)
+        session.write_entry(
+            "ended",
+            step,
+            status=completed.status,
+            stdout=completed.stdout_text(),
+            stderr=completed.stderr_text(),
+        )
+        return CommandOutcome(completed.status, completed.stdout_text() + completed.stderr_text())
 
-    def work(self, step: Step, work: Work, check_again: Callable[[], None]) -> CheckResult:
+    def run_local_work(self, step: Step, work: Work, repeat_prechecks: Callable[[], None]) -> CheckResult:
         """Run local work and return its result.
 
         After an outage, ``repeat_prechecks`` is called and the work starts again.
         """
         session = self._session
-        session.begin()
-        session.change(step, StepState.RUNNING)
-        session.note("work", step, **({"passing": True} if step.transient else {}))
+        session.start_step_clock()
+        session.set_step_state(step, StepState.RUNNING)
+        session.write_entry("work", step, **({"passing": True} if step.transient else {}))
         while True:
             try:
-                verdict = Worker(session, self._context, step).run(work)
+                result = Worker(session, self._context, step).run(work)
             except ChecksOutdated:
-                check_again()
+                repeat_prechecks()
                 continue
             except EtcdTuiError as exc:
-                stuck(session, step, str(exc))
-            if not verdict.allowed:
-                stuck(session, step, verdict.reason)
-            return verdict
+                prompt_after_failure(session, step, str(exc))
+            if not result.allowed:
+                prompt_after_failure(session, step, result.reason)
+            return result
 
-    def job(self, step: Step, past: StepHistory, check_again: Callable[[], None]) -> Ended:
+    def run_job(
+        self, step: Step, step_history: StepHistory, repeat_prechecks: Callable[[], None]
+    ) -> CommandOutcome:
         """Start a background job and follow it to its end.
 
         ``repeat_prechecks`` is called before the start if the host was slow to answer.
         """
-        follower = self._follower(step, past)
-        self._session.change(step, StepState.RUNNING)
+        follower = self._make_follower(step, step_history)
+        self._session.set_step_state(step, StepState.RUNNING)
         try:
-            follower.start(check_again)
-            return follower.to_the_end()
+            follower.start(repeat_prechecks)
+            return follower.follow_to_end()
         except JournalError:
             raise
-        except (Lost, EtcdTuiError) as exc:
-            return self._stuck(step, follower, exc)
+        except (JobLost, EtcdTuiError) as exc:
+            return self._handle_job_error(step, follower, exc)
 
-    def pick_up(self, step: Step, past: StepHistory) -> Ended | None:
+    def resume_job(self, step: Step, step_history: StepHistory) -> CommandOutcome | None:
         """Continue following the job of an interrupted run. Return None if it never started."""
-        session, follower = self._session, self._follower(step, past)
-        session.change(step, StepState.RUNNING, f"Looking for the command on {step.host}.")
+        session, follower = self._session, self._make_follower(step, step_history)
+        session.set_step_state(step, StepState.RUNNING, f"Looking for the command on {step.host}.")
         try:
-            state = follower.found()
-            if state.state == "absent" and not past.confirmed:
+            state = follower.query_state()
+            if state.state == "absent" and not step_history.job_started:
                 return None
-            if not past.confirmed:
-                session.note("started", step)
-            session.tell(StepChanged(step.key, StepState.RUNNING, f"Found its command on {step.host} again."))
-            if past.cancelling:
-                return follower.cancel_again()
-            return follower.to_the_end(state)
+            if not step_history.job_started:
+                session.write_entry("started", step)
+            session.send_event(
+                StepChanged(step.key, StepState.RUNNING, f"Found its command on {step.host} again.")
+            )
+            if step_history.cancelling:
+                return follower.resume_cancel()
+            return follower.follow_to_end(state)
         except JournalError:
             raise
-        except (Lost, EtcdTuiError) as exc:
-            return self._stuck(step, follower, exc)
+        except (JobLost, EtcdTuiError) as exc:
+            return self._handle_job_error(step, follower, exc)
 
-    def _stuck(self, step: Step, follower: Follower, exc: Lost | EtcdTuiError) -> Ended:
+    def _handle_job_error(
+        self, step: Step, follower: JobFollower, exc: JobLost | EtcdTuiError
+    ) -> CommandOutcome:
         """Ask the user what to do about an error while following a job.
 
         A vanished job is instead diagnosed like a failed one, if the step supports that.
         """
-        if isinstance(exc, Lost):
-            if exc.begun and follower.examines:
-                return follower.gone()
-        elif self._session.history.of(step.key).confirmed:
-            unsure(self._session, step, f"{exc} Its command may still be running on {step.host}.")
-        stuck(self._session, step, str(exc))
+        if isinstance(exc, JobLost):
+            if exc.started and follower.can_diagnose:
+                return follower.record_vanished()
+        elif self._session.history.get_step(step.key).job_started:
+            prompt_after_unknown_result(
+                self._session, step, f"{exc} Its command may still be running on {step.host}."
+            )
+        prompt_after_failure(self._session, step, str(exc))
 
-    def began(self, step: Step, past: StepHistory) -> bool:
+    def has_job_started(self, step: Step, step_history: StepHistory) -> bool:
         """Return whether the step's job exists on its host now."""
         try:
-            return self._follower(step, past).found().state != "absent"
-        except (Lost, EtcdTuiError):
+            return self._make_follower(step, step_history).query_state().state != "absent"
+        except (JobLost, EtcdTuiError):
             return False
 
-    def _follower(self, step: Step, past: StepHistory) -> Follower:
-        job = job_of(self._procedure_id, step, past.attempt)
+    def _make_follower(self, step: Step, step_history: StepHistory) -> JobFollower:
+        job = make_job(self._procedure_id, step, step_history.attempt)
         runner = self._context.runner(step.host)
-        return Follower(self._session, self._jobs, runner, step, job, self._context)
+        return JobFollower(self._session, self._jobs, runner, step, job, self._context)

@@ -11,11 +11,11 @@ from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import ClusterAccess
 
 
-class Handle:
+class RunHandle:
     """Starts the procedure, and passes answers and requests on to it."""
 
-    def __init__(self, engine: Engine, world: ClusterAccess) -> None:
-        self._engine, self._world = engine, world
+    def __init__(self, engine: Engine, cluster: ClusterAccess) -> None:
+        self._engine, self._cluster = engine, cluster
         self._thread = threading.Thread(target=self._run, name="procedure", daemon=True)
         self._thread.start()
 
@@ -23,10 +23,10 @@ class Handle:
         self._engine.run()
         # If this fails, the remaining debug pods exit by themselves, and the next start deletes them.
         with suppress(EtcdTuiError):
-            self._world.shut_hosts()
+            self._cluster.delete_debug_pods()
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         return self._thread.is_alive()
 
     def answer(self, answer: UserAnswer) -> None:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from etcdtui.procedures.journal.reader import Entry
+from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.procedures.states import StepState
 
 
@@ -20,25 +20,25 @@ class StepHistory:
     """
 
     state: StepState | None = None
-    sentence: str = ""  # for people; code reads the facts instead
+    message: str = ""  # for people; code reads the facts instead
     facts: Mapping[str, Any] = field(default_factory=dict)
     attempt: int = 1
     announced: bool = False
-    confirmed: bool = False
+    job_started: bool = False
     cancelling: bool = False
     status: int | None = None
-    said: str = ""
+    last_output: str = ""
     statuses: list[int] = field(default_factory=list)  # exit codes of all finished attempts
-    printed: str = ""  # output of all attempts
+    all_output: str = ""  # output of all attempts
     baseline: int = 0  # bytes measured before the command started
-    passing: bool = False  # its effect ends with the run, as a debug pod does
+    transient: bool = False  # its effect ends with the run, as a debug pod does
 
     @property
-    def settled(self) -> bool:
+    def is_settled(self) -> bool:
         return self.state in {StepState.DONE, StepState.SKIPPED}
 
     @property
-    def begun(self) -> bool:
+    def has_started(self) -> bool:
         """Whether a command was announced, in this attempt or an earlier one."""
         return self.announced or self.attempt > 1
 
@@ -53,15 +53,15 @@ class StepHistory:
         return not self.succeeded and bool(self.statuses) and self.attempt == 1
 
     @property
-    def paths(self) -> Sequence[str]:
+    def moved_paths(self) -> Sequence[str]:
         """The paths to which the step has moved files, according to its facts."""
-        found = self.facts.get("paths")
-        return found if isinstance(found, list) else ()
+        paths = self.facts.get("paths")
+        return paths if isinstance(paths, list) else ()
 
-    def again(self, attempt: int) -> None:
+    def start_attempt(self, attempt: int) -> None:
         """Reset the state for the next attempt, which runs a new command."""
         self.attempt = attempt
-        self.announced = self.confirmed = self.cancelling = False
+        self.announced = self.job_started = self.cancelling = False
         self.status = None
 
 
@@ -71,67 +71,69 @@ class RunHistory:
 
     steps: dict[str, StepHistory] = field(default_factory=dict)
     # hosts that this run has locked or tried to lock
-    locked: set[str] = field(default_factory=set)
+    locked_hosts: set[str] = field(default_factory=set)
 
-    def of(self, key: str) -> StepHistory:
+    def get_step(self, key: str) -> StepHistory:
         return self.steps.setdefault(key, StepHistory())
 
     @property
-    def touched(self) -> bool:
+    def has_side_effects(self) -> bool:
         """Whether any command was announced whose effect outlasts the run."""
-        return any(past.begun and not past.passing for past in self.steps.values())
+        return any(
+            step_history.has_started and not step_history.transient for step_history in self.steps.values()
+        )
 
-    def fold(self, entry: Entry) -> None:
+    def apply_entry(self, entry: JournalEntry) -> None:
         """Update the history with one more journal entry."""
         if entry.kind == "lock" and isinstance(entry.facts.get("hosts"), list):
-            self.locked |= set(map(str, entry.facts["hosts"]))
+            self.locked_hosts |= set(map(str, entry.facts["hosts"]))
         if entry.kind == "resumed":
             # Forget cancellations that have completed. They would otherwise end the resumed run too.
-            for past in self.steps.values():
-                past.cancelling = past.cancelling and past.status is None
+            for step_history in self.steps.values():
+                step_history.cancelling = step_history.cancelling and step_history.status is None
         if not entry.step:
             return
-        past = self.of(entry.step)
+        step_history = self.get_step(entry.step)
         match entry.kind:
             case "state":
                 with suppress(ValueError):
-                    past.state = StepState(entry.text("state"))
-                    past.sentence = entry.text("sentence")
-                    past.facts = facts_of(entry)
+                    step_history.state = StepState(entry.get_text("state"))
+                    step_history.message = entry.get_text("sentence")
+                    step_history.facts = read_step_facts(entry)
             case "command":
-                past.announced = True
+                step_history.announced = True
                 baseline = entry.facts.get("baseline")
-                past.baseline = baseline if isinstance(baseline, int) else 0
+                step_history.baseline = baseline if isinstance(baseline, int) else 0
             case "work":
-                past.announced = True
-                past.passing = entry.facts.get("passing") is True
+                step_history.announced = True
+                step_history.transient = entry.facts.get("passing") is True
             case "started":
-                past.confirmed = True
+                step_history.job_started = True
             case "cancelling":
-                past.cancelling = True
+                step_history.cancelling = True
             case "ended":
                 status = entry.facts.get("status")
-                past.status = status if isinstance(status, int) else -1
-                past.statuses.append(past.status)
-                past.said = entry.text("stdout") + entry.text("stderr")
-                past.printed += past.said
+                step_history.status = status if isinstance(status, int) else -1
+                step_history.statuses.append(step_history.status)
+                step_history.last_output = entry.get_text("stdout") + entry.get_text("stderr")
+                step_history.all_output += step_history.last_output
             case "attempt":
                 number = entry.facts.get("number")
-                past.again(number if isinstance(number, int) else past.attempt + 1)
+                step_history.start_attempt(number if isinstance(number, int) else step_history.attempt + 1)
 
 
-def facts_of(entry: Entry) -> Mapping[str, Any]:
+def read_step_facts(entry: JournalEntry) -> Mapping[str, Any]:
     """Return the facts of a step. Older records have none, so they are parsed from the entry's message."""
     facts = entry.facts.get("facts")
     if isinstance(facts, dict):
         return facts
-    from etcdtui.procedures.journal.migration import facts_in_sentence  # only for runs of older versions
+    from etcdtui.procedures.journal.migration import parse_legacy_facts  # only for runs of older versions
 
-    return facts_in_sentence(entry.text("sentence"))
+    return parse_legacy_facts(entry.get_text("sentence"))
 
 
-def history_of(entries: Iterable[Entry]) -> RunHistory:
+def build_history(entries: Iterable[JournalEntry]) -> RunHistory:
     history = RunHistory()
     for entry in entries:
-        history.fold(entry)
+        history.apply_entry(entry)
     return history

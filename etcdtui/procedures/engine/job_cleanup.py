@@ -8,36 +8,44 @@ from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.procedures.engine.unfinished_jobs import parse_job
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.remote.jobs import Job
+from etcdtui.remote.background_jobs import Job
 
-Forget = Callable[[str, Job], None]
+JobRecordDeleter = Callable[[str, Job], None]
 """Deletes the record of a job from a host; raises EtcdTuiError if that is not possible now."""
 
 
-def tidy(journal: Journal, done: str, forget: Forget, now: Callable[[], float]) -> None:
+def clean_up_job_records(
+    journal: Journal, run_id: str, delete_record: JobRecordDeleter, now: Callable[[], float]
+) -> None:
     """Delete the job records of all attempts of the run ``run_id``, and of abandoned runs on its cluster.
 
     A record that cannot be deleted now is left in place. For abandoned runs, it is tried again next time.
     """
-    run = journal.read(done)
-    silent: set[str] = set()
-    _forget_all(run, forget, silent)
-    for left in journal.runs(run.cluster):
-        if left.abandoned and not left.tidied and _forget_all(left, forget, silent):
-            journal.tidied(left.id, now())
+    run = journal.read_run(run_id)
+    unreachable_hosts: set[str] = set()
+    _delete_run_job_records(run, delete_record, unreachable_hosts)
+    for other_run in journal.list_runs(run.cluster):
+        if (
+            other_run.abandon_reason
+            and not other_run.is_cleaned_up
+            and _delete_run_job_records(other_run, delete_record, unreachable_hosts)
+        ):
+            journal.mark_cleaned_up(other_run.id, now())
 
 
-def _forget_all(run: RunRecord, forget: Forget, silent: set[str]) -> bool:
+def _delete_run_job_records(
+    run: RunRecord, delete_record: JobRecordDeleter, unreachable_hosts: set[str]
+) -> bool:
     """Delete a run's job records and return True if none is left. An unreachable host is not tried again."""
-    gone = True
+    all_deleted = True
     for announced in filter(None, map(parse_job, run.entries)):
         host, job = announced.host, announced.job
         try:
-            if host in silent:
+            if host in unreachable_hosts:
                 raise Unreachable(f"{host} did not answer a moment ago.")
-            forget(host, job)
+            delete_record(host, job)
         except EtcdTuiError as exc:
-            gone = False
+            all_deleted = False
             if isinstance(exc, Unreachable):
-                silent.add(host)
-    return gone
+                unreachable_hosts.add(host)
+    return all_deleted

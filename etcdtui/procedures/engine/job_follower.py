@@ -13,81 +13,81 @@ from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.procedures.engine.events import StepChanged
-from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step, StepContext, Watch
-from etcdtui.procedures.engine.session import CancelAsked, LeftRunning, RunSession, Stopwatch
-from etcdtui.procedures.journal.reader import TAIL
-from etcdtui.procedures.states import Choice, StepState
-from etcdtui.remote.jobs import LONGEST_ID, Job, JobState
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, JobWatch, Step, StepContext
+from etcdtui.procedures.engine.session import CancelRequested, LeftRunning, RunSession, Stopwatch
+from etcdtui.procedures.journal.reader import OUTPUT_TAIL_CHARS
+from etcdtui.procedures.states import StepState, UserChoice
+from etcdtui.remote.background_jobs import MAX_JOB_ID_CHARS, Job, JobState
 from etcdtui.remote.runner import Runner
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 NO_STATUS = -1  # Stands in for the exit code when the command was killed or its host restarted.
-LINE = 4096  # a longer incomplete line is passed on as it is
+MAX_PARTIAL_LINE_CHARS = 4096  # a longer incomplete line is passed on as it is
 
 
-class Jobs(Protocol):
+class JobBackend(Protocol):
     """The interface of the module in ``remote`` that runs background jobs on hosts."""
 
-    def start(self, runner: Runner, job: Job, timeout: float) -> str: ...
+    def start_job(self, runner: Runner, job: Job, timeout: float) -> str: ...
 
-    def look(
+    def poll_job(
         self,
         runner: Runner,
         job: Job,
-        offset_out: int = 0,
-        offset_err: int = 0,
-        measure: str | None = None,
+        stdout_offset: int = 0,
+        stderr_offset: int = 0,
+        measure_prefix: str | None = None,
         timeout: float = 10.0,
     ) -> JobState: ...
 
-    def cancel(self, runner: Runner, job: Job, timeout: float) -> JobState: ...
+    def cancel_job(self, runner: Runner, job: Job, timeout: float) -> JobState: ...
 
-    def forget(self, runner: Runner, job: Job, timeout: float) -> None: ...
+    def remove_job_record(self, runner: Runner, job: Job, timeout: float) -> None: ...
 
 
-def job_of(procedure: str, step: Step, attempt: int) -> Job:
+def make_job(run_id: str, step: Step, attempt: int) -> Job:
     """Return the job for one attempt at a step. Its ID is always the same, so that it never runs twice.
 
     An ID that would be too long, for example because the step names a fully qualified host, is shortened and
     ends in a digest.
     """
     suffix = "" if attempt == 1 else f"-{attempt}"
-    slug = _named(f"{procedure}-{step.key}")
+    slug = _slugify(f"{run_id}-{step.key}")
     name = f"{slug}{suffix}"
-    if len(name) > LONGEST_ID:
+    if len(name) > MAX_JOB_ID_CHARS:
         digest = hashlib.sha256(name.encode()).hexdigest()[:12]
-        name = f"{name[: LONGEST_ID - 13]}-{digest}"
+        name = f"{name[: MAX_JOB_ID_CHARS - 13]}-{digest}"
     assert isinstance(step.action, HostJob)
     return Job(name, step.action.directory, step.argv)
 
 
-def is_of(job: str, procedure: str) -> bool:
+def is_job_of_run(job_id: str, run_id: str) -> bool:
     """Return whether a job belongs to that run, judging by the job's ID alone."""
-    return job.startswith(f"{_named(procedure)}-")
+    return job_id.startswith(f"{_slugify(run_id)}-")
 
 
-def _named(text: str) -> str:
+def _slugify(text: str) -> str:
     return re.sub(r"[^a-z0-9]+", "-", text.lower()).strip("-")
 
 
 @dataclass(frozen=True, slots=True)
-class Ended:
+class CommandOutcome:
     """The exit code of a command (or ``NO_STATUS``) and the end of its output.
 
     ``cancelled`` is true if etcdtui terminated it.
     """
 
     status: int
-    said: str = ""
+    output: str = ""
     cancelled: bool = False
 
 
-class Lost(Exception):
+class JobLost(Exception):
     """A job vanished without an exit code, or never started (then ``started`` is False)."""
 
-    def __init__(self, sentence: str, *, begun: bool) -> None:
-        super().__init__(sentence)
-        self.begun = begun
+    def __init__(self, message: str, *, started: bool) -> None:
+        super().__init__(message)
+        self.started = started
 
 
 class OutputLines:
@@ -96,61 +96,61 @@ class OutputLines:
     def __init__(self, session: RunSession, step: Step, *, stderr: bool) -> None:
         self._session, self._step, self._stderr = session, step, stderr
         self._decode = codecs.getincrementaldecoder("utf-8")("replace").decode
-        self._line = ""
+        self._pending = ""
         self.tail = ""
 
-    def hear(self, data: bytes, *, final: bool = False) -> None:
+    def feed(self, data: bytes, *, final: bool = False) -> None:
         text = self._decode(data, final)
-        self.tail = (self.tail + text)[-TAIL:]
-        self._line += text
-        flush_all = final or len(self._line) > LINE
-        cut = len(self._line) if flush_all else self._line.rfind("\n") + 1
-        if cut:
-            self._session.output(self._step, self._line[:cut], stderr=self._stderr)
-            self._line = self._line[cut:]
+        self.tail = (self.tail + text)[-OUTPUT_TAIL_CHARS:]
+        self._pending += text
+        flush_all = final or len(self._pending) > MAX_PARTIAL_LINE_CHARS
+        split_at = len(self._pending) if flush_all else self._pending.rfind("\n") + 1
+        if split_at:
+            self._session.report_output(self._step, self._pending[:split_at], stderr=self._stderr)
+            self._pending = self._pending[split_at:]
 
 
-class _Watching:
+class _JobWatcher:
     """Polls the status of a job periodically, and raises an alarm once when it behaves unusually."""
 
-    def __init__(self, session: RunSession, step: Step, watch: Watch, context: StepContext) -> None:
+    def __init__(self, session: RunSession, step: Step, watch: JobWatch, context: StepContext) -> None:
         self._session, self._step, self._watch, self._context = session, step, watch, context
-        self._heard, self._since = "", time.monotonic()
-        self._next = 0.0
-        self._about: str | None = None
-        self.seen = ""
+        self._last_output, self._last_output_at = "", time.monotonic()
+        self._next_poll_at = 0.0
+        self._alarm_key: str | None = None
+        self.status_message = ""
 
-    def look(self, output: str) -> None:
+    def poll(self, output: str) -> None:
         """Update the status if a poll is due. ``output`` is the end of the job's output so far."""
         now = time.monotonic()
-        if output != self._heard:
-            self._heard, self._since = output, now
-        if now < self._next:
+        if output != self._last_output:
+            self._last_output, self._last_output_at = output, now
+        if now < self._next_poll_at:
             return
-        self._next = now + self._session.pace.watch
+        self._next_poll_at = now + self._session.intervals.job_watch_interval
         try:
-            sight = self._session.during(
+            status = self._session.run_with_progress(
                 self._step,
-                lambda: self._watch(self._context, output, now - self._since),
-                self.seen,
-                cut=False,
+                lambda: self._watch(self._context, output, now - self._last_output_at),
+                self.status_message,
+                interruptible=False,
             )
         except EtcdTuiError:
             return  # the follower itself reports an unreachable host
-        self.seen = sight.sentence
-        if sight.alarm and sight.about != self._about:
-            self._about = sight.about
-            self._session.note("trouble", self._step, sentence=sight.alarm)
-            self._session.tell(StepChanged(self._step.key, StepState.RUNNING, sight.alarm))
+        self.status_message = status.message
+        if status.alarm and status.alarm_key != self._alarm_key:
+            self._alarm_key = status.alarm_key
+            self._session.write_entry("trouble", self._step, sentence=status.alarm)
+            self._session.send_event(StepChanged(self._step.key, StepState.RUNNING, status.alarm))
 
 
-class Follower:
+class JobFollower:
     """Follows one job."""
 
     def __init__(
         self,
         session: RunSession,
-        jobs: Jobs,
+        jobs: JobBackend,
         runner: Runner,
         step: Step,
         job: Job,
@@ -160,25 +160,29 @@ class Follower:
         self._step, self._job = step, job
         action = step.action
         assert isinstance(action, HostJob)
-        self._measure, self.examines = action.measure, action.examine is not None
-        self._watch = _Watching(session, step, action.watch, context) if action.watch and context else None
-        self._out, self._err = (
+        self._measure, self.can_diagnose = action.progress_files, action.diagnose is not None
+        self._watcher = (
+            _JobWatcher(session, step, action.watch, context) if action.watch and context else None
+        )
+        self._stdout, self._stderr = (
             OutputLines(session, step, stderr=False),
             OutputLines(session, step, stderr=True),
         )
         self._offset_out = self._offset_err = 0
-        self._measured: int | None = None
-        self._trouble: EtcdTuiError | None = None
-        self._pause = session.pace.look
-        self._asking = self._cancelling = False
+        self._measured_bytes: int | None = None
+        self._poll_error: EtcdTuiError | None = None
+        self._poll_interval = session.intervals.job_poll_interval
+        self._confirming_cancel = self._cancelling = False
 
     # -- Starting
 
-    def found(self) -> JobState:
+    def query_state(self) -> JobState:
         """Return the job's state without its output. Waits for the host indefinitely."""
-        return self._reach(lambda: self._look(measure_only=True), "Checking the state of the command")
+        return self._retry_until_reachable(
+            lambda: self._fetch_state(measure_only=True), "Checking the state of the command"
+        )
 
-    def start(self, check_again: Callable[[], None]) -> None:
+    def start(self, repeat_prechecks: Callable[[], None]) -> None:
         """Record the command, start it, and record that it started.
 
         ``repeat_prechecks`` is called first if the host took a long time to answer. Raises JobLost if the
@@ -186,122 +190,138 @@ class Follower:
         """
         step, session = self._step, self._session
         waited = Stopwatch()
-        baseline = self._baseline() if self._measure else 0
-        if waited.seconds > session.pace.stale:
-            check_again()
-        where = {"job": self._job.id, "directory": self._job.directory}
-        session.note("command", step, host=step.host, argv=list(step.argv), baseline=baseline, **where)
-        session.begin()
+        baseline = self._measure_baseline() if self._measure else 0
+        if waited.seconds > session.intervals.max_precheck_age:
+            repeat_prechecks()
+        job_fields = {"job": self._job.id, "directory": self._job.directory}
+        session.write_entry(
+            "command", step, host=step.host, argv=list(step.argv), baseline=baseline, **job_fields
+        )
+        session.start_step_clock()
         try:
-            self._start()
+            self._launch()
         except Unreachable:
-            session.progress(
+            session.report_progress(
                 step, f"the connection to {step.host} dropped while the command was being started"
             )
-            if self.found().state == "absent":
-                raise Lost(
+            if self.query_state().state == "absent":
+                raise JobLost(
                     f"The connection to {step.host} dropped before the command started. It did not run.",
-                    begun=False,
+                    started=False,
                 ) from None
-        session.note("started", step, job=self._job.id)
+        session.write_entry("started", step, job=self._job.id)
 
-    def _baseline(self) -> int:
+    def _measure_baseline(self) -> int:
         """Return the size of older files with the same prefix, measured before the job starts."""
-        state = self._reach(partial(self._look, measure_only=True), "Reading the directory first")
-        return state.measured or 0
+        state = self._retry_until_reachable(
+            partial(self._fetch_state, measure_only=True), "Reading the directory first"
+        )
+        return state.measured_bytes or 0
 
-    def _start(self) -> None:
-        timeout = self._session.pace.answer
-        self._session.during(
+    def _launch(self) -> None:
+        timeout = self._session.intervals.request_timeout
+        self._session.run_with_progress(
             self._step,
-            lambda: self._jobs.start(self._runner, self._job, timeout),
+            lambda: self._jobs.start_job(self._runner, self._job, timeout),
             "Starting the command",
-            cut=False,
+            interruptible=False,
         )
 
-    def gone(self) -> Ended:
+    def record_vanished(self) -> CommandOutcome:
         """Record that the job ended without an exit code."""
-        return self._ended(None)
+        return self._record_end(None)
 
     # -- Following
 
-    def to_the_end(self, first: JobState | None = None) -> Ended:
+    def follow_to_end(self, initial_state: JobState | None = None) -> CommandOutcome:
         """Follow the job until it ends. Raises JobLost, LeftRunning."""
-        if first is not None and first.elapsed is not None:
-            self._session.begin(first.elapsed)
+        if initial_state is not None and initial_state.elapsed is not None:
+            self._session.start_step_clock(initial_state.elapsed)
         while True:
-            state = self._one_look()
+            state = self._poll_once()
             if state is not None:
-                self._hear(state)
-                if self._watch and state.state == "running":
-                    self._watch.look(self._out.tail)
-                if state.state == "ended" and not state.more:
-                    if self._asking:
-                        self._session.mail.cancel()  # the request to stop also applies to the next steps
-                    return self._ended(state.status)
-                if state.state in {"vanished", "absent"} and not state.more:
-                    raise Lost(self._lost_words(state), begun=True)
-                if state.more:
+                self._consume_output(state)
+                if self._watcher and state.state == "running":
+                    self._watcher.poll(self._stdout.tail)
+                if state.state == "ended" and not state.has_more_output:
+                    if self._confirming_cancel:
+                        # the request to stop also applies to the next steps
+                        self._session.mailbox.request_cancel()
+                    return self._record_end(state.status)
+                if state.state in {"vanished", "absent"} and not state.has_more_output:
+                    raise JobLost(self._describe_lost_job(state), started=True)
+                if state.has_more_output:
                     continue
-            if self._asked_to_cancel():
+            if self._wait_for_confirmed_cancel():
                 return self._cancel()
 
-    def _one_look(self) -> JobState | None:
+    def _poll_once(self) -> JobState | None:
         session = self._session
         try:
-            state = session.during(self._step, self._look, self._awaiting(), cut=False)
+            state = session.run_with_progress(
+                self._step, self._fetch_state, self._describe_progress(), interruptible=False
+            )
         except EtcdTuiError as exc:
-            self._trouble = exc
+            self._poll_error = exc
             if not isinstance(exc, Unreachable):
-                self._ask_about(exc)
-            self._pause = min(session.pace.backoff, self._pause * 2)
-            session.progress(self._step, self._awaiting(), self._measured)
+                self._prompt_after_error(exc)
+            self._poll_interval = min(session.intervals.max_backoff, self._poll_interval * 2)
+            session.report_progress(self._step, self._describe_progress(), self._measured_bytes)
             return None
-        self._trouble, self._pause = None, session.pace.look
-        if state.measured is not None:
-            written = state.measured - session.history.of(self._step.key).baseline
+        self._poll_error, self._poll_interval = None, session.intervals.job_poll_interval
+        if state.measured_bytes is not None:
+            written = state.measured_bytes - session.history.get_step(self._step.key).baseline
             # A finished file is renamed and no longer measured, so the value must not drop.
-            self._measured = max(0, written, self._measured or 0)
-        session.progress(self._step, self._awaiting(), self._measured)
+            self._measured_bytes = max(0, written, self._measured_bytes or 0)
+        session.report_progress(self._step, self._describe_progress(), self._measured_bytes)
         return state
 
-    def _look(self, *, measure_only: bool = False) -> JobState:
+    def _fetch_state(self, *, measure_only: bool = False) -> JobState:
         measure = self._measure
         prefix = f"{measure.directory.rstrip('/')}/{measure.prefix}" if measure else None
-        big = 1 << 62
-        return self._jobs.look(
+        past_end_offset = 1 << 62
+        return self._jobs.poll_job(
             self._runner,
             self._job,
-            big if measure_only else self._offset_out,
-            big if measure_only else self._offset_err,
-            measure=prefix,
-            timeout=self._session.pace.answer,
+            past_end_offset if measure_only else self._offset_out,
+            past_end_offset if measure_only else self._offset_err,
+            measure_prefix=prefix,
+            timeout=self._session.intervals.request_timeout,
         )
 
-    def _hear(self, state: JobState) -> None:
-        self._offset_out, self._offset_err = state.offset_out, state.offset_err
-        self._out.hear(state.stdout)
-        self._err.hear(state.stderr)
+    def _consume_output(self, state: JobState) -> None:
+        self._offset_out, self._offset_err = state.stdout_offset, state.stderr_offset
+        self._stdout.feed(state.stdout)
+        self._stderr.feed(state.stderr)
 
-    def _ended(self, status: int | None, *, cancelled: bool = False) -> Ended:
-        self._out.hear(b"", final=True)
-        self._err.hear(b"", final=True)
+    def _record_end(self, status: int | None, *, cancelled: bool = False) -> CommandOutcome:
+        self._stdout.feed(b"", final=True)
+        self._stderr.feed(b"", final=True)
         code = NO_STATUS if status is None else status
-        self._session.note(
-            "ended", self._step, status=code, stdout=self._out.tail, stderr=self._err.tail, cut=cancelled
+        self._session.write_entry(
+            "ended",
+            self._step,
+            status=code,
+            stdout=self._stdout.tail,
+            stderr=self._stderr.tail,
+            cut=cancelled,
         )
-        return Ended(code, self._out.tail + self._err.tail, cancelled)
+        return CommandOutcome(code, self._stdout.tail + self._stderr.tail, cancelled)
 
-    def _awaiting(self) -> str:
+    def _describe_progress(self) -> str:
         host = self._step.host
-        if self._trouble is None:
-            seen = f"; {self._watch.seen}" if self._watch and self._watch.seen else ""
-            return f"Waiting for the command on {host}{seen}"
-        if isinstance(self._trouble, Unreachable):
-            return f"the connection to {host} dropped; the command continues there ({self._trouble.message})"
-        return f"{host} is not responding; the command continues there ({self._trouble.message})"
+        if self._poll_error is None:
+            status = (
+                f"; {self._watcher.status_message}" if self._watcher and self._watcher.status_message else ""
+            )
+            return f"Waiting for the command on {host}{status}"
+        if isinstance(self._poll_error, Unreachable):
+            return (
+                f"the connection to {host} dropped; the command continues there ({self._poll_error.message})"
+            )
+        return f"{host} is not responding; the command continues there ({self._poll_error.message})"
 
-    def _lost_words(self, state: JobState) -> str:
+    def _describe_lost_job(self, state: JobState) -> str:
         host = self._step.host
         if state.state == "absent":
             return f"{host} no longer has a record of the command, so its result is unknown."
@@ -310,86 +330,89 @@ class Follower:
             "It may or may not have finished its work."
         )
 
-    def _ask_about(self, exc: EtcdTuiError) -> None:
+    def _prompt_after_error(self, exc: EtcdTuiError) -> None:
         """Ask the user about an error that waiting does not fix, such as a changed host key."""
         session, step = self._session, self._step
-        sentence = f"The command on {step.host} keeps running, but etcdtui cannot follow it: {exc}"
+        message = f"The command on {step.host} keeps running, but etcdtui cannot follow it: {exc}"
         try:
-            answer = session.ask(step, StepState.WAITING, sentence, (Choice.RETRY, Choice.STOP))
-        except CancelAsked:
+            answer = session.prompt(step, StepState.WAITING, message, (UserChoice.RETRY, UserChoice.STOP))
+        except CancelRequested:
             raise LeftRunning from exc
-        if answer.choice is Choice.STOP:
+        if answer.choice is UserChoice.STOP:
             raise LeftRunning from exc
-        session.change(step, StepState.RUNNING, f"Trying {step.host} again.")
+        session.set_step_state(step, StepState.RUNNING, f"Trying {step.host} again.")
 
     # -- Cancelling
 
-    def _asked_to_cancel(self) -> bool:
+    def _wait_for_confirmed_cancel(self) -> bool:
         """Wait until the next poll, and return whether the user has confirmed a cancellation.
 
         A new request to cancel makes it ask for that confirmation.
         """
         session, step = self._session, self._step
-        answer = session.listen(step, self._pause)
-        if session.mail.take_cancel() and not self._asking:
-            self._asking = True
-            session.offer(step, StepState.WAITING, f"{step.cancel} Stop it?", (Choice.STOP, Choice.WAIT))
+        answer = session.wait_for_answer(step, self._poll_interval)
+        if session.mailbox.take_cancel_request() and not self._confirming_cancel:
+            self._confirming_cancel = True
+            session.show_prompt(
+                step, StepState.WAITING, f"{step.cancel_note} Stop it?", (UserChoice.STOP, UserChoice.WAIT)
+            )
             return False
-        if answer is None or not self._asking:
+        if answer is None or not self._confirming_cancel:
             return False
-        if not session.acceptable(step, StepState.WAITING, answer, (Choice.STOP, Choice.WAIT)):
+        if not session.accept_answer(step, StepState.WAITING, answer, (UserChoice.STOP, UserChoice.WAIT)):
             return False
-        self._asking = False
-        if answer.choice is Choice.STOP:
+        self._confirming_cancel = False
+        if answer.choice is UserChoice.STOP:
             return True
-        session.change(step, StepState.RUNNING, "Still running.")
+        session.set_step_state(step, StepState.RUNNING, "Still running.")
         return False
 
-    def cancel_again(self) -> Ended:
+    def resume_cancel(self) -> CommandOutcome:
         """Finish a cancellation that was interrupted."""
         return self._cancel()
 
-    def _cancel(self) -> Ended:
+    def _cancel(self) -> CommandOutcome:
         session, step = self._session, self._step
         self._cancelling = True
-        session.note("cancelling", step)
-        session.change(step, StepState.RUNNING, f"Stopping the command on {step.host} …")
-        self._reach(
-            lambda: self._jobs.cancel(self._runner, self._job, session.pace.end), "Stopping the command"
+        session.write_entry("cancelling", step)
+        session.set_step_state(step, StepState.RUNNING, f"Stopping the command on {step.host} …")
+        self._retry_until_reachable(
+            lambda: self._jobs.cancel_job(self._runner, self._job, session.intervals.cancel_timeout),
+            "Stopping the command",
         )
-        state = self._reach(self._look, "Reading its final output")
-        self._hear(state)
-        while state.more:
-            state = self._reach(self._look, "Reading its final output")
-            self._hear(state)
+        state = self._retry_until_reachable(self._fetch_state, "Reading its final output")
+        self._consume_output(state)
+        while state.has_more_output:
+            state = self._retry_until_reachable(self._fetch_state, "Reading its final output")
+            self._consume_output(state)
         if state.state == "running":
             raise EtcdTuiError(f"The command on {step.host} was told to stop, but is still running.")
-        return self._ended(state.status, cancelled=state.status != 0)
+        return self._record_end(state.status, cancelled=state.status != 0)
 
-    def _reach(self, call: Callable[[], JobState], awaiting: str) -> JobState:
+    def _retry_until_reachable(self, call: Callable[[], JobState], awaiting: str) -> JobState:
         """Retry ``call`` until the host answers. Raises LeftRunning, and errors other than Unreachable."""
-        session, pause = self._session, self._session.pace.look
-        words = awaiting
+        session, pause = self._session, self._session.intervals.job_poll_interval
+        message = awaiting
         while True:
             try:
-                return session.during(self._step, call, words, cut=False)
+                return session.run_with_progress(self._step, call, message, interruptible=False)
             except Unreachable as exc:
                 host = self._step.host
-                words = f"{awaiting}; the connection to {host} dropped ({exc.message})"
-                session.progress(self._step, words, self._measured)
-                pause = min(session.pace.backoff, pause * 2)
-                session.listen(self._step, pause)
-                if session.mail.cancelling and not self._cancelling:
-                    raise CancelAsked from exc
-                session.mail.take_cancel()
+                message = f"{awaiting}; the connection to {host} dropped ({exc.message})"
+                session.report_progress(self._step, message, self._measured_bytes)
+                pause = min(session.intervals.max_backoff, pause * 2)
+                session.wait_for_answer(self._step, pause)
+                if session.mailbox.is_cancel_requested and not self._cancelling:
+                    raise CancelRequested from exc
+                session.mailbox.take_cancel_request()
 
 
-def failure(step: Step, ended: Ended) -> str:
+def describe_command_failure(step: Step, outcome: CommandOutcome) -> str:
     """Describe why a command failed, using the step's own explanation if it has one."""
     explain = step.action.explain if isinstance(step.action, HostCommand | HostJob) else None
-    explained = explain(ended.status, ended.said) if explain else ""
-    if explained:
-        return explained
-    lines = [line for line in ended.said.splitlines() if line.strip()]
-    said = f": {clean(' / '.join(lines[-3:]))}" if lines else " and no output."
-    return f"The command on {step.host} ended with exit code {ended.status}{said}"
+    explanation = explain(outcome.status, outcome.output) if explain else ""
+    if explanation:
+        return explanation
+    lines = [line for line in outcome.output.splitlines() if line.strip()]
+    details = f": {sanitize(' / '.join(lines[-3:]))}" if lines else " and no output."
+    return f"The command on {step.host} ended with exit code {outcome.status}{details}"

@@ -5,13 +5,13 @@ from __future__ import annotations
 import threading
 
 from etcdtui.errors import Cancelled
-from etcdtui.local_files import Moved
+from etcdtui.local_files import TransferProgress
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.procedure import Step, Work
-from etcdtui.procedures.engine.session import CancelAsked, LeftRunning, RunSession
+from etcdtui.procedures.engine.session import CancelRequested, LeftRunning, RunSession
 
-LETTING_GO = 5.0  # for cancelled work to close its files
+CANCEL_GRACE_SECONDS = 5.0  # for cancelled work to close its files
 
 
 class ChecksOutdated(Exception):
@@ -24,35 +24,35 @@ class Worker:
     def __init__(self, session: RunSession, context: RunContext, step: Step) -> None:
         self._session, self._context, self._step = session, context, step
         self._stop = threading.Event()
-        self._moved: Moved | None = None
-        self._said = ""
-        self._outdated = False
+        self._transfer_progress: TransferProgress | None = None
+        self._last_line = ""
+        self._checks_outdated = False
 
     @property
     def cancelled(self) -> threading.Event:
         return self._stop
 
-    def moved(self, moved: Moved) -> None:
-        self._moved = moved
+    def report_progress(self, progress: TransferProgress) -> None:
+        self._transfer_progress = progress
 
-    def say(self, line: str) -> None:
-        self._said = line
-        self._session.output(self._step, f"{line}\n", stderr=False)
+    def log(self, line: str) -> None:
+        self._last_line = line
+        self._session.report_output(self._step, f"{line}\n", stderr=False)
 
-    def waited(self) -> None:
-        self._outdated = True
+    def note_outage(self) -> None:
+        self._checks_outdated = True
 
-    def before_change(self) -> None:
+    def check_before_change(self) -> None:
         if self._stop.is_set():
             raise Cancelled("Stopped before the next change.")
-        if self._outdated:
+        if self._checks_outdated:
             raise ChecksOutdated
 
-    def _progress(self) -> None:
-        if self._moved is None and self._said:
-            self._session.progress(self._step, self._said)
+    def _publish_progress(self) -> None:
+        if self._transfer_progress is None and self._last_line:
+            self._session.report_progress(self._step, self._last_line)
         else:
-            self._session.moved(self._step, self._moved)
+            self._session.report_transfer(self._step, self._transfer_progress)
 
     def run(self, work: Work) -> CheckResult:
         """Run the work and return its result.
@@ -60,19 +60,19 @@ class Worker:
         Raises the work's errors and ChecksOutdated. Raises LeftRunning or CancelRequested after stopping the
         work.
         """
-        ended = threading.Event()
+        finished = threading.Event()
 
         def call() -> CheckResult:
             try:
                 return work(self._context, self)
             finally:
-                ended.set()
+                finished.set()
 
         try:
-            return self._session.during(self._step, call, self._progress)
-        except (LeftRunning, CancelAsked):
+            return self._session.run_with_progress(self._step, call, self._publish_progress)
+        except (LeftRunning, CancelRequested):
             self._stop.set()
-            ended.wait(LETTING_GO)
+            finished.wait(CANCEL_GRACE_SECONDS)
             raise
         except Cancelled as exc:
-            raise CancelAsked from exc
+            raise CancelRequested from exc

@@ -14,41 +14,41 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
-from etcdtui.config.operator_process import myself
+from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.view import FRESH_HOST
+from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
 from etcdtui.procedures.engine.events import Finished
-from etcdtui.procedures.engine.history import history_of
-from etcdtui.procedures.engine.job_follower import is_of
-from etcdtui.procedures.engine.leftover_locks import over
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.job_follower import is_job_of_run
+from etcdtui.procedures.engine.leftover_locks import explain_run_end
 from etcdtui.procedures.engine.procedure import ClusterAccess, ManualTask, Procedure, Step
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import EndRun, Retry
-from etcdtui.procedures.engine.unfinished_jobs import known_living, unended
+from etcdtui.procedures.engine.unfinished_jobs import describe_known_running_job, list_unfinished_jobs
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import get_kind
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.refusals import Refusal
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import lock
-from etcdtui.remote.lock import Claim, LockReply, LockResult
-from etcdtui.text import clean, listed
+from etcdtui.remote.lock import LockClaim, LockReply, LockResult
+from etcdtui.text import join_with_and, sanitize
 
-LIFT = 5.0  # seconds to release the lock on one host
+RELEASE_TIMEOUT = 5.0  # seconds to release the lock on one host
 
 
-def lift_left(run: RunRecord, world: ClusterAccess) -> dict[str, str]:
+def release_leftover_locks(run: RunRecord, cluster: ClusterAccess) -> dict[str, str]:
     """Release the locks of a run that is over. Return the reason for each host on which that failed.
 
     Blocks for a few seconds at most. A lock that remains is released by the next run from this journal that
     needs it.
     """
-    return _lift(world, run.id, sorted(history_of(run.entries).locked))
+    return _release_in_parallel(cluster, run.id, sorted(build_history(run.entries).locked_hosts))
 
 
 @dataclass(frozen=True, slots=True)
-class _Tried:
+class _LockAttempt:
     """The result of trying to lock all hosts.
 
     ``other_lock`` is another run's lock on ``host``. ``failures`` gives the reason for each host that could
@@ -56,259 +56,285 @@ class _Tried:
     """
 
     host: str = ""
-    other: Lock | None = None
-    missing: dict[str, str] = field(default_factory=dict)
+    other_lock: Lock | None = None
+    failures: dict[str, str] = field(default_factory=dict)
     hint: str = ""  # what to do about a failure
-    fresh: bool = False
+    newly_locked: bool = False
 
 
-class Locks:
+class RunLocks:
     """The locks of one run. Does nothing for a procedure without locks."""
 
     def __init__(
-        self, procedure: Procedure, world: ClusterAccess, session: RunSession, journal: Journal
+        self, procedure: Procedure, cluster: ClusterAccess, session: RunSession, journal: Journal
     ) -> None:
-        self._procedure, self._world, self._session, self._journal = procedure, world, session, journal
-        self._mine: set[str] = set()
-        self._missing: dict[str, str] = {}
+        self._procedure, self._cluster, self._session, self._journal = procedure, cluster, session, journal
+        self._held_hosts: set[str] = set()
+        self._reported_failures: dict[str, str] = {}
         self._displaced = False  # another run has locked a host
-        self._hosts = threading.Lock()  # serialises requests to the hosts
-        self._over = threading.Event()
-        self._heart: threading.Thread | None = None
-        if session.history.touched:  # a resumed run must show others that it is active
+        self._request_lock = threading.Lock()  # serialises requests to the hosts
+        self._run_finished = threading.Event()
+        self._refresh_thread: threading.Thread | None = None
+        if session.history.has_side_effects:  # a resumed run must show others that it is active
             self._start_refreshing()
 
-    def hold(self, step: Step) -> bool:
+    def acquire(self, step: Step) -> bool:
         """Take or refresh the locks before a step that changes something.
 
         Return whether any host was newly locked. Raises a StepOutcome if another run holds a lock, or if no
         host can be reached.
         """
         # A step that opens access to a host has to run before that host can be locked.
-        if not self._procedure.locks or isinstance(step.action, ManualTask | None) or step.transient:
+        if not self._procedure.needs_locks or isinstance(step.action, ManualTask | None) or step.transient:
             return False
-        session, names = self._session, self._names()
-        if set(names) - session.history.locked:
-            session.note("lock", hosts=sorted(names))  # recorded before the lock exists on a host
-        tried = session.during(step, lambda: self._take_all(names), "Locking the hosts", cut=False)
-        self._displaced = tried.other is not None
-        if tried.other is not None:
-            self._refused(step, tried.host, tried.other)
-        if not self._mine:
-            reasons = " ".join(tried.missing.values()) or "No hosts are known."
-            sentence = f"No host could be locked against other runs. {reasons} {tried.hint}".strip()
-            self._asked(step, sentence, (Choice.RETRY, Choice.STOP))
-        if tried.missing != self._missing:
-            self._missing = tried.missing
-            for host, why in tried.missing.items():
-                session.output(step, f"{clean(host)} is not locked: {why}\n", stderr=True)
+        session, host_names = self._session, self._list_lockable_hosts()
+        if set(host_names) - session.history.locked_hosts:
+            session.write_entry("lock", hosts=sorted(host_names))  # recorded before the lock exists on a host
+        attempt = session.run_with_progress(
+            step, lambda: self._lock_all_hosts(host_names), "Locking the hosts", interruptible=False
+        )
+        self._displaced = attempt.other_lock is not None
+        if attempt.other_lock is not None:
+            self._handle_other_lock(step, attempt.host, attempt.other_lock)
+        if not self._held_hosts:
+            reasons = " ".join(attempt.failures.values()) or "No hosts are known."
+            message = f"No host could be locked against other runs. {reasons} {attempt.hint}".strip()
+            self._refuse_or_prompt(step, message, (UserChoice.RETRY, UserChoice.STOP))
+        if attempt.failures != self._reported_failures:
+            self._reported_failures = attempt.failures
+            for host, reason in attempt.failures.items():
+                session.report_output(step, f"{sanitize(host)} is not locked: {reason}\n", stderr=True)
         self._start_refreshing()
-        return tried.fresh
+        return attempt.newly_locked
 
     def _start_refreshing(self) -> None:
         """Refresh the locks from now until the end of the run."""
-        if self._heart is None and self._procedure.locks:
-            self._heart = threading.Thread(target=self._live, name="lock", daemon=True)
-            self._heart.start()
+        if self._refresh_thread is None and self._procedure.needs_locks:
+            self._refresh_thread = threading.Thread(target=self._refresh_lock_loop, name="lock", daemon=True)
+            self._refresh_thread.start()
 
     def release(self, finished: Finished) -> Finished:
         """Release the locks, unless the run ended halfway and can be resumed.
 
         Return ``finished``, with a note in its message if any lock remains.
         """
-        self._over.set()
-        hosts = sorted(self._mine | self._session.history.locked)
+        self._run_finished.set()
+        hosts = sorted(self._held_hosts | self._session.history.locked_hosts)
         if not hosts:
             return finished
-        half = finished.ending is Ending.FAILED and get_kind(self._procedure.kind).attended
-        if (half or finished.ending is Ending.STOPPED) and self._session.history.touched:
+        is_half_done = finished.ending is Ending.FAILED and get_kind(self._procedure.kind).attended
+        if (is_half_done or finished.ending is Ending.STOPPED) and self._session.history.has_side_effects:
             if self._displaced:
                 return finished
-            stays = "Its lock stays on the hosts until it is resumed or abandoned."
-            return replace(finished, sentence=f"{finished.sentence} {stays}")
-        left = self._lift_all(hosts)
-        end = time.monotonic() + self._session.pace.lift
-        while left and time.monotonic() < end:
-            time.sleep(min(1.0, self._session.pace.lift / 4))
-            left = self._lift_all(sorted(left))
+            lock_note = "Its lock stays on the hosts until it is resumed or abandoned."
+            return replace(finished, message=f"{finished.message} {lock_note}")
+        failures = self._release_hosts(hosts)
+        deadline = time.monotonic() + self._session.intervals.lock_release_timeout
+        while failures and time.monotonic() < deadline:
+            time.sleep(min(1.0, self._session.intervals.lock_release_timeout / 4))
+            failures = self._release_hosts(sorted(failures))
         with suppress(JournalError):
-            self._session.note("unlock", left=left)
-        if not left:
+            self._session.write_entry("unlock", left=failures)
+        if not failures:
             return finished
-        warning = f"The lock on {listed(sorted(left))} could not be released: {' '.join(left.values())}"
-        return replace(finished, sentence=f"{finished.sentence} {warning}")
+        warning = (
+            f"The lock on {join_with_and(sorted(failures))} could not be released: "
+            f"{' '.join(failures.values())}"
+        )
+        return replace(finished, message=f"{finished.message} {warning}")
 
     # -- Requests to the hosts
 
-    def _names(self) -> list[str]:
+    def _list_lockable_hosts(self) -> list[str]:
         """List the reachable hosts, or all hosts if none is reachable.
 
         Hosts on which commands cannot be run are left out. A host that joined during the run has no debug
         pod.
         """
-        hosts = self._world.view().hosts
-        reached = [host for host in hosts if host.link.problem is None]
-        open_to_us = [host for host in reached if host.reach.whole]
-        return sorted(host.name for host in open_to_us or reached or hosts)
+        hosts = self._cluster.view().hosts
+        reachable = [host for host in hosts if host.link.problem is None]
+        fully_accessible = [host for host in reachable if host.access_method.has_host_access]
+        return sorted(host.name for host in fully_accessible or reachable or hosts)
 
-    def _take_all(self, names: Sequence[str]) -> _Tried:
-        fresh: list[str] = []
-        missing: dict[str, str] = {}
+    def _lock_all_hosts(self, host_names: Sequence[str]) -> _LockAttempt:
+        newly_locked: list[str] = []
+        failures: dict[str, str] = {}
         hint = ""
-        for name in names:
+        for host_name in host_names:
             try:
-                answer = self._take(name)
+                reply = self._lock_host(host_name)
             except EtcdTuiError as exc:
-                missing[name], hint = exc.message, exc.hint or hint
+                failures[host_name], hint = exc.message, exc.hint or hint
                 continue
-            if answer.word is LockResult.HELD:
-                self._lift_all(fresh)
-                self._mine.difference_update(fresh)
-                self._mine.discard(name)
-                unknown = Lock("", "", "", "", 0.0, 0.0)
-                return _Tried(name, answer.lock or unknown)
-            if answer.word is LockResult.TAKEN:
-                fresh.append(name)
-            self._mine.add(name)
-        return _Tried(missing=missing, hint=hint, fresh=bool(fresh))
+            if reply.result is LockResult.HELD:
+                self._release_hosts(newly_locked)
+                self._held_hosts.difference_update(newly_locked)
+                self._held_hosts.discard(host_name)
+                unknown_lock = Lock("", "", "", "", 0.0, 0.0)
+                return _LockAttempt(host_name, reply.lock or unknown_lock)
+            if reply.result is LockResult.TAKEN:
+                newly_locked.append(host_name)
+            self._held_hosts.add(host_name)
+        return _LockAttempt(failures=failures, hint=hint, newly_locked=bool(newly_locked))
 
-    def _take(self, name: str) -> LockReply:
-        with self._hosts:
-            if self._over.is_set():  # the user left while the hosts were being locked
+    def _lock_host(self, host_name: str) -> LockReply:
+        with self._request_lock:
+            if self._run_finished.is_set():  # the user left while the hosts were being locked
                 raise EtcdTuiError("This run has ended.")
-            timeout = self._session.pace.answer
-            runner, layout = self._world.runner(name), self._world.layout_of(name)
-            answer = lock.take(runner, layout, self._claim, timeout)
-            if answer.word is LockResult.HELD and answer.lock and self._is_left_over(answer.lock):
-                answer = lock.take_over(runner, layout, self._claim, answer.lock.run, timeout)
-            return answer
+            timeout = self._session.intervals.request_timeout
+            runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
+            reply = lock.acquire_lock(runner, layout, self._claim, timeout)
+            if reply.result is LockResult.HELD and reply.lock and self._is_leftover_lock(reply.lock):
+                reply = lock.take_over_lock(runner, layout, self._claim, reply.lock.run, timeout)
+            return reply
 
-    def _is_left_over(self, other: Lock) -> bool:
+    def _is_leftover_lock(self, other_lock: Lock) -> bool:
         """Return whether the lock belongs to a finished run from this journal that could not release it.
 
         It does not count as leftover while a command of that run is known to be running.
         """
         with suppress(JournalError):
-            run = self._journal.read(other.run)
-            if run.abandoned or not (run.ending in {None, Ending.STOPPED} or run.half_done):
-                return not known_living(self._world.runner, unended(run.entries))
+            run = self._journal.read_run(other_lock.run)
+            if run.abandon_reason or not (run.ending in {None, Ending.STOPPED} or run.is_half_done):
+                return not describe_known_running_job(self._cluster.runner, list_unfinished_jobs(run.entries))
         return False
 
-    def _live(self) -> None:
-        while not self._over.wait(self._session.pace.alive):
-            for name in sorted(self._mine or self._locked_before()):
-                with suppress(EtcdTuiError), self._hosts:
-                    self._show_life(name)
+    def _refresh_lock_loop(self) -> None:
+        while not self._run_finished.wait(self._session.intervals.lock_refresh_interval):
+            for host_name in sorted(self._held_hosts or self._list_previously_locked_hosts()):
+                with suppress(EtcdTuiError), self._request_lock:
+                    self._refresh_lock(host_name)
 
-    def _locked_before(self) -> set[str]:
+    def _list_previously_locked_hosts(self) -> set[str]:
         """Return the hosts that this run locked before an interruption and that can run commands now."""
-        whole = {host.name for host in self._world.view().hosts if host.reach.whole}
-        return self._session.history.locked & whole
+        fully_accessible = {
+            host.name for host in self._cluster.view().hosts if host.access_method.has_host_access
+        }
+        return self._session.history.locked_hosts & fully_accessible
 
-    def _show_life(self, name: str) -> None:
-        if self._over.is_set():
+    def _refresh_lock(self, host_name: str) -> None:
+        if self._run_finished.is_set():
             return
-        runner, layout = self._world.runner(name), self._world.layout_of(name)
-        timeout = self._session.pace.answer
-        if lock.refresh(runner, layout, self._procedure.id, timeout).word is LockResult.GONE:
+        runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
+        timeout = self._session.intervals.request_timeout
+        if lock.refresh_lock(runner, layout, self._procedure.id, timeout).result is LockResult.GONE:
             # Someone removed the lock by hand while this run is still active.
-            lock.take(runner, layout, self._claim, timeout)
+            lock.acquire_lock(runner, layout, self._claim, timeout)
 
-    def _lift_all(self, names: Sequence[str]) -> dict[str, str]:
-        with self._hosts:
-            return _lift(self._world, self._procedure.id, names)
+    def _release_hosts(self, host_names: Sequence[str]) -> dict[str, str]:
+        with self._request_lock:
+            return _release_in_parallel(self._cluster, self._procedure.id, host_names)
 
     @property
-    def _claim(self) -> Claim:
+    def _claim(self) -> LockClaim:
         procedure = self._procedure
-        return Claim(procedure.id, str(myself()), procedure.title, procedure.cluster)
+        return LockClaim(procedure.id, str(get_current_process()), procedure.title, procedure.cluster)
 
     # -- When another run holds the lock
 
-    def _refused(self, step: Step, host: str, other: Lock) -> None:
+    def _handle_other_lock(self, step: Step, host: str, other_lock: Lock) -> None:
         """Show whose lock it is, and offer to break it if it is stale. Always raises a StepOutcome."""
-        other = replace(other, over=over(self._journal, other.run) if other.run else "")
-        runs = ""
-        if other.stale:
-            runs = self._session.during(step, lambda: self._still_runs(other.run), "Looking for its commands")
-        sentence = f"{other.sentence} Its lock is on {clean(host)}. {self._advice(other, runs)}"
-        # Even if its owner is gone, its command may still be running.
-        if runs or not other.stale:
-            self._asked(step, sentence, (Choice.RETRY, Choice.STOP))
-        answer = self._session.ask(
-            step, StepState.FAILED, sentence, (Choice.BREAK, Choice.RETRY, Choice.STOP)
+        other_lock = replace(
+            other_lock, end_reason=explain_run_end(self._journal, other_lock.run) if other_lock.run else ""
         )
-        if answer.choice is Choice.BREAK:
-            self._break(step, other, answer.text.strip())
-        if answer.choice is Choice.STOP:
-            raise self._end(step, sentence)
+        busy_host = ""
+        if other_lock.is_stale:
+            busy_host = self._session.run_with_progress(
+                step, lambda: self._find_host_running_job(other_lock.run), "Looking for its commands"
+            )
+        message = (
+            f"{other_lock.description} Its lock is on {sanitize(host)}. "
+            f"{self._advise_on_lock(other_lock, busy_host)}"
+        )
+        # Even if its owner is gone, its command may still be running.
+        if busy_host or not other_lock.is_stale:
+            self._refuse_or_prompt(step, message, (UserChoice.RETRY, UserChoice.STOP))
+        answer = self._session.prompt(
+            step, StepState.FAILED, message, (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
+        )
+        if answer.choice is UserChoice.BREAK_LOCK:
+            self._break_lock(step, other_lock, answer.text.strip())
+        if answer.choice is UserChoice.STOP:
+            raise self._make_locked_ending(step, message)
         raise Retry
 
-    def _asked(self, step: Step, sentence: str, choices: tuple[Choice, ...]) -> None:
+    def _refuse_or_prompt(self, step: Step, message: str, choices: tuple[UserChoice, ...]) -> None:
         """Refuse the run if it has not run a command yet, since waiting is then pointless. Otherwise ask.
 
         Always raises a StepOutcome.
         """
-        if not self._session.history.touched:
-            self._session.change(step, StepState.FAILED, sentence)
-            raise EndRun(Ending.REFUSED, sentence, Refusal.LOCKED)
-        if self._session.ask(step, StepState.FAILED, sentence, choices).choice is Choice.STOP:
-            raise self._end(step, sentence)
+        if not self._session.history.has_side_effects:
+            self._session.set_step_state(step, StepState.FAILED, message)
+            raise EndRun(Ending.REFUSED, message, Refusal.LOCKED)
+        if self._session.prompt(step, StepState.FAILED, message, choices).choice is UserChoice.STOP:
+            raise self._make_locked_ending(step, message)
         raise Retry
 
-    def _end(self, step: Step, sentence: str) -> EndRun:
-        ending = Ending.STOPPED if self._session.history.touched else Ending.REFUSED
-        return EndRun(ending, f"Stopped before “{step.title}”: {sentence}", Refusal.LOCKED)
+    def _make_locked_ending(self, step: Step, message: str) -> EndRun:
+        ending = Ending.STOPPED if self._session.history.has_side_effects else Ending.REFUSED
+        return EndRun(ending, f"Stopped before “{step.title}”: {message}", Refusal.LOCKED)
 
-    def _still_runs(self, run: str) -> str:
+    def _find_host_running_job(self, run_id: str) -> str:
         """Return the host on which a command of that run is still running, or "" if none is known."""
         with suppress(EtcdTuiError):
-            view = self._world.look_again(self._session.pace.again)
+            view = self._cluster.refresh_view(self._session.intervals.refresh_timeout)
             for host in view.hosts:
-                facts = host.facts.current(view.now, FRESH_HOST)
-                if run and facts is not None and any(is_of(job, run) for job in facts.running_jobs):
+                facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
+                if (
+                    run_id
+                    and facts is not None
+                    and any(is_job_of_run(job, run_id) for job in facts.running_jobs)
+                ):
                     return host.name
         return ""
 
-    def _advice(self, other: Lock, runs: str) -> str:
+    def _advise_on_lock(self, other_lock: Lock, busy_host: str) -> str:
         with suppress(JournalError):
-            run = self._journal.read(other.run)
-            if run.resumable or run.retriable:
+            run = self._journal.read_run(other_lock.run)
+            if run.is_resumable or run.is_retriable:
                 return "It belongs to an interrupted run of your own. Resume that run, or abandon it."
-        if runs:
-            return f"One of its commands is still running on {clean(runs)}. Wait for it to finish."
-        if other.stale:
+        if busy_host:
+            return f"One of its commands is still running on {sanitize(busy_host)}. Wait for it to finish."
+        if other_lock.is_stale:
             return "Two procedures at once can break quorum. Break the lock only if no other one is running."
         return "Two procedures at once can break quorum. Wait for it to finish."
 
-    def _break(self, step: Step, other: Lock, reason: str) -> None:
+    def _break_lock(self, step: Step, other_lock: Lock, reason: str) -> None:
         """Replace the other run's stale locks on all hosts. The next attempt reports any that remain."""
         session = self._session
-        sentence = f"Broke the lock of {other.who or 'somebody'} (“{other.title}”): {reason}"
-        session.note("lock broken", run=other.run, who=other.who, reason=reason, sentence=sentence)
+        message = f"Broke the lock of {other_lock.owner or 'somebody'} (“{other_lock.title}”): {reason}"
+        session.write_entry(
+            "lock broken", run=other_lock.run, who=other_lock.owner, reason=reason, sentence=message
+        )
 
-        def broken() -> None:
-            for name in self._names():
-                with suppress(EtcdTuiError), self._hosts:
-                    runner, layout = self._world.runner(name), self._world.layout_of(name)
-                    lock.break_stale(runner, layout, self._claim, other.run, reason, session.pace.answer)
+        def break_on_all_hosts() -> None:
+            for host_name in self._list_lockable_hosts():
+                with suppress(EtcdTuiError), self._request_lock:
+                    runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
+                    lock.break_stale_lock(
+                        runner, layout, self._claim, other_lock.run, reason, session.intervals.request_timeout
+                    )
 
-        session.during(step, broken, "Locking the hosts", cut=False)
+        session.run_with_progress(step, break_on_all_hosts, "Locking the hosts", interruptible=False)
 
 
-def _lift(world: ClusterAccess, run: str, names: Sequence[str]) -> dict[str, str]:
+def _release_in_parallel(cluster: ClusterAccess, run_id: str, host_names: Sequence[str]) -> dict[str, str]:
     """Release the locks in parallel, so that a failed host delays no other. Return the errors by host."""
-    left: dict[str, str] = {}
+    failures: dict[str, str] = {}
 
-    def lift(name: str) -> None:
+    def release_host(host_name: str) -> None:
         try:
-            lock.lift(world.runner(name), world.layout_of(name), run, LIFT)
+            lock.release_lock(
+                cluster.runner(host_name), cluster.get_layout(host_name), run_id, RELEASE_TIMEOUT
+            )
         except EtcdTuiError as exc:
-            left[name] = exc.message
+            failures[host_name] = exc.message
 
-    threads = [threading.Thread(target=lift, args=(name,), daemon=True) for name in names]
+    threads = [
+        threading.Thread(target=release_host, args=(host_name,), daemon=True) for host_name in host_names
+    ]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    return left
+    return failures

@@ -10,7 +10,7 @@ from etcdtui.procedures.engine.procedure import Step
 
 
 @dataclass(frozen=True, slots=True)
-class Phase:
+class PlanPhase:
     """One line of a plan, identified by the key of its first step."""
 
     title: str
@@ -21,8 +21,8 @@ class Phase:
         return self.steps[0].key
 
 
-def phases_of(steps: Sequence[Step]) -> tuple[Phase, ...]:
+def group_into_phases(steps: Sequence[Step]) -> tuple[PlanPhase, ...]:
     """Return the phases in order. A step without a phase gets a line of its own."""
     groups = groupby(steps, key=lambda step: step.phase or f"\0{step.key}")
-    found = [tuple(group) for _, group in groups]
-    return tuple(Phase(group[0].phase or group[0].title, group) for group in found)
+    step_groups = [tuple(group) for _, group in groups]
+    return tuple(PlanPhase(group[0].phase or group[0].title, group) for group in step_groups)

@@ -11,23 +11,23 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.local_files import Cancel, Moved
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import CancelEvent, TransferProgress
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.changes import Change, Changed, recorded
+from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange, filter_recorded_changes
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.journal.reader import SCHEMA, Header, PlannedStep
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunHeader
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
 from etcdtui.remote.runner import Runner
 from etcdtui.stores.backup_locations import BackupLocations
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.probe import Probe
-    from etcdtui.model.space import Space
+    from etcdtui.model.cluster.database_usage import SpaceUsage
+    from etcdtui.model.cluster.probe import MemberProbeResult
 
 
 class KubernetesApi(Protocol):
@@ -40,11 +40,11 @@ class KubernetesApi(Protocol):
     def get(self, path: str) -> dict[str, Any]: ...
     def get_list(self, path: str) -> list[dict[str, Any]]: ...
     def watch(self, path: str, since: int, seconds: int) -> list[dict[str, Any]]: ...
-    def create(self, path: str, body: Mapping[str, Any], *, dry: bool = False) -> dict[str, Any]: ...
+    def create(self, path: str, body: Mapping[str, Any], *, dry_run: bool = False) -> dict[str, Any]: ...
     def patch(self, path: str, body: Mapping[str, Any]) -> dict[str, Any]: ...
     def put(self, path: str, body: Mapping[str, Any]) -> dict[str, Any]: ...
     def delete(
-        self, path: str, body: Mapping[str, Any] | None = None, *, dry: bool = False
+        self, path: str, body: Mapping[str, Any] | None = None, *, dry_run: bool = False
     ) -> dict[str, Any]: ...
 
 
@@ -54,17 +54,17 @@ class ClusterAccess(Protocol):
     def view(self) -> ClusterView:
         """Return the newest view. Never blocks."""
 
-    def look_again(self, timeout: float) -> ClusterView:
+    def refresh_view(self, timeout: float) -> ClusterView:
         """Poll every source, wait at most ``timeout`` seconds for the answers, and return the new view."""
 
     @property
     def backup_locations(self) -> BackupLocations:
         """The locations of this cluster's backups other than its hosts."""
 
-    def look_at_places(self, timeout: float) -> ClusterView:
+    def refresh_backup_listings(self, timeout: float) -> ClusterView:
         """List the backups in every location again, wait at most ``timeout`` seconds, and return the view."""
 
-    def layout_of(self, host: str) -> Layout:
+    def get_layout(self, host: str) -> Layout:
         """Return the paths of files on a host."""
 
     def runner(self, host: str) -> Runner:
@@ -73,49 +73,51 @@ class ClusterAccess(Protocol):
         Raises ConfigError for an unknown host.
         """
 
-    def open_host(self, host: str) -> Reach:
+    def open_host(self, host: str) -> AccessMethod:
         """Give commands access to the host itself, through a debug pod if only the API reaches it.
 
         Blocks. Raises Forbidden, Unreachable.
         """
 
-    def shut_hosts(self) -> None:
+    def delete_debug_pods(self) -> None:
         """Delete every debug pod that was created. Raises Unreachable and its subclasses."""
 
     def now(self) -> float:
         """Return the seconds since the epoch."""
 
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
+    def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
         """Return a host other than ``avoid`` that has etcdctl, and how to call it. Raises Unreachable."""
 
-    def objects(self) -> KubernetesApi:
+    def get_api_client(self) -> KubernetesApi:
         """Return the logged-in Kubernetes API client.
 
         Raises ConfigError if no API is configured, and Unreachable.
         """
 
-    def examine(self, member_id: int, hear: Callable[[Probe], None]) -> Probe:
+    def probe_member(
+        self, member_id: int, on_progress: Callable[[MemberProbeResult], None]
+    ) -> MemberProbeResult:
         """Probe one member from every host, and inspect its own host. Takes a few seconds at most."""
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool], /
-    ) -> Space:
+    ) -> SpaceUsage:
         """Take a snapshot and measure what is using the space in the database. Blocks."""
 
 
 class StepContext(ClusterAccess, Protocol):
     """The cluster as a running step sees it, with the output and facts of earlier steps."""
 
-    def output_of(self, step: str) -> str:
+    def get_step_output(self, step: str) -> str:
         """Return the end of that step's output, standard output first, or "" if it never ran."""
 
-    def sentence_of(self, step: str) -> str:
+    def get_step_message(self, step: str) -> str:
         """Return the final message of an earlier step of this run, even from before a resume, or "".
 
         The message is for people. Code should use the step's facts.
         """
 
-    def fact(self, step: str, name: str) -> Any:
+    def get_fact(self, step: str, name: str) -> Any:
         """Return a fact of that step, or None if the step has not finished or has no such fact."""
 
 
@@ -123,19 +125,19 @@ class Reporter(Protocol):
     """Lets local work report its progress and notice that it was cancelled."""
 
     @property
-    def cancelled(self) -> Cancel:
+    def cancelled(self) -> CancelEvent:
         """Set when the work must stop. The work then raises Cancelled and leaves its progress resumable."""
 
-    def moved(self, moved: Moved) -> None:
+    def report_progress(self, progress: TransferProgress) -> None:
         """Report the bytes transferred and the rate."""
 
-    def say(self, line: str) -> None:
+    def log(self, line: str) -> None:
         """Report one line of output."""
 
-    def waited(self) -> None:
+    def note_outage(self) -> None:
         """Note that there was an outage, which makes the step's prechecks outdated."""
 
-    def before_change(self) -> None:
+    def check_before_change(self) -> None:
         """Check that the work may go on. Call this right before each change, inside the code that is retried.
 
         Raises Cancelled once the work must stop. After an outage it raises ChecksOutdated, which makes the
@@ -147,16 +149,16 @@ class Reporter(Protocol):
 Check = Callable[[StepContext], CheckResult]
 Work = Callable[[StepContext, Reporter], CheckResult]
 """Work done by etcdtui itself. It can be interrupted and repeated: completed parts are skipped."""
-Ask = Callable[[StepContext], "Gate"]
-Watch = Callable[[StepContext, str, float], "JobStatus"]
+GateFactory = Callable[[StepContext], "Gate"]
+JobWatch = Callable[[StepContext, str, float], "JobStatus"]
 """Returns the status of a running job, given the end of its output and the seconds since it last printed
 anything. It is called every few seconds and may query the host.
 """
 # Turns the exit code and output of a failed command into a message, or "" if it has no explanation.
-Explain = Callable[[int, str], str]
+FailureExplainer = Callable[[int, str], str]
 
 
-Labelled = tuple[tuple[str, str], ...]
+LabelledLines = tuple[tuple[str, str], ...]
 """Lines for people, each with a label of one or two words."""
 
 
@@ -182,7 +184,7 @@ class Gate:
     phrase: str = ""
     prompt: str = ""
     optional: bool = False
-    facts: Labelled = ()
+    facts: LabelledLines = ()
     command: str = ""
     action: str = "Continue"
     rebuild: Callable[[], Gate] | None = field(default=None, compare=False)
@@ -207,9 +209,9 @@ class JobStatus:
     ``alarm`` says what is unusual and what can be done. It is shown and recorded once for each ``alarm_key``.
     """
 
-    sentence: str
+    message: str
     alarm: str = ""
-    about: str = ""
+    alarm_key: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -228,42 +230,42 @@ class Failure:
     recorded if the user chooses to continue.
     """
 
-    sentence: str
-    retry: bool = True
-    onward: str = ""
+    message: str
+    can_retry: bool = True
+    continue_message: str = ""
 
 
-Examine = Callable[[StepContext, int, str], Failure]
+FailureDiagnoser = Callable[[StepContext, int, str], Failure]
 """Determines the state after a failure from the exit code (negative if there is none) and the output. It may
 query the host.
 """
 
-MOMENT: Final = 2.0  # assumed for a step that has no estimate
+DEFAULT_STEP_SECONDS: Final = 2.0  # assumed for a step that has no estimate
 
 
 @dataclass(frozen=True, slots=True)
 class HostCommand:
     """A command that is short and safe to interrupt. The engine runs it and waits for it."""
 
-    word: ClassVar[str] = "command"
+    kind: ClassVar[str] = "command"
     argv: tuple[str, ...]
     timeout: float = 30.0  # seconds
     repeatable: bool = False  # it may run again if it is unknown whether it ran
-    explain: Explain | None = None
+    explain: FailureExplainer | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class HostJob:
     """A command that keeps running if the connection is lost or etcdtui exits."""
 
-    word: ClassVar[str] = "job"
+    kind: ClassVar[str] = "job"
     argv: tuple[str, ...]
     directory: str = Layout().jobs  # where its record is kept on the host
-    measure: ProgressFiles | None = None
-    expected: int | None = None  # final size of ``progress_files``, if known
-    explain: Explain | None = None
-    examine: Examine | None = None
-    watch: Watch | None = None
+    progress_files: ProgressFiles | None = None
+    expected_bytes: int | None = None  # final size of ``progress_files``, if known
+    explain: FailureExplainer | None = None
+    diagnose: FailureDiagnoser | None = None
+    watch: JobWatch | None = None
     after_cancel: Check | None = None  # determines the state after a cancellation
 
 
@@ -271,7 +273,7 @@ class HostJob:
 class LocalWork:
     """Work that etcdtui does itself. ``argv`` shows how it would be done by hand."""
 
-    word: ClassVar[str] = "work"
+    kind: ClassVar[str] = "work"
     run: Work
     argv: tuple[str, ...] = ()
     # If this check passes, more work has come up and the step runs again, starting at its gate.
@@ -283,7 +285,7 @@ class LocalWork:
 class ManualTask:
     """Something that the user does while the step's goal is polled."""
 
-    word: ClassVar[str] = "human"
+    kind: ClassVar[str] = "human"
     commands: tuple[ManualCommand, ...] = ()
     argv: tuple[str, ...] = ()
 
@@ -304,27 +306,27 @@ class Step:
 
     key: str
     title: str
-    why: str
+    explanation: str
     action: HostCommand | HostJob | LocalWork | ManualTask | None = None
     host: str = ""
     gate: Gate = field(default_factory=Gate)  # as shown in the plan
     # Makes the gate when the step is reached, from the state at that moment.
-    ask: Ask | None = None
+    make_gate: GateFactory | None = None
     prechecks: tuple[Check, ...] = ()
     already_done: Check | None = None
     # Evaluated first. It passes if the step is unnecessary or impossible.
     skip_if: Check | None = None
-    verify: Goal | None = None
-    cancel: str = ""  # a sentence about what a cancellation leaves behind
+    goal: Goal | None = None
+    cancel_note: str = ""  # a sentence about what a cancellation leaves behind
     skippable: bool = True  # if False, the user can only retry the step or stop
     # No rule can answer its question, so without the dashboard the answer is no.
     needs_screen: bool = False
     phase: str = ""  # steps of one phase share a line of the plan
     estimate: float = 0.0  # usual seconds without the user's part; 0 for a very short step
     # What it has changed once it is done; None if that is not declared.
-    changes: tuple[Change, ...] | None = None
+    changes: tuple[StepChange, ...] | None = None
     # Derives the changes from the step's record, where that is more precise.
-    changed: Changed | None = None
+    derive_changes: ChangesFromHistory | None = None
     undoes: str = ""  # key of an earlier step whose changes this one undoes
     # Added after a release. A run that was planned without this step resumes without it.
     added_later: bool = False
@@ -337,7 +339,7 @@ class Step:
         return self.action.argv if self.action else ()
 
     @property
-    def by_hand(self) -> tuple[ManualCommand, ...]:
+    def manual_commands(self) -> tuple[ManualCommand, ...]:
         return self.action.commands if isinstance(self.action, ManualTask) else ()
 
     @property
@@ -347,7 +349,7 @@ class Step:
     @property
     def duration(self) -> float:
         """The usual duration of the whole step in seconds, without the user's part."""
-        return self.estimate or MOMENT
+        return self.estimate or DEFAULT_STEP_SECONDS
 
 
 @dataclass(frozen=True, slots=True)
@@ -358,18 +360,18 @@ class Procedure:
     id: str  # unique: the kind, the time and a few random characters
     cluster: str
     title: str
-    decided: Any  # a frozen dataclass from which the kind's ``build`` makes this plan
+    decision: Any  # a frozen dataclass from which the kind's ``build`` makes this plan
     steps: tuple[Step, ...]
     reasons: tuple[str, ...] = ()  # why this host and method were chosen; shown in the details
-    summary: Labelled = ()  # the decisive facts, at most five lines above the steps
+    summary: LabelledLines = ()  # the decisive facts, at most five lines above the steps
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
     debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node
     # Describes what an early end leaves changed, and how to undo it.
-    changed: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)
+    describe_changes: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)
     # A clause about what remains incomplete even when the run is done.
-    left: str = field(default="", compare=False)
+    incomplete: str = field(default="", compare=False)
     warning: str = field(default="", compare=False)  # a reason not to run it at all
-    instead: ManualCommand | None = field(default=None, compare=False)  # to run in its place
+    alternative_command: ManualCommand | None = field(default=None, compare=False)  # to run in its place
     action: str = field(default="Start", compare=False)  # label of the Enter key on the plan
     noun: str = field(default="procedure", compare=False)  # as in "Stop the …"
 
@@ -379,8 +381,8 @@ class Procedure:
             raise ValueError(f"steps of {self.kind} share a key")
 
     @property
-    def locks(self) -> bool:
-        return get_kind(self.kind).locks and not self.lockless
+    def needs_locks(self) -> bool:
+        return get_kind(self.kind).needs_locks and not self.lockless
 
     @property
     def writes(self) -> bool:
@@ -388,50 +390,58 @@ class Procedure:
         commands = (isinstance(step.action, HostCommand | HostJob) for step in self.steps)
         return get_kind(self.kind).writes or any(commands)
 
-    def header(self) -> Header:
-        parameters = asdict(self.decided) | {"debug_pods": self.debug_pods}
+    def make_header(self) -> RunHeader:
+        parameters = asdict(self.decision) | {"debug_pods": self.debug_pods}
         steps = tuple(PlannedStep(step.key, step.title, step.host, step.argv) for step in self.steps)
-        return Header(self.kind, self.cluster, self.title, parameters, steps, self.reasons, self.id, SCHEMA)
+        return RunHeader(
+            self.kind, self.cluster, self.title, parameters, steps, self.reasons, self.id, SCHEMA_VERSION
+        )
 
-    def step(self, key: str) -> Step:
+    def get_step(self, key: str) -> Step:
         return next(step for step in self.steps if step.key == key)
 
-    def changes_in(self, history: RunHistory) -> tuple[Change, ...]:
+    def list_changes(self, history: RunHistory) -> tuple[StepChange, ...]:
         """List the changes that a run has made so far, in the order in which they started."""
         steps = {step.key: step for step in self.steps}
-        pasts = history.steps
-        undone = {step.undoes for step in self.steps if step.key in pasts and pasts[step.key].succeeded}
-        changes: list[Change] = []
-        for key, past in list(pasts.items()):
-            if not past.begun or key not in steps or key in undone:
+        histories = history.steps
+        undone = {
+            step.undoes for step in self.steps if step.key in histories and histories[step.key].succeeded
+        }
+        changes: list[StepChange] = []
+        for key, step_history in list(histories.items()):
+            if not step_history.has_started or key not in steps or key in undone:
                 continue
             step = steps[key]
-            changes.extend(step.changed(past) if step.changed else recorded(step.changes or (), past))
+            changes.extend(
+                step.derive_changes(step_history)
+                if step.derive_changes
+                else filter_recorded_changes(step.changes or (), step_history)
+            )
         return tuple(changes)
 
 
-NEXT_STEPS: Final = "next"
+NEXT_STEPS_FACT: Final = "next"
 """A fact of a procedure's last step: the ``next_steps`` to show when the run ends."""
 
-LEFT: Final = "left"
+INCOMPLETE_FACT: Final = "left"
 """A fact of a procedure's last step: a clause about what turned out to be incomplete."""
 
-FOUND_DONE: Final = "found_done"
+ALREADY_DONE_FACT: Final = "found_done"
 """A fact of any step: its goal was reached before this run did anything for it. It is shown as skipped."""
 
-PASSES_BY_ITSELF: Final = "passes_by_itself"
+TEMPORARY_REFUSAL_FACT: Final = "passes_by_itself"
 """A fact of a precheck's refusal: the engine keeps checking for a while before it asks the user."""
 
-WARNING: Final = "warning"
+WARNING_FACT: Final = "warning"
 """A fact of any step: the part of its message that is shown even where the rest is not."""
 
 
-def refuse_for_now(sentence: str) -> CheckResult:
+def refuse_during_rollout(message: str) -> CheckResult:
     """Return a precheck's temporary refusal for the time in which the etcd operator is rolling out."""
-    return CheckResult(False, sentence, {PASSES_BY_ITSELF: True}, Refusal.ROLLOUT_RUNNING)
+    return CheckResult(False, message, {TEMPORARY_REFUSAL_FACT: True}, Refusal.ROLLOUT_RUNNING)
 
 
-def pass_with(sentence: str, *warnings: str) -> CheckResult:
+def pass_with_warnings(message: str, *warnings: str) -> CheckResult:
     """Return a successful result whose message ends with the non-empty ``warnings``."""
     warning = " ".join(filter(None, warnings))
-    return CheckResult(True, f"{sentence} {warning}".strip(), {WARNING: warning} if warning else {})
+    return CheckResult(True, f"{message} {warning}".strip(), {WARNING_FACT: warning} if warning else {})

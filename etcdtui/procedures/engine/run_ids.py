@@ -6,11 +6,11 @@ import secrets
 import time
 
 
-def named(kind: str, now: float) -> str:
+def make_run_id(kind: str, now: float) -> str:
     """Make an ID from the kind, the time and a few random characters."""
-    return f"{kind}-{dated(now)}-{secrets.token_hex(2)}"
+    return f"{kind}-{format_name_timestamp(now)}-{secrets.token_hex(2)}"
 
 
-def dated(now: float) -> str:
+def format_name_timestamp(now: float) -> str:
     """Format a time, on the local clock, for use in a name."""
     return time.strftime("%Y%m%d-%H%M%S", time.localtime(now))

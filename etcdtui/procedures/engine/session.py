@@ -10,17 +10,17 @@ from dataclasses import dataclass, replace
 from types import MappingProxyType
 from typing import Any, TypeVar
 
-from etcdtui.local_files import Moved
-from etcdtui.model.cluster.lock import REFRESH
+from etcdtui.local_files import TransferProgress
+from etcdtui.model.cluster.lock import LOCK_REFRESH_INTERVAL
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.events import Event, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import FOUND_DONE, WARNING, Gate, Step
-from etcdtui.procedures.journal.writer import Record
-from etcdtui.procedures.states import Choice, StepState
+from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, WARNING_FACT, Gate, Step
+from etcdtui.procedures.journal.writer import RecordWriter
+from etcdtui.procedures.states import StepState, UserChoice
 
 T = TypeVar("T")
-OUTPUT_LIMIT = 1024 * 1024  # of one command; the rest is not passed on
+MAX_OUTPUT_CHARS = 1024 * 1024  # of one command; the rest is not passed on
 
 log = logging.getLogger(__name__)
 
@@ -29,18 +29,18 @@ log = logging.getLogger(__name__)
 class Intervals:
     """Polling intervals and time limits, in seconds."""
 
-    tick: float = 0.3  # between progress events
-    look: float = 0.4  # between two polls of a running job
-    poll: float = 1.0  # between two checks of a step's goal
-    backoff: float = 5.0  # longest pause between retries over a dropped connection
-    answer: float = 15.0  # for one request to a host
-    again: float = 10.0  # for polling every source again
-    stale: float = 3.0  # after a longer wait at a gate, the prechecks run again
-    rollout: float = 600.0  # for a temporary refusal to clear, before the user is asked
-    watch: float = 5.0  # between two status reports of a job
-    end: float = 20.0  # for a cancelled command to exit
-    alive: float = REFRESH
-    lift: float = 10.0  # for retries on an unreachable host at the end
+    progress_interval: float = 0.3  # between progress events
+    job_poll_interval: float = 0.4  # between two polls of a running job
+    goal_poll_interval: float = 1.0  # between two checks of a step's goal
+    max_backoff: float = 5.0  # longest pause between retries over a dropped connection
+    request_timeout: float = 15.0  # for one request to a host
+    refresh_timeout: float = 10.0  # for polling every source again
+    max_precheck_age: float = 3.0  # after a longer wait at a gate, the prechecks run again
+    rollout_timeout: float = 600.0  # for a temporary refusal to clear, before the user is asked
+    job_watch_interval: float = 5.0  # between two status reports of a job
+    cancel_timeout: float = 20.0  # for a cancelled command to exit
+    lock_refresh_interval: float = LOCK_REFRESH_INTERVAL
+    lock_release_timeout: float = 10.0  # for retries on an unreachable host at the end
 
 
 class Stopwatch:
@@ -50,18 +50,18 @@ class Stopwatch:
     """
 
     def __init__(self) -> None:
-        self._steady, self._clock = time.monotonic(), time.time()
+        self._monotonic_start, self._wall_clock_start = time.monotonic(), time.time()
 
     @property
     def seconds(self) -> float:
-        return max(time.monotonic() - self._steady, time.time() - self._clock)
+        return max(time.monotonic() - self._monotonic_start, time.time() - self._wall_clock_start)
 
 
 class LeftRunning(Exception):
     """The user is leaving the run. Commands on hosts keep running."""
 
 
-class CancelAsked(Exception):
+class CancelRequested(Exception):
     """A cancel was requested, and nothing is running that needs a confirmation before it is stopped."""
 
 
@@ -70,98 +70,103 @@ class RunSession:
 
     def __init__(
         self,
-        record: Record,
+        writer: RecordWriter,
         history: RunHistory,
-        mail: Mailbox,
+        mailbox: Mailbox,
         emit: Callable[[Event], None],
         now: Callable[[], float],
-        pace: Intervals,
+        intervals: Intervals,
     ) -> None:
-        self.record, self.history, self.mail, self.pace = record, history, mail, pace
+        self.writer, self.history, self.mailbox, self.intervals = writer, history, mailbox, intervals
         self._emit, self._now = emit, now
-        self._shown = 0
-        self._began = time.monotonic()
+        self._output_chars = 0
+        self._step_started = time.monotonic()
 
     # -- Recording and reporting
 
-    def note(self, kind: str, step: Step | None = None, **facts: Any) -> None:
+    def write_entry(self, kind: str, step: Step | None = None, **facts: Any) -> None:
         """Append an entry to the record. It is on disk when this returns. Raises JournalError."""
-        self.history.fold(self.record.write(self._now(), kind, step.key if step else "", **facts))
+        self.history.apply_entry(self.writer.write(self._now(), kind, step.key if step else "", **facts))
 
-    def change(
+    def set_step_state(
         self,
         step: Step,
         state: StepState,
-        sentence: str = "",
-        choices: tuple[Choice, ...] = (),
+        message: str = "",
+        choices: tuple[UserChoice, ...] = (),
         facts: Mapping[str, Any] = MappingProxyType({}),
         gate: Gate | None = None,
     ) -> None:
         """Record and show a step's new state. ``facts`` are for later steps; ``message`` is for people."""
-        note: dict[str, Any] = {"state": state.value, "sentence": sentence}
-        note["choices"] = [choice.value for choice in choices]
+        fields: dict[str, Any] = {"state": state.value, "sentence": message}
+        fields["choices"] = [choice.value for choice in choices]
         if gate is not None and gate.facts:
-            note["asked"] = dict(gate.facts)
-        self.note("state", step, **note, facts=dict(facts))
-        log.info("%s: %s %s", step.title, state.value, sentence, extra={"about": step.key})
-        self.tell(replace(self.settled(step), sentence=sentence, choices=choices, gate=gate))
+            fields["asked"] = dict(gate.facts)
+        self.write_entry("state", step, **fields, facts=dict(facts))
+        log.info("%s: %s %s", step.title, state.value, message, extra={"about": step.key})
+        self.send_event(replace(self.make_state_event(step), message=message, choices=choices, gate=gate))
 
-    def settled(self, step: Step) -> StepChanged:
+    def make_state_event(self, step: Step) -> StepChanged:
         """Return an event with the last recorded state of a step."""
-        past = self.history.of(step.key)
-        needless, declined = (past.facts.get(name) is True for name in ("not_needed", "declined"))
-        state = past.state or StepState.TO_COME
-        warning = str(past.facts.get(WARNING, ""))
+        step_history = self.history.get_step(step.key)
+        not_needed, declined = (step_history.facts.get(name) is True for name in ("not_needed", "declined"))
+        state = step_history.state or StepState.PENDING
+        warning = str(step_history.facts.get(WARNING_FACT, ""))
         return StepChanged(
             step.key,
             state,
-            past.sentence,
-            needless=needless,
+            step_history.message,
+            not_needed=not_needed,
             declined=declined,
             warning=warning,
-            found_done=past.facts.get(FOUND_DONE) is True,
+            already_done=step_history.facts.get(ALREADY_DONE_FACT) is True,
         )
 
-    def tell(self, event: Event) -> None:
+    def send_event(self, event: Event) -> None:
         """Send an event to the screen. An error there must not end the procedure, so it is only logged."""
         try:
             self._emit(event)
         except Exception:
             log.exception("cannot show an event")
 
-    def begin(self, elapsed: float = 0.0) -> None:
+    def start_step_clock(self, elapsed: float = 0.0) -> None:
         """Start the clock of a step, as if ``elapsed`` seconds had already passed."""
-        self._began = time.monotonic() - elapsed
-        self._shown = 0
+        self._step_started = time.monotonic() - elapsed
+        self._output_chars = 0
 
     @property
     def elapsed(self) -> float:
-        return time.monotonic() - self._began
+        return time.monotonic() - self._step_started
 
-    def progress(self, step: Step, awaiting: str, measured: int | None = None) -> None:
-        self.tell(Progress(step.key, self.elapsed, measured, awaiting))
+    def report_progress(self, step: Step, awaiting: str, measured: int | None = None) -> None:
+        self.send_event(Progress(step.key, self.elapsed, measured, awaiting))
 
-    def moved(self, step: Step, moved: Moved | None) -> None:
+    def report_transfer(self, step: Step, transfer: TransferProgress | None) -> None:
         """Report the progress of a transfer."""
-        if moved is None:
-            self.progress(step, "")
+        if transfer is None:
+            self.report_progress(step, "")
             return
-        awaiting = f"{moved.name}: {moved.note}" if moved.note else moved.name
-        figures = moved.total, moved.rate, moved.left
-        self.tell(Progress(step.key, self.elapsed, moved.done, awaiting, *figures, moved.note))
+        awaiting = f"{transfer.name}: {transfer.note}" if transfer.note else transfer.name
+        metrics = transfer.total, transfer.rate, transfer.seconds_left
+        self.send_event(Progress(step.key, self.elapsed, transfer.done, awaiting, *metrics, transfer.note))
 
-    def output(self, step: Step, text: str, *, stderr: bool) -> None:
-        if not text or self._shown > OUTPUT_LIMIT:
+    def report_output(self, step: Step, text: str, *, stderr: bool) -> None:
+        if not text or self._output_chars > MAX_OUTPUT_CHARS:
             return
-        self._shown += len(text)
-        self.tell(Output(step.key, text, stderr))
-        if self._shown > OUTPUT_LIMIT:
-            self.tell(Output(step.key, "… further output is not shown.\n", stderr))
+        self._output_chars += len(text)
+        self.send_event(Output(step.key, text, stderr))
+        if self._output_chars > MAX_OUTPUT_CHARS:
+            self.send_event(Output(step.key, "… further output is not shown.\n", stderr))
 
     # -- Waiting
 
-    def during(
-        self, step: Step, call: Callable[[], T], awaiting: str | Callable[[], None], *, cut: bool = True
+    def run_with_progress(
+        self,
+        step: Step,
+        call: Callable[[], T],
+        awaiting: str | Callable[[], None],
+        *,
+        interruptible: bool = True,
     ) -> T:
         """Run ``call`` in a thread, report progress until it finishes, and return its result.
 
@@ -180,85 +185,85 @@ class RunSession:
                 errors.append(exc)
             finally:
                 done.set()
-                self.mail.nudge()
+                self.mailbox.wake()
 
         threading.Thread(target=work, name=f"etcdtui-{step.key}", daemon=True).start()
         while not done.is_set():
-            self.mail.wait_for(done, self.pace.tick)
+            self.mailbox.wait_for(done, self.intervals.progress_interval)
             if done.is_set():
                 break
-            if self.mail.leaving:
+            if self.mailbox.is_leave_requested:
                 raise LeftRunning
-            if cut and self.mail.cancelling:
-                raise CancelAsked
+            if interruptible and self.mailbox.is_cancel_requested:
+                raise CancelRequested
             if callable(awaiting):
                 awaiting()
             else:
-                self.progress(step, awaiting)
+                self.report_progress(step, awaiting)
         if errors:
             raise errors[0]
         return results[0]
 
-    def go_on(self) -> None:
+    def raise_if_interrupted(self) -> None:
         """Raise LeftRunning or CancelRequested if the user asked to leave or to cancel.
 
         Call this before starting anything new.
         """
-        if self.mail.leaving:
+        if self.mailbox.is_leave_requested:
             raise LeftRunning
-        if self.mail.cancelling:
-            raise CancelAsked
+        if self.mailbox.is_cancel_requested:
+            raise CancelRequested
 
-    def listen(self, step: Step, seconds: float) -> UserAnswer | None:
+    def wait_for_answer(self, step: Step, seconds: float) -> UserAnswer | None:
         """Wait at most ``seconds`` for an answer to this step, or for a cancel. Raises LeftRunning."""
-        end = time.monotonic() + seconds
+        deadline = time.monotonic() + seconds
         while True:
-            answer = self.mail.take(max(0.0, end - time.monotonic()))
-            if self.mail.leaving:
+            answer = self.mailbox.take_answer(max(0.0, deadline - time.monotonic()))
+            if self.mailbox.is_leave_requested:
                 raise LeftRunning
             if answer is not None and answer.step in {"", step.key}:
                 return answer
-            if self.mail.cancelling or time.monotonic() >= end:
+            if self.mailbox.is_cancel_requested or time.monotonic() >= deadline:
                 return None
 
-    def ask(
+    def prompt(
         self,
         step: Step,
         state: StepState,
-        sentence: str,
-        choices: tuple[Choice, ...],
+        message: str,
+        choices: tuple[UserChoice, ...],
         gate: Gate | None = None,
     ) -> UserAnswer:
         """Ask a question and wait for a valid answer. Raises LeftRunning and CancelRequested."""
-        self.offer(step, state, sentence, choices, gate)
+        self.show_prompt(step, state, message, choices, gate)
         while True:
-            answer = self.listen(step, 3600.0)
-            if self.mail.cancelling:
-                raise CancelAsked
-            if answer is not None and self.acceptable(step, state, answer, choices):
+            answer = self.wait_for_answer(step, 3600.0)
+            if self.mailbox.is_cancel_requested:
+                raise CancelRequested
+            if answer is not None and self.accept_answer(step, state, answer, choices):
                 return answer
 
-    def offer(
+    def show_prompt(
         self,
         step: Step,
         state: StepState,
-        sentence: str,
-        choices: tuple[Choice, ...],
+        message: str,
+        choices: tuple[UserChoice, ...],
         gate: Gate | None = None,
     ) -> None:
         """Ask a question without waiting for the answer. Answers to earlier questions are dropped."""
-        self.mail.forget()
-        self.change(step, state, sentence, choices, gate=gate)
+        self.mailbox.clear_answers()
+        self.set_step_state(step, state, message, choices, gate=gate)
 
-    def acceptable(
-        self, step: Step, state: StepState, answer: UserAnswer, choices: tuple[Choice, ...]
+    def accept_answer(
+        self, step: Step, state: StepState, answer: UserAnswer, choices: tuple[UserChoice, ...]
     ) -> bool:
         """Record the answer and return True if it is a valid choice. If it needs a reason, ask for one."""
         if answer.choice not in choices:
             return False
-        if answer.choice in {Choice.SKIP, Choice.BREAK} and not answer.text.strip():
-            what = "skip this step" if answer.choice is Choice.SKIP else "break the lock"
-            self.offer(step, state, f"To {what}, give a short reason for the journal.", choices)
+        if answer.choice in {UserChoice.SKIP, UserChoice.BREAK_LOCK} and not answer.text.strip():
+            action = "skip this step" if answer.choice is UserChoice.SKIP else "break the lock"
+            self.show_prompt(step, state, f"To {action}, give a short reason for the journal.", choices)
             return False
-        self.note("answer", step, choice=answer.choice.value, text=answer.text)
+        self.write_entry("answer", step, choice=answer.choice.value, text=answer.text)
         return True

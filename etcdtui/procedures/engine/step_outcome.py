@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, ClassVar, NoReturn
 
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.events import Finished, UserAnswer
 from etcdtui.procedures.engine.procedure import Failure, HostJob, Step
 from etcdtui.procedures.engine.session import RunSession
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.refusals import Refusal
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 
 
 class StepOutcome(Exception):
@@ -30,7 +30,7 @@ class Skipped(StepOutcome):
     facts: ClassVar[Mapping[str, Any]] = {"skipped": True}
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         return f"Skipped: {self}"
 
 
@@ -52,59 +52,59 @@ class NotNeeded(Skipped):
 class EndRun(StepOutcome):
     """The run ends here."""
 
-    def __init__(self, ending: Ending, sentence: str, code: Refusal | None = None) -> None:
-        super().__init__(sentence)
-        self.finished = Finished(ending, sentence, code=code)
+    def __init__(self, ending: Ending, message: str, code: Refusal | None = None) -> None:
+        super().__init__(message)
+        self.finished = Finished(ending, message, code=code)
 
 
-def choices_of(step: Step, *first: Choice) -> tuple[Choice, ...]:
+def build_choices(step: Step, *leading: UserChoice) -> tuple[UserChoice, ...]:
     """Return the ``leading`` choices, then SKIP if the step allows it, and then STOP."""
     if step.skippable:
-        return (*first, Choice.SKIP, Choice.STOP)
-    return (*first, Choice.STOP)
+        return (*leading, UserChoice.SKIP, UserChoice.STOP)
+    return (*leading, UserChoice.STOP)
 
 
-def turn(answer: UserAnswer, ending: Ending, sentence: str) -> None:
+def raise_for_answer(answer: UserAnswer, ending: Ending, message: str) -> None:
     """Raise the outcome that an answer asks for. For "keep waiting" and "go", simply return."""
     match answer.choice:
-        case Choice.RETRY:
+        case UserChoice.RETRY:
             raise Retry
-        case Choice.SKIP:
+        case UserChoice.SKIP:
             raise Skipped(answer.text.strip())
-        case Choice.STOP:
-            raise EndRun(ending, sentence)
+        case UserChoice.STOP:
+            raise EndRun(ending, message)
         case _:
             return
 
 
-def stuck(session: RunSession, step: Step, sentence: str) -> NoReturn:
+def prompt_after_failure(session: RunSession, step: Step, message: str) -> NoReturn:
     """Ask what to do after a failure. Raises a StepOutcome."""
-    answer = session.ask(step, StepState.FAILED, sentence, choices_of(step, Choice.RETRY))
-    turn(answer, Ending.FAILED, sentence)
+    answer = session.prompt(step, StepState.FAILED, message, build_choices(step, UserChoice.RETRY))
+    raise_for_answer(answer, Ending.FAILED, message)
     raise AssertionError("each choice after a failure is an outcome")
 
 
-def unsure(session: RunSession, step: Step, sentence: str) -> NoReturn:
+def prompt_after_unknown_result(session: RunSession, step: Step, message: str) -> NoReturn:
     """Ask what to do about a command that may still be running. Raises a StepOutcome.
 
     The step cannot be skipped, because the next step would then run alongside the command.
     """
-    answer = session.ask(step, StepState.FAILED, sentence, (Choice.RETRY, Choice.STOP))
-    if answer.choice is Choice.RETRY:
+    answer = session.prompt(step, StepState.FAILED, message, (UserChoice.RETRY, UserChoice.STOP))
+    if answer.choice is UserChoice.RETRY:
         raise SameAttempt if isinstance(step.action, HostJob) else Retry
-    raise EndRun(Ending.STOPPED, sentence)
+    raise EndRun(Ending.STOPPED, message)
 
 
-def examined(session: RunSession, step: Step, found: Failure) -> str:
+def prompt_after_diagnosis(session: RunSession, step: Step, failure: Failure) -> str:
     """Ask what to do after a diagnosed failure, offering only the choices that are possible.
 
     If the user continues, return the message to record. Any other choice raises a StepOutcome.
     """
-    first: list[Choice] = []
-    if found.onward:
-        first.append(Choice.GO)
-    if found.retry:
-        first.append(Choice.RETRY)
-    answer = session.ask(step, StepState.FAILED, found.sentence, choices_of(step, *first))
-    turn(answer, Ending.FAILED, found.sentence)
-    return found.onward
+    leading: list[UserChoice] = []
+    if failure.continue_message:
+        leading.append(UserChoice.PROCEED)
+    if failure.can_retry:
+        leading.append(UserChoice.RETRY)
+    answer = session.prompt(step, StepState.FAILED, failure.message, build_choices(step, *leading))
+    raise_for_answer(answer, Ending.FAILED, failure.message)
+    return failure.continue_message

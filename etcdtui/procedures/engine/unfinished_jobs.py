@@ -6,17 +6,17 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 from etcdtui.errors import ConfigError, EtcdTuiError
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import StepContext
-from etcdtui.procedures.journal.reader import Entry
-from etcdtui.refusals import Refusal
-from etcdtui.remote import jobs
-from etcdtui.remote.jobs import Job
+from etcdtui.procedures.journal.reader import JournalEntry
+from etcdtui.remote import background_jobs
+from etcdtui.remote.background_jobs import Job
 from etcdtui.remote.runner import Runner
 
-ASK = 20.0  # seconds for one request to a host
-RunnerOf = Callable[[str], Runner]
+QUERY_TIMEOUT = 20.0  # seconds for one request to a host
+RunnerLookup = Callable[[str], Runner]
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,58 +28,66 @@ class UnfinishedJob:
     job: Job
 
 
-def parse_job(entry: Entry) -> UnfinishedJob | None:
+def parse_job(entry: JournalEntry) -> UnfinishedJob | None:
     """Return the job that this entry announces, or None for a damaged entry or any other kind."""
     argv = entry.facts.get("argv")
-    if entry.kind != "command" or not entry.text("job") or not isinstance(argv, list):
+    if entry.kind != "command" or not entry.get_text("job") or not isinstance(argv, list):
         return None
     try:
-        job = Job(entry.text("job"), entry.text("directory"), tuple(map(str, argv)))
+        job = Job(entry.get_text("job"), entry.get_text("directory"), tuple(map(str, argv)))
     except ConfigError:
         return None
-    return UnfinishedJob(entry.step, entry.text("host"), job)
+    return UnfinishedJob(entry.step, entry.get_text("host"), job)
 
 
-def unended(entries: Iterable[Entry]) -> tuple[UnfinishedJob, ...]:
+def list_unfinished_jobs(entries: Iterable[JournalEntry]) -> tuple[UnfinishedJob, ...]:
     """List the unfinished jobs of all attempts. The end of one attempt does not end another."""
     unfinished: dict[str, UnfinishedJob] = {}
-    last: dict[str, str] = {}
+    last_job_by_step: dict[str, str] = {}
     for entry in entries:
-        if one := parse_job(entry):
-            unfinished[one.job.id] = one
-            last[entry.step] = one.job.id
+        if unfinished_job := parse_job(entry):
+            unfinished[unfinished_job.job.id] = unfinished_job
+            last_job_by_step[entry.step] = unfinished_job.job.id
         elif entry.kind == "ended":
-            unfinished.pop(last.get(entry.step, ""), None)
+            unfinished.pop(last_job_by_step.get(entry.step, ""), None)
     return tuple(unfinished.values())
 
 
-def living(runner_of: RunnerOf, told: Sequence[UnfinishedJob]) -> str:
+def describe_running_job(get_runner: RunnerLookup, unfinished_jobs: Sequence[UnfinishedJob]) -> str:
     """Return a message about the first of these jobs that is running, or "" if none is.
 
     Raises Unreachable and its subclasses, CommandFailed.
     """
-    for one in told:
-        if jobs.look(runner_of(one.host), one.job, timeout=ASK).state == "running":
-            return f"The command of “{one.step}” is still running on {one.host} as job {one.job.id}."
+    for unfinished_job in unfinished_jobs:
+        if (
+            background_jobs.poll_job(
+                get_runner(unfinished_job.host), unfinished_job.job, timeout=QUERY_TIMEOUT
+            ).state
+            == "running"
+        ):
+            return (
+                f"The command of “{unfinished_job.step}” is still running on {unfinished_job.host} as "
+                f"job {unfinished_job.job.id}."
+            )
     return ""
 
 
-def known_living(runner_of: RunnerOf, told: Sequence[UnfinishedJob]) -> str:
+def describe_known_running_job(get_runner: RunnerLookup, unfinished_jobs: Sequence[UnfinishedJob]) -> str:
     """Work like ``describe_running_job``, but treat a job on an unreachable host as not running."""
-    for one in told:
+    for unfinished_job in unfinished_jobs:
         try:
-            said = living(runner_of, (one,))
+            message = describe_running_job(get_runner, (unfinished_job,))
         except EtcdTuiError:
             continue
-        if said:
-            return said
+        if message:
+            return message
     return ""
 
 
 @precheck(Refusal.BUSY)
-def none_runs(world: StepContext, told: Sequence[UnfinishedJob]) -> CheckResult:
+def check_no_job_running(context: StepContext, unfinished_jobs: Sequence[UnfinishedJob]) -> CheckResult:
     """Check that every job has finished or is gone, according to its host."""
-    said = living(world.runner, told)
-    if said:
-        return CheckResult(False, f"{said} Wait for it to finish, or stop it on the host.")
+    message = describe_running_job(context.runner, unfinished_jobs)
+    if message:
+        return CheckResult(False, f"{message} Wait for it to finish, or stop it on the host.")
     return CheckResult(True, "No command from the restore is still running.")

@@ -14,9 +14,9 @@ from typing import Any
 
 import msgspec
 
-from etcdtui.model.members import Member
+from etcdtui.model.membership.members import Member
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.journal.migration import RESTORE_FIELDS, Document
+from etcdtui.procedures.journal.migration import RENAMED_RESTORE_FIELDS, Document
 
 _PLATFORM_FIELDS = (
     "listed",
@@ -34,12 +34,12 @@ _PLATFORM_FIELDS = (
 def add_former_fields(kind: str, parameters: Mapping[str, Any]) -> Document:
     """Return the parameters of schema 2 plus the former ones. A name in both keeps its schema 2 value."""
     complete = dict(parameters)
-    decision = _without(parameters, "debug_pods")
+    decision = _omit_keys(parameters, "debug_pods")
     with suppress(AttributeError, LookupError, TypeError, ValueError):  # a damaged record is shown as it is
         complete = _derive_fields(kind, decision) | complete
         if kind == "restore-undone":
-            undone = "restore" if decision["restore"] else "quorum-restore"
-            complete["undo"] = {"kind": undone, **decision["undo"]}
+            undone_kind = "restore" if decision["restore"] else "quorum-restore"
+            complete["undo"] = {"kind": undone_kind, **decision["undo"]}
     return complete
 
 
@@ -52,11 +52,14 @@ def _derive_fields(kind: str, decision: Document) -> Document:
         case "leftovers":
             return {"decided": json.dumps(decision["hosts"])}
         case "nospace":
-            return {"decided": json.dumps(_without(decision, "turns", "backup")), **_derive_offer(decision)}
+            return {
+                "decided": json.dumps(_omit_keys(decision, "turns", "backup")),
+                **_derive_offered_backup(decision),
+            }
         case "repair":
             return _derive_repair(decision)
         case "replace":
-            return _derive_replacement(decision["members"]) | _derive_offer(decision)
+            return _derive_replacement(decision["members"]) | _derive_offered_backup(decision)
         case "restore" | "quorum-restore":
             return _derive_restore(decision)
         case "restore-undone":
@@ -67,19 +70,19 @@ def _derive_fields(kind: str, decision: Document) -> Document:
 def _derive_paths(backup: Document) -> Document:
     layout = msgspec.convert(backup["layout"], Layout)
     return {
-        "folder": layout.at(layout.backups),
-        "script": layout.at(layout.backup_script),
-        "jobs": layout.at(layout.jobs),
+        "folder": layout.resolve(layout.backups),
+        "script": layout.resolve(layout.backup_script),
+        "jobs": layout.resolve(layout.jobs),
         "sudo": shlex.join(layout.sudo),
     }
 
 
-def _derive_offer(decision: Document) -> Document:
+def _derive_offered_backup(decision: Document) -> Document:
     """Derive the fields of the backup that another procedure offers to take first."""
     backup = decision["backup"]
     if backup is None:
         return {}
-    fields = _without(backup, "layout") | _derive_paths(backup)
+    fields = _omit_keys(backup, "layout") | _derive_paths(backup)
     fields |= {
         "stores": json.dumps(backup["stores"]),
         "thin": int(backup["thin"]),
@@ -90,14 +93,14 @@ def _derive_offer(decision: Document) -> Document:
 
 def _format_rules(rules: Document | None) -> str:
     def format_rule(rule: Document) -> str:
-        words = {"last" if name == "count" else name: number for name, number in rule.items() if number}
-        return ",".join(f"{word}={str(number).removesuffix('.0')}" for word, number in words.items())
+        counts = {"last" if name == "count" else name: number for name, number in rule.items() if number}
+        return ",".join(f"{name}={str(number).removesuffix('.0')}" for name, number in counts.items())
 
     if rules is None:
         return ""
     stores = {name: format_rule(rule) for name, rule in rules["stores"].items()}
-    here, hosts = format_rule(rules["here"]), format_rule(rules["hosts"])
-    return json.dumps({"here": here, "hosts": hosts, "stores": stores})
+    local_rule, host_rule = format_rule(rules["here"]), format_rule(rules["hosts"])
+    return json.dumps({"here": local_rule, "hosts": host_rule, "stores": stores})
 
 
 def _derive_move(move: Document | None) -> Document:
@@ -115,7 +118,7 @@ def _derive_repair(decision: Document) -> Document:
     platform = {name: decision[name] for name in _PLATFORM_FIELDS}
     for name in ("ours", "largest"):
         platform[name] = [[file["path"], file["size"]] for file in platform[name]]
-    former = _without(decision, *platform) | {"platform": platform}
+    former = _omit_keys(decision, *platform) | {"platform": platform}
     return {"decided": json.dumps(former | {"cause": decision["cause"].replace("-", " ")})}
 
 
@@ -131,7 +134,7 @@ def _derive_replacement(members: list[Document]) -> Document:
 
 
 def _derive_restore(decision: Document) -> Document:
-    former_names = {present: former for former, present in RESTORE_FIELDS.items()}
+    former_names = {current: former for former, current in RENAMED_RESTORE_FIELDS.items()}
     former = {former_names.get(name, name): value for name, value in decision.items()}
     overrides = {"others": "as they are in the backup"}
     former |= {"platform": {"overrides": overrides}, "watches": decision["api"]}
@@ -145,5 +148,5 @@ def _derive_restore(decision: Document) -> Document:
     return fields
 
 
-def _without(document: Mapping[str, Any], *names: str) -> Document:
+def _omit_keys(document: Mapping[str, Any], *names: str) -> Document:
     return {name: value for name, value in document.items() if name not in names}

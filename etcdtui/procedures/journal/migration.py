@@ -12,12 +12,12 @@ from collections.abc import Mapping
 from dataclasses import asdict
 from typing import Any, Final
 
-from etcdtui.model.backups.retention import rule_of_words
+from etcdtui.model.backups.retention import parse_retention_rule
 
-Stored = Mapping[str, str]
+LegacyParameters = Mapping[str, str]
 Document = dict[str, Any]
 
-RESTORE_FIELDS: Final = {
+RENAMED_RESTORE_FIELDS: Final = {
     "stopped": "moved_manifests",
     "kept": "moved_data",
     "seen": "highest_revision",
@@ -26,13 +26,13 @@ RESTORE_FIELDS: Final = {
 }
 
 
-def migrate_parameters(kind: str, old: Stored) -> Document:
+def migrate_parameters(kind: str, old: LegacyParameters) -> Document:
     """Convert parameters from schema 1 to schema 2. A damaged record raises the usual parsing errors."""
     pods = dict(pair.split("=") for pair in old.get("debug_pods", "").split(",") if pair)
     return _migrate_decision(kind, old) | {"debug_pods": pods}
 
 
-def _migrate_decision(kind: str, old: Stored) -> Document:
+def _migrate_decision(kind: str, old: LegacyParameters) -> Document:
     match kind:
         case "backup" | "bring":
             return _migrate_backup(old)
@@ -49,28 +49,34 @@ def _migrate_decision(kind: str, old: Stored) -> Document:
         case "maintenance":
             return {**old, "member": int(old["member"], 16), "move": _migrate_move(old)}
         case "nospace":
-            return {**json.loads(old["decided"]), "turns": json.loads(old["turns"]), **_migrate_offer(old)}
+            return {
+                **json.loads(old["decided"]),
+                "turns": json.loads(old["turns"]),
+                **_migrate_offered_backup(old),
+            }
         case "prune":
             return {"rules": _migrate_rules(old)}
         case "repair":
             return _migrate_repair(json.loads(old["decided"]))
         case "replace":
             first = json.loads(old["decided"])
-            others = [json.loads(old[f"decided {n + 1}"]) for n in range(1, len(first.get("together", ())))]
-            return {"members": [first, *others], **_migrate_offer(old)}
+            others = [
+                json.loads(old[f"decided {index + 1}"]) for index in range(1, len(first.get("together", ())))
+            ]
+            return {"members": [first, *others], **_migrate_offered_backup(old)}
         case "restore" | "quorum-restore":
             return _migrate_restore(old)
         case "restore-undone":
             undo = json.loads(old["undo"])
             undo["open"] = [{**job, "job": job} for job in undo.get("open", ())]
-            which = "quorum" if undo.get("kind") == "quorum-restore" else "restore"
-            return {"undo": undo, which: _migrate_restore(old)}
+            field_name = "quorum" if undo.get("kind") == "quorum-restore" else "restore"
+            return {"undo": undo, field_name: _migrate_restore(old)}
         case "upload":
             return {**old, "stores": json.loads(old["stores"])}
     return dict(old)
 
 
-def _migrate_backup(old: Stored) -> Document:
+def _migrate_backup(old: LegacyParameters) -> Document:
     paths = {"backups": old["folder"], "backup_script": old["script"], "jobs": old["jobs"]}
     return {
         **old,
@@ -82,72 +88,74 @@ def _migrate_backup(old: Stored) -> Document:
     }
 
 
-def _migrate_offer(old: Stored) -> Document:
+def _migrate_offered_backup(old: LegacyParameters) -> Document:
     """Convert the backup that another procedure offers to take first."""
     offered = {key.removeprefix("backup "): value for key, value in old.items() if key.startswith("backup ")}
     return {"backup": _migrate_backup(offered) if offered else None}
 
 
-def _migrate_rules(old: Stored) -> Document | None:
-    def parse(words: str) -> Document:
-        return asdict(rule_of_words(words)) if words else {}
+def _migrate_rules(old: LegacyParameters) -> Document | None:
+    def parse_rule(rule_text: str) -> Document:
+        return asdict(parse_retention_rule(rule_text)) if rule_text else {}
 
     if not old.get("rules"):
         return None
     rules = json.loads(old["rules"])
-    stores = {name: parse(words) for name, words in rules["stores"].items()}
-    return {"here": parse(rules["here"]), "hosts": parse(rules["hosts"]), "stores": stores}
+    stores = {name: parse_rule(rule_text) for name, rule_text in rules["stores"].items()}
+    return {"here": parse_rule(rules["here"]), "hosts": parse_rule(rules["hosts"]), "stores": stores}
 
 
-def _migrate_move(old: Stored) -> Document | None:
+def _migrate_move(old: LegacyParameters) -> Document | None:
     if "move_to" not in old:
         return None
     names = {"name": old["move_name"], "host": old["move_host"]}
     return names | {"to": int(old["move_to"], 16), "argv": shlex.split(old["move_argv"])}
 
 
-def _migrate_repair(decided: Document) -> Document:
-    decided |= decided.get("platform", {})
+def _migrate_repair(decision: Document) -> Document:
+    decision |= decision.get("platform", {})
     for name in ("ours", "largest"):
-        decided[name] = [{"path": path, "size": size} for path, size in decided.get(name, ())]
-    return decided | {"cause": decided["cause"].replace(" ", "-")}
+        decision[name] = [{"path": path, "size": size} for path, size in decision.get(name, ())]
+    return decision | {"cause": decision["cause"].replace(" ", "-")}
 
 
-def _migrate_restore(old: Stored) -> Document:
-    decided = {RESTORE_FIELDS.get(name, name): value for name, value in json.loads(old["decided"]).items()}
-    return decided | {"lost": decided["lost"].removeprefix("Lost is ")}
+def _migrate_restore(old: LegacyParameters) -> Document:
+    decision = {
+        RENAMED_RESTORE_FIELDS.get(name, name): value for name, value in json.loads(old["decided"]).items()
+    }
+    return decision | {"lost": decision["lost"].removeprefix("Lost is ")}
 
 
 # -- Steps without named facts
 
-_REVISION = re.compile(r"\brevision (\d+(?:\u202f\d{3})*)")
-_PATH = re.compile(r"(?<![\w/])/[^\s,;:]+")
-_WATCH = re.compile(r"A watch from (?:revision [\d\u202f]+|before) (.+)")
-_WATCHES: Final = {  # result -> how its message continued
+_REVISION_PATTERN = re.compile(r"\brevision (\d+(?:\u202f\d{3})*)")
+_PATH_PATTERN = re.compile(r"(?<![\w/])/[^\s,;:]+")
+_WATCH_PATTERN = re.compile(r"A watch from (?:revision [\d\u202f]+|before) (.+)")
+_WATCH_RESULT_PREFIXES: Final = {  # result -> how its message continued
     "GONE": "was answered with 410 Gone",
     "SILENT": "stayed silent",
     "CHANGES": "was told of changes, and not to list anew",
     "ERROR": "was answered with an error",
     "UNTRIED": "was not tried out",
 }
-_NO_DATA: Final = "There is no data of etcd on"
-_NOT_NEEDED: Final = "Passed over: "
-_DECLINED: Final = "Skipped: you said no."
+_NO_DATA_PREFIX: Final = "There is no data of etcd on"
+_NOT_NEEDED_PREFIX: Final = "Passed over: "
+_DECLINED_MESSAGE: Final = "Skipped: you said no."
 
 
-def facts_in_sentence(sentence: str) -> Mapping[str, Any]:
+def parse_legacy_facts(message: str) -> Mapping[str, Any]:
     """Parse the facts that later steps, and the undo of a restore, need from a step's message."""
-    facts: dict[str, Any] = {"paths": [path.rstrip(".") for path in _PATH.findall(sentence)]}
-    if revision := _REVISION.search(sentence):
-        facts["revision"] = int("".join(c for c in revision[1] if c.isdigit()))
-    if watch := _WATCH.match(sentence):
+    facts: dict[str, Any] = {"paths": [path.rstrip(".") for path in _PATH_PATTERN.findall(message)]}
+    if revision := _REVISION_PATTERN.search(message):
+        facts["revision"] = int("".join(char for char in revision[1] if char.isdigit()))
+    if watch := _WATCH_PATTERN.match(message):
         facts["answer"] = next(
-            (name for name, beginning in _WATCHES.items() if watch[1].startswith(beginning)), None
+            (name for name, prefix in _WATCH_RESULT_PREFIXES.items() if watch[1].startswith(prefix)), None
         )
-    if sentence.startswith(_NO_DATA):
+    if message.startswith(_NO_DATA_PREFIX):
         facts["no_data"] = True
-    if sentence.startswith(_NOT_NEEDED):
+    if message.startswith(_NOT_NEEDED_PREFIX):
         facts["not_needed"] = True
-    if sentence == _DECLINED:
+    if message == _DECLINED_MESSAGE:
         facts["declined"] = True
     return facts

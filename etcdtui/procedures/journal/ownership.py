@@ -11,14 +11,14 @@ from pathlib import Path
 from typing import Any
 
 from etcdtui.config.clusters import ClusterConfig
+from etcdtui.guidance.hints import choose_wording, format_cli_command
 from etcdtui.model.backups.origin import Origin
-from etcdtui.model.hints import name_command, pick
-from etcdtui.model.members import MemberList
-from etcdtui.procedures.journal.reader import SCHEMA, JournalError, RunRecord
+from etcdtui.model.membership.members import MemberList
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 
 _ID_FIELDS = frozenset({"cluster_id", "id", "member", "leader", "to"})
-_URL = re.compile(r"https?://(?:\[[0-9a-fA-F:]+\]|[\w.-]+):\d+")
+_URL_PATTERN = re.compile(r"https?://(?:\[[0-9a-fA-F:]+\]|[\w.-]+):\d+")
 
 
 class ClusterJournal(Journal):
@@ -35,16 +35,20 @@ class ClusterJournal(Journal):
         self._config = config
         self._get_members = get_members
 
-    def may_own(self, run: RunRecord) -> bool:
+    def may_belong_to_cluster(self, run: RunRecord) -> bool:
         """Return whether the run is under a former name, and nothing shows that it is another cluster's."""
         return self.has_former_name(run) and self._identify(run) is not Origin.OTHER
 
     def has_former_name(self, run: RunRecord) -> bool:
         return run.cluster != self._config.name and run.recorded_cluster in self._config.former_names
 
-    def list_unclear(self) -> list[RunRecord]:
+    def list_unattributed_runs(self) -> list[RunRecord]:
         """List the runs that may belong to this cluster and that no other one has claimed, newest first."""
-        return [run for run in self.runs() if run.cluster == run.recorded_cluster and self.may_own(run)]
+        return [
+            run
+            for run in self.list_runs()
+            if run.cluster == run.recorded_cluster and self.may_belong_to_cluster(run)
+        ]
 
     def claim(self, run: RunRecord) -> None:
         """Save the finding that the run belongs to this cluster.
@@ -52,9 +56,9 @@ class ClusterJournal(Journal):
         If that fails, for example on a full disk, the run is simply identified again next time.
         """
         with suppress(JournalError):
-            self.assign(run.id, *self.read_assigned(run), self._config.name)
+            self.assign_clusters(run.id, *self.read_assigned_clusters(run), self._config.name)
 
-    def name_adoption(self, run: RunRecord) -> str:
+    def format_adopt_command(self, run: RunRecord) -> str:
         """Return the command that adopts the run.
 
         It includes the flags that select the cluster. The dashboard's hints normally have none, and the
@@ -64,20 +68,20 @@ class ClusterJournal(Journal):
         flags = ["--cluster", config.name]
         if config.released_name:
             flags = _list_flags(config)
-        words = ("resume", run.id, "--adopt")
-        return pick(shlex.join(("etcdtui", *flags, *words)), name_command(*words))
+        args = ("resume", run.id, "--adopt")
+        return choose_wording(shlex.join(("etcdtui", *flags, *args)), format_cli_command(*args))
 
-    def _attribute(self, run: RunRecord) -> RunRecord:
-        own = replace(run, cluster=self._config.name)
-        assigned = self.read_assigned(run)
-        if own.cluster in assigned:
-            return own
-        if run.cluster == own.cluster and not (assigned and self._identify(run) is Origin.OTHER):
-            return own
+    def _resolve_cluster_name(self, run: RunRecord) -> RunRecord:
+        own_run = replace(run, cluster=self._config.name)
+        assigned = self.read_assigned_clusters(run)
+        if own_run.cluster in assigned:
+            return own_run
+        if run.cluster == own_run.cluster and not (assigned and self._identify(run) is Origin.OTHER):
+            return own_run
         if self.has_former_name(run) and self._identify(run) is Origin.THIS:
             self.claim(run)
-            return own
-        return super()._attribute(run)
+            return own_run
+        return super()._resolve_cluster_name(run)
 
     def _identify(self, run: RunRecord) -> Origin:
         return identify_run(run, self._get_members())
@@ -120,25 +124,27 @@ def _collect_evidence(run: RunRecord) -> tuple[set[int], set[str]]:
     from etcdtui.procedures.journal.migration import migrate_parameters
 
     try:
-        decision = run.parameters if run.schema >= SCHEMA else migrate_parameters(run.kind, run.parameters)
+        decision = (
+            run.parameters if run.schema >= SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
+        )
     except (AttributeError, LookupError, TypeError, ValueError):
         return set(), set()
     ids: set[int] = set()
     urls: set[str] = set()
-    for field, value in _walk("", decision):
+    for field, value in _iterate_leaves("", decision):
         if field in _ID_FIELDS and type(value) is int and value:
             ids.add(value)
         elif isinstance(value, str):
-            urls.update(_URL.findall(value))
+            urls.update(_URL_PATTERN.findall(value))
     return ids, urls
 
 
-def _walk(field: str, value: Any) -> Iterator[tuple[str, Any]]:
+def _iterate_leaves(field: str, value: Any) -> Iterator[tuple[str, Any]]:
     if isinstance(value, Mapping):
         for name, inner in value.items():
-            yield from _walk(name, inner)
+            yield from _iterate_leaves(name, inner)
     elif isinstance(value, list | tuple):
         for inner in value:
-            yield from _walk(field, inner)
+            yield from _iterate_leaves(field, inner)
     else:
         yield field, value

@@ -14,14 +14,14 @@ from typing import Any
 
 import msgspec
 
-from etcdtui.config.operator_process import Who
+from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.hints import name_command
+from etcdtui.guidance.hints import format_cli_command
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
 
-TAIL = 16 * 1024  # how much of one command's output is kept
-SCHEMA = 2  # of the parameters in a header; ``migration`` reads version 1
+OUTPUT_TAIL_CHARS = 16 * 1024  # how much of one command's output is kept
+SCHEMA_VERSION = 2  # of the parameters in a header; ``migration`` reads version 1
 
 
 class JournalError(EtcdTuiError):
@@ -29,7 +29,7 @@ class JournalError(EtcdTuiError):
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class JournalEntry:
     """One line of a record. Its ``kind`` determines which facts it has."""
 
     run: str
@@ -38,7 +38,7 @@ class Entry:
     step: str = ""
     facts: Mapping[str, Any] = field(default_factory=dict)
 
-    def text(self, key: str) -> str:
+    def get_text(self, key: str) -> str:
         value = self.facts.get(key, "")
         return value if isinstance(value, str) else ""
 
@@ -54,7 +54,7 @@ class PlannedStep:
 
 
 @dataclass(frozen=True, slots=True)
-class Header:
+class RunHeader:
     """The first entry of a record, with everything that is needed to rebuild the plan."""
 
     procedure: str
@@ -78,18 +78,20 @@ class RunRecord:
     # as stored; ``registry.rebuild_procedure`` turns them into the decision
     parameters: Mapping[str, Any]
     steps: tuple[PlannedStep, ...]
-    began: float
-    who: Who
+    started_at: float
+    who: OperatorProcess
     version: str
-    entries: tuple[Entry, ...]
+    entries: tuple[JournalEntry, ...]
     path: Path
-    torn: int = 0
-    schema: int = SCHEMA
+    unreadable_lines: int = 0
+    schema: int = SCHEMA_VERSION
 
     @property
     def recorded_cluster(self) -> str:
         """The cluster's name as recorded in the file. ``cluster`` is its current name."""
-        return next((e.text("cluster") for e in self.entries if e.kind == "header"), self.cluster)
+        return next(
+            (entry.get_text("cluster") for entry in self.entries if entry.kind == "header"), self.cluster
+        )
 
     @property
     def ending(self) -> Ending | None:
@@ -97,145 +99,147 @@ class RunRecord:
         for entry in reversed(self.entries):
             if entry.kind == "finished":
                 with suppress(ValueError):
-                    return Ending(entry.text("ending"))
+                    return Ending(entry.get_text("ending"))
             if entry.kind == "resumed":
                 return None
         return None
 
     @property
-    def sentence(self) -> str:
+    def last_message(self) -> str:
         """The final message, or else that of the last step. A question that was answered does not count."""
         answered = set()
         for entry in reversed(self.entries):
-            sentence = entry.text("sentence") if entry.kind in {"finished", "state"} else ""
+            message = entry.get_text("sentence") if entry.kind in {"finished", "state"} else ""
             if entry.kind == "answer":
                 answered.add(entry.step)
-            elif sentence and not (entry.step in answered and entry.text("state") == StepState.WAITING):
-                return sentence
+            elif message and not (entry.step in answered and entry.get_text("state") == StepState.WAITING):
+                return message
         return ""
 
     @property
-    def abandoned(self) -> str:
+    def abandon_reason(self) -> str:
         """The reason given for abandoning the run, or "" if it was not abandoned."""
-        return next((e.text("reason") for e in reversed(self.entries) if e.kind == "abandoned"), "")
+        return next(
+            (entry.get_text("reason") for entry in reversed(self.entries) if entry.kind == "abandoned"), ""
+        )
 
     @property
-    def tidied(self) -> bool:
+    def is_cleaned_up(self) -> bool:
         """Whether all job records of an abandoned run have been deleted from the hosts."""
         return any(entry.kind == "tidied" for entry in self.entries)
 
     @property
-    def unfinished(self) -> bool:
+    def is_unfinished(self) -> bool:
         """Whether the run has no end, because it was interrupted or is still running (see ``is_alive``)."""
-        return self.ending is None and not self.abandoned
+        return self.ending is None and not self.abandon_reason
 
     @property
-    def resumable(self) -> bool:
+    def is_resumable(self) -> bool:
         """Whether the run was interrupted or stopped, and no process is running it now."""
-        left = self.unfinished or (self.ending is Ending.STOPPED and not self.abandoned)
-        return left and not self.alive
+        was_interrupted = self.is_unfinished or (self.ending is Ending.STOPPED and not self.abandon_reason)
+        return was_interrupted and not self.is_alive
 
     @property
-    def retriable(self) -> bool:
+    def is_retriable(self) -> bool:
         """Whether a failed run can be tried again.
 
         That is the case if it failed in local work, which detects what is already done, or if its kind must
         not be left half done.
         """
         step = self.last_step
-        worked = {entry.step for entry in self.entries if entry.kind == "work"}
-        failed = self.ending is Ending.FAILED and not self.abandoned
-        return failed and step is not None and (step.key in worked or get_kind(self.kind).attended)
+        local_work_steps = {entry.step for entry in self.entries if entry.kind == "work"}
+        failed = self.ending is Ending.FAILED and not self.abandon_reason
+        return failed and step is not None and (step.key in local_work_steps or get_kind(self.kind).attended)
 
     @property
-    def half_done(self) -> bool:
+    def is_half_done(self) -> bool:
         """Whether the run failed and left the cluster half changed. The next start asks about such a run."""
-        return self.retriable and get_kind(self.kind).attended
+        return self.is_retriable and get_kind(self.kind).attended
 
     @property
-    def alive(self) -> bool:
+    def is_alive(self) -> bool:
         """Whether the run's process is alive, judging by its lock on the file, or else by its PID."""
-        if not self.unfinished:
+        if not self.is_unfinished:
             return False
-        locked = _locked(self.path)
-        return bool(self.who.alive) if locked is None else locked
+        locked = _is_file_locked(self.path)
+        return bool(self.who.is_alive) if locked is None else locked
 
     @property
-    def states(self) -> Mapping[str, StepState]:
+    def step_states(self) -> Mapping[str, StepState]:
         """The last state of each started step."""
         states: dict[str, StepState] = {}
         for entry in self.entries:
             if entry.kind == "state":
                 with suppress(ValueError):
-                    states[entry.step] = StepState(entry.text("state"))
+                    states[entry.step] = StepState(entry.get_text("state"))
         return states
 
     @property
     def last_step(self) -> PlannedStep | None:
         """The last step that was reached."""
-        key = next((e.step for e in reversed(self.entries) if e.step), "")
+        key = next((entry.step for entry in reversed(self.entries) if entry.step), "")
         return next((step for step in self.steps if step.key == key), None)
 
-    def number(self, key: str) -> int:
+    def get_step_number(self, key: str) -> int:
         """Return the position of a step, counting from 1, or 0 if it is unknown."""
-        return next((n for n, step in enumerate(self.steps, 1) if step.key == key), 0)
+        return next((number for number, step in enumerate(self.steps, 1) if step.key == key), 0)
 
     @property
-    def last(self) -> float:
+    def updated_at(self) -> float:
         """The time of the last entry, in epoch seconds."""
-        return self.entries[-1].at if self.entries else self.began
+        return self.entries[-1].at if self.entries else self.started_at
 
 
-def read(path: Path) -> RunRecord | None:
+def read_record(path: Path) -> RunRecord | None:
     """Parse a record file. Return None if it has no valid header. Raises JournalError."""
     try:
         lines = path.read_bytes().split(b"\n")
     except FileNotFoundError as exc:
         raise JournalError(
-            f"There is no record {path.stem} in {path.parent}.", f"List them: {name_command('journal')}"
+            f"There is no record {path.stem} in {path.parent}.", f"List them: {format_cli_command('journal')}"
         ) from exc
     except OSError as exc:
-        raise JournalError(f"The record {path} cannot be read: {words(exc)}.") from exc
-    entries: list[Entry] = []
-    torn = 0
+        raise JournalError(f"The record {path} cannot be read: {describe_os_error(exc)}.") from exc
+    entries: list[JournalEntry] = []
+    unreadable_lines = 0
     for line in lines:
         if not line.strip():
             continue
-        entry = _entry(path.stem, line)
+        entry = _parse_entry(path.stem, line)
         if entry is None:
-            torn += 1
+            unreadable_lines += 1
         else:
             entries.append(entry)
-    header = next((e for e in entries if e.kind == "header"), None)
+    header = next((candidate for candidate in entries if candidate.kind == "header"), None)
     if header is None:
         return None
-    latest = next(e for e in reversed(entries) if e.kind in {"header", "resumed"})
+    latest = next(candidate for candidate in reversed(entries) if candidate.kind in {"header", "resumed"})
     try:
-        plan = msgspec.convert(header.facts, Header)
-        who = msgspec.convert(latest.facts, Who)
+        plan = msgspec.convert(header.facts, RunHeader)
+        who = msgspec.convert(latest.facts, OperatorProcess)
     except msgspec.ValidationError:
         return None
     return RunRecord(
         *(path.stem, plan.procedure, plan.cluster, plan.title, plan.parameters, plan.steps, header.at, who),
-        version=header.text("version"),
+        version=header.get_text("version"),
         entries=tuple(entries),
         path=path,
-        torn=torn,
+        unreadable_lines=unreadable_lines,
         schema=plan.schema,
     )
 
 
-def _entry(run: str, line: bytes) -> Entry | None:
+def _parse_entry(run_id: str, line: bytes) -> JournalEntry | None:
     try:
         raw = json.loads(line)
-        facts = {k: v for k, v in raw.items() if k not in {"at", "kind", "step"}}
+        facts = {key: value for key, value in raw.items() if key not in {"at", "kind", "step"}}
         time.localtime(raw["at"])  # reject a time that cannot be displayed
-        return Entry(run, float(raw["at"]), str(raw["kind"]), str(raw.get("step", "")), facts)
+        return JournalEntry(run_id, float(raw["at"]), str(raw["kind"]), str(raw.get("step", "")), facts)
     except (ArithmeticError, AttributeError, KeyError, OSError, TypeError, ValueError):
         return None
 
 
-def _locked(path: Path) -> bool | None:
+def _is_file_locked(path: Path) -> bool | None:
     """Return whether a process holds the lock on the record, or None if that cannot be determined."""
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
@@ -252,6 +256,6 @@ def _locked(path: Path) -> bool | None:
     return False
 
 
-def words(exc: OSError) -> str:
+def describe_os_error(exc: OSError) -> str:
     """Return the system's message for an error, without its number and path."""
     return exc.strerror or str(exc)

@@ -8,11 +8,11 @@ import time
 from pathlib import Path
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.procedures.journal.reader import words
+from etcdtui.procedures.journal.reader import describe_os_error
 
 
-def keep(
-    directory: Path, cluster: str, text: str, now: float, *, what: str = "incident", suffix: str = "md"
+def save_report(
+    directory: Path, cluster: str, text: str, now: float, *, report_kind: str = "incident", suffix: str = "md"
 ) -> Path:
     """Write ``text`` to a new file that only its owner can read, and return the path. Raises EtcdTuiError."""
     stem = re.sub(r"[^A-Za-z0-9_-]+", "-", cluster)[:60].strip("-") or "cluster"
@@ -20,18 +20,18 @@ def keep(
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         directory.chmod(0o700)
-        path, descriptor = _new(directory, name, suffix)
+        path, descriptor = _create_unique_file(directory, name, suffix)
         with os.fdopen(descriptor, "w", encoding="utf-8", errors="replace") as file:
             file.write(text)
     except OSError as exc:
         raise EtcdTuiError(
-            f"The {what} cannot be written to {directory} on this machine: {words(exc)}.",
+            f"The {report_kind} cannot be written to {directory} on this machine: {describe_os_error(exc)}.",
             "Free some space there, or set XDG_STATE_HOME to a writable directory.",
         ) from exc
     return path
 
 
-def _new(directory: Path, name: str, suffix: str) -> tuple[Path, int]:
+def _create_unique_file(directory: Path, name: str, suffix: str) -> tuple[Path, int]:
     """Create a file that did not exist before, and return its path and descriptor."""
     number = 1
     while True:

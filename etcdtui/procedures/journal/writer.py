@@ -22,20 +22,35 @@ from typing import Any, Protocol
 import msgspec
 
 from etcdtui import __version__
-from etcdtui.config.operator_process import myself
-from etcdtui.config.user import state_directory
+from etcdtui.config.operator_process import get_current_process
+from etcdtui.config.user import get_state_directory
 from etcdtui.errors import NotAllowed
-from etcdtui.model.hints import name_command
-from etcdtui.procedures.journal.reader import Entry, Header, JournalError, RunRecord, read, words
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.journal.reader import (
+    JournalEntry,
+    JournalError,
+    RunHeader,
+    RunRecord,
+    describe_os_error,
+    read_record,
+)
 from etcdtui.procedures.kinds import get_kind
-from etcdtui.refusals import Refusal
-from etcdtui.text import age, clean
+from etcdtui.text import format_duration, sanitize
 
-__all__ = ["Entry", "Journal", "JournalError", "Record", "RunRecord", "refuse_second_run", "without_secrets"]
+__all__ = [
+    "Journal",
+    "JournalEntry",
+    "JournalError",
+    "RecordWriter",
+    "RunRecord",
+    "redact_secrets",
+    "require_no_other_run",
+]
 
-_ID = re.compile(r"^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$")
-_ASSIGNMENT = ".cluster"
-_SECRETS = re.compile(
+_RUN_ID_PATTERN = re.compile(r"^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$")
+_ASSIGNMENT_SUFFIX = ".cluster"
+_SECRET_PATTERN = re.compile(
     r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)"
     r"|(?<=://)[^/\s:@]+:[^/\s@]+(?=@)"
     r"|(?P<before>\bauthorization:\s*(?:bearer|basic)\s+|--(?:password|token)[ =]"
@@ -44,26 +59,28 @@ _SECRETS = re.compile(
 )
 
 
-class Recorded(Protocol):
+class RecordableProcedure(Protocol):
     """What the record of a run needs from its procedure."""
 
     @property
     def id(self) -> str: ...
 
-    def header(self) -> Header: ...
+    def make_header(self) -> RunHeader: ...
 
 
-class Record:
+class RecordWriter:
     """The open file of one run. Every ``write`` is on disk when it returns. Raises JournalError."""
 
-    def __init__(self, path: Path, run: str, descriptor: int) -> None:
+    def __init__(self, path: Path, run_id: str, descriptor: int) -> None:
         self.path = path
-        self._run = run
+        self._run_id = run_id
         self._fd = descriptor
 
-    def write(self, at: float, kind: str, step: str = "", **facts: Any) -> Entry:
-        entry = Entry(self._run, at, kind, step, {k: without_secrets(v) for k, v in facts.items()})
-        line: dict[str, Any] = {"at": round(at, 3), "kind": kind}
+    def write(self, timestamp: float, kind: str, step: str = "", **facts: Any) -> JournalEntry:
+        entry = JournalEntry(
+            self._run_id, timestamp, kind, step, {key: redact_secrets(value) for key, value in facts.items()}
+        )
+        line: dict[str, Any] = {"at": round(timestamp, 3), "kind": kind}
         if step:
             line["step"] = step
         line.update(entry.facts)
@@ -76,7 +93,7 @@ class Record:
                 data = data[os.write(self._fd, data) :]
             os.fsync(self._fd)
         except OSError as exc:
-            raise _unwritable(self.path, exc) from exc
+            raise _make_write_error(self.path, exc) from exc
 
     def close(self) -> None:
         """Close the file and release its lock. May be called twice."""
@@ -90,135 +107,143 @@ class Journal:
     """The directory that holds all records."""
 
     def __init__(self, directory: Path | None = None) -> None:
-        self.directory = directory or state_directory() / "journal"
+        self.directory = directory or get_state_directory() / "journal"
 
-    def begin(self, procedure: Recorded, now: float) -> tuple[Record, RunRecord]:
+    def open_run(self, procedure: RecordableProcedure, now: float) -> tuple[RecordWriter, RunRecord]:
         """Open the record of a procedure: a new one, or that of an interrupted run to resume.
 
         The returned run contains the entries so far. Raises JournalError. Raises NotAllowed if another
         process is running it, or if its kind is exclusive and another run of that kind is active.
         """
-        header = procedure.header()
-        if not get_kind(header.procedure).exclusive or os.path.exists(self._path(procedure.id)):
-            return self._begin(procedure, now)
-        with _lock_folder(self.directory):
-            refuse_second_run(self.runs(header.cluster), header.procedure, now)
-            return self._begin(procedure, now)
+        header = procedure.make_header()
+        if not get_kind(header.procedure).exclusive or os.path.exists(self._get_record_path(procedure.id)):
+            return self._open_or_resume(procedure, now)
+        with _lock_directory(self.directory):
+            require_no_other_run(self.list_runs(header.cluster), header.procedure, now)
+            return self._open_or_resume(procedure, now)
 
-    def _begin(self, procedure: Recorded, now: float) -> tuple[Record, RunRecord]:
-        path = self._path(procedure.id)
-        who = myself()
-        record = self._open(path, procedure.id)
+    def _open_or_resume(self, procedure: RecordableProcedure, now: float) -> tuple[RecordWriter, RunRecord]:
+        path = self._get_record_path(procedure.id)
+        who = get_current_process()
+        writer = self._open_record(path, procedure.id)
         try:
-            known = read(path)
-            if known is None:
-                record.write(
+            existing = read_record(path)
+            if existing is None:
+                writer.write(
                     now,
                     "header",
-                    **msgspec.to_builtins(procedure.header()),
+                    **msgspec.to_builtins(procedure.make_header()),
                     **asdict(who),
                     version=__version__,
                 )
-                _sync_folder(self.directory)
-            elif known.abandoned:
+                _sync_directory(self.directory)
+            elif existing.abandon_reason:
                 raise NotAllowed(
-                    f"{known.title!r} was abandoned: {known.abandoned}",
+                    f"{existing.title!r} was abandoned: {existing.abandon_reason}",
                     "Make a new plan.",
                     code=Refusal.RUN_ENDED,
                 )
             else:
-                record.write(now, "resumed", **asdict(who), version=__version__)
-            return record, self.read(procedure.id)
+                writer.write(now, "resumed", **asdict(who), version=__version__)
+            return writer, self.read_run(procedure.id)
         except BaseException:
-            record.close()
+            writer.close()
             raise
 
-    def abandon(self, run: str, reason: str, now: float) -> None:
+    def abandon(self, run_id: str, reason: str, now: float) -> None:
         """Mark an interrupted run as abandoned. Raises JournalError, or NotAllowed if it is still running."""
-        record = self._open(self._path(run), run, create=False)
+        writer = self._open_record(self._get_record_path(run_id), run_id, create=False)
         try:
-            record.write(now, "abandoned", reason=reason, **asdict(myself()))
+            writer.write(now, "abandoned", reason=reason, **asdict(get_current_process()))
         finally:
-            record.close()
+            writer.close()
 
-    def tidied(self, run: str, now: float) -> None:
+    def mark_cleaned_up(self, run_id: str, now: float) -> None:
         """Record that no job records of an abandoned run remain on the hosts. Raises like ``abandon``."""
-        record = self._open(self._path(run), run, create=False)
+        writer = self._open_record(self._get_record_path(run_id), run_id, create=False)
         try:
-            record.write(now, "tidied")
+            writer.write(now, "tidied")
         finally:
-            record.close()
+            writer.close()
 
-    def read(self, run: str) -> RunRecord:
+    def read_run(self, run_id: str) -> RunRecord:
         """Read one run. Raises JournalError if it is missing or unreadable."""
-        path = self._path(run)
-        found = read(path)
-        if found is None:
+        path = self._get_record_path(run_id)
+        run = read_record(path)
+        if run is None:
             raise JournalError(
                 f"{path} is not the record of a procedure.", "Another program may have written it."
             )
-        return self._attribute(found)
+        return self._resolve_cluster_name(run)
 
-    def assign(self, run: str, *clusters: str) -> None:
+    def assign_clusters(self, run_id: str, *clusters: str) -> None:
         """Save the current names of a run's cluster. Raises JournalError.
 
         They go into a separate file, because earlier versions may still read or write the record itself.
         """
-        path = self._path(run).with_suffix(_ASSIGNMENT)
+        path = self._get_record_path(run_id).with_suffix(_ASSIGNMENT_SUFFIX)
         try:
             descriptor, temporary = tempfile.mkstemp(dir=self.directory, prefix=".")
             with open(descriptor, "w", encoding="utf-8") as file:
                 json.dump(clusters, file)
             os.replace(temporary, path)
         except OSError as exc:
-            raise _unwritable(path, exc) from exc
+            raise _make_write_error(path, exc) from exc
 
-    def read_assigned(self, run: RunRecord) -> tuple[str, ...]:
+    def read_assigned_clusters(self, run: RunRecord) -> tuple[str, ...]:
         """Return the names that ``assign_clusters`` saved.
 
         A cluster has several names if it is reached by routes that are not known to lead to the same one.
         """
         try:
-            names = json.loads(run.path.with_suffix(_ASSIGNMENT).read_bytes())
+            names = json.loads(run.path.with_suffix(_ASSIGNMENT_SUFFIX).read_bytes())
         except (OSError, ValueError):
             return ()
         return tuple(map(str, names)) if isinstance(names, list) else ()
 
-    def _attribute(self, run: RunRecord) -> RunRecord:
+    def _resolve_cluster_name(self, run: RunRecord) -> RunRecord:
         """Return the run under the current name of its cluster."""
-        names = self.read_assigned(run)
+        names = self.read_assigned_clusters(run)
         return replace(run, cluster=names[-1]) if names else run
 
-    def runs(self, cluster: str | None = None) -> list[RunRecord]:
+    def list_runs(self, cluster: str | None = None) -> list[RunRecord]:
         """List all runs, newest first. Unreadable files are skipped."""
-        found: list[RunRecord] = []
-        for path in self._files():
+        runs: list[RunRecord] = []
+        for path in self._list_record_files():
             with suppress(JournalError):
-                recorded = read(path)
-                run = self._attribute(recorded) if recorded else None
+                recorded = read_record(path)
+                run = self._resolve_cluster_name(recorded) if recorded else None
                 if run is not None and cluster in (None, run.cluster):
-                    found.append(run)
-        return sorted(found, key=lambda r: (r.began, r.id), reverse=True)
+                    runs.append(run)
+        return sorted(runs, key=lambda run: (run.started_at, run.id), reverse=True)
 
-    def entries(self, cluster: str | None = None) -> Iterator[Entry]:
+    def iter_entries(self, cluster: str | None = None) -> Iterator[JournalEntry]:
         """Yield every entry of every run, oldest first."""
-        lines = [entry for run in self.runs(cluster) for entry in run.entries]
-        yield from sorted(lines, key=lambda e: e.at)
+        lines = [entry for run in self.list_runs(cluster) for entry in run.entries]
+        yield from sorted(lines, key=lambda entry: entry.at)
 
-    def _files(self) -> list[Path]:
+    def _list_record_files(self) -> list[Path]:
         try:
-            return [p for p in self.directory.iterdir() if p.suffix == ".jsonl" and _ID.match(p.stem)]
+            return [
+                path
+                for path in self.directory.iterdir()
+                if path.suffix == ".jsonl" and _RUN_ID_PATTERN.match(path.stem)
+            ]
         except FileNotFoundError:
             return []
         except OSError as exc:
-            raise JournalError(f"The journal {self.directory} cannot be read: {words(exc)}.") from exc
+            raise JournalError(
+                f"The journal {self.directory} cannot be read: {describe_os_error(exc)}."
+            ) from exc
 
-    def _path(self, run: str) -> Path:
-        if not _ID.match(run):
-            raise JournalError(f"{run!r} is not a valid run ID.", f"List the runs: {name_command('journal')}")
-        return self.directory / f"{run}.jsonl"
+    def _get_record_path(self, run_id: str) -> Path:
+        if not _RUN_ID_PATTERN.match(run_id):
+            raise JournalError(
+                f"{run_id!r} is not a valid run ID.", f"List the runs: {format_cli_command('journal')}"
+            )
+        return self.directory / f"{run_id}.jsonl"
 
-    def _open(self, path: Path, run: str, *, create: bool = True) -> Record:
+    def _open_record(self, path: Path, run_id: str, *, create: bool = True) -> RecordWriter:
         try:
             if create:
                 self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -226,43 +251,44 @@ class Journal:
             flags = os.O_RDWR | os.O_APPEND | os.O_CLOEXEC | (os.O_CREAT if create else 0)
             descriptor = os.open(path, flags, 0o600)
         except OSError as exc:
-            raise _unwritable(path, exc) from exc
-        record = Record(path, run, descriptor)
+            raise _make_write_error(path, exc) from exc
+        writer = RecordWriter(path, run_id, descriptor)
         try:
-            _lock(descriptor)
+            _lock_record(descriptor)
             size = os.fstat(descriptor).st_size
             if size and os.pread(descriptor, 1, size - 1) != b"\n":
-                record._append(b"\n")  # the previous line is incomplete and must not swallow the next
-            return record
+                writer._append(b"\n")  # the previous line is incomplete and must not swallow the next
+            return writer
         except BlockingIOError as exc:
-            record.close()
+            writer.close()
             raise NotAllowed(
-                f"The procedure {run} is being run by another etcdtui on this machine right now.",
+                f"The procedure {run_id} is being run by another etcdtui on this machine right now.",
                 "Continue it there, or stop that process first.",
                 code=Refusal.BUSY,
             ) from exc
         except OSError as exc:
-            record.close()
-            raise _unwritable(path, exc) from exc
+            writer.close()
+            raise _make_write_error(path, exc) from exc
         except JournalError:
-            record.close()
+            writer.close()
             raise
 
 
-def refuse_second_run(runs: Iterable[RunRecord], kind: str, now: float) -> None:
+def require_no_other_run(runs: Iterable[RunRecord], kind: str, now: float) -> None:
     """Raise NotAllowed if one of ``runs`` is of this kind and still running."""
     for run in runs:
-        if run.kind == kind and run.alive:
-            who = f"{clean(str(run.who))}, process {run.who.pid}"
+        if run.kind == kind and run.is_alive:
+            who = f"{sanitize(str(run.who))}, process {run.who.pid}"
             raise NotAllowed(
-                f"“{clean(run.title)}” is already running, started {age(now - run.began)} ago by {who}.",
+                f"“{sanitize(run.title)}” is already running, "
+                f"started {format_duration(now - run.started_at)} ago by {who}.",
                 "Wait for it to finish, or stop it first.",
                 code=Refusal.BUSY,
             )
 
 
 @contextmanager
-def _lock_folder(directory: Path) -> Iterator[None]:
+def _lock_directory(directory: Path) -> Iterator[None]:
     """Lock the journal directory if the filesystem supports that.
 
     Errors are ignored here. Opening the record reports an unusable directory.
@@ -276,23 +302,23 @@ def _lock_folder(directory: Path) -> Iterator[None]:
         yield
 
 
-def _lock(descriptor: int) -> None:
+def _lock_record(descriptor: int) -> None:
     """Lock the record, retrying briefly because a reader may hold the lock for an instant.
 
     Nothing happens on a filesystem that does not support locks.
     """
-    for last in (False, False, False, True):
+    for is_last_attempt in (False, False, False, True):
         try:
             return fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            if last:
+            if is_last_attempt:
                 raise
             time.sleep(0.05)
         except OSError:
             return None
 
 
-def _sync_folder(directory: Path) -> None:
+def _sync_directory(directory: Path) -> None:
     try:
         descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
         try:
@@ -300,25 +326,25 @@ def _sync_folder(directory: Path) -> None:
         finally:
             os.close(descriptor)
     except OSError as exc:
-        raise _unwritable(directory, exc) from exc
+        raise _make_write_error(directory, exc) from exc
 
 
-def without_secrets(value: Any) -> Any:
+def redact_secrets(value: Any) -> Any:
     """Replace anything that looks like a key, a password or a token, including inside lists and mappings."""
     if isinstance(value, str):
-        return _SECRETS.sub(lambda m: f"{m['before'] or ''}…", value)
+        return _SECRET_PATTERN.sub(lambda match: f"{match['before'] or ''}…", value)
     if isinstance(value, Mapping):
-        return {key: without_secrets(inner) for key, inner in value.items()}
+        return {key: redact_secrets(inner) for key, inner in value.items()}
     if isinstance(value, (list, tuple)):
-        return [without_secrets(inner) for inner in value]
+        return [redact_secrets(inner) for inner in value]
     return value
 
 
-def _unwritable(path: Path, exc: OSError) -> JournalError:
+def _make_write_error(path: Path, exc: OSError) -> JournalError:
     if exc.errno in {errno.ENOSPC, errno.EDQUOT}:
-        what, hint = "this machine's disk is full", "Free some space, then start again."
+        reason, hint = "this machine's disk is full", "Free some space, then start again."
     else:
-        what, hint = words(exc), "Set XDG_STATE_HOME to a writable directory, then start again."
+        reason, hint = describe_os_error(exc), "Set XDG_STATE_HOME to a writable directory, then start again."
     return JournalError(
-        f"The record {path} cannot be written: {what}. Nothing runs unless it is recorded first.", hint
+        f"The record {path} cannot be written: {reason}. Nothing runs unless it is recorded first.", hint
     )

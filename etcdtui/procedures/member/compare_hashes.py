@@ -6,90 +6,104 @@ from collections.abc import Collection, Sequence
 from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd import etcdctl_output as answers
-from etcdtui.etcd import stderr_causes as causes
-from etcdtui.etcd.commands import ClientAccess, endpoint_hashkv_json, endpoint_status_json
-from etcdtui.model.cluster.key_hashes import Comparison, HashAnswer, Sameness, compare
+from etcdtui.etcd import etcdctl_output, stderr_causes
+from etcdtui.etcd.commands import ClientAccess, make_endpoint_hashkv_command, make_endpoint_status_command
+from etcdtui.model.cluster.key_hashes import HashComparison, HashResponse, HashVerdict, compare_key_hashes
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import Member
+from etcdtui.model.membership.members import Member
 from etcdtui.remote.runner import Runner
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
-TIMEOUT = 20.0  # seconds for one request
-TRIES = 3  # attempts, because a compaction may pass the chosen revision
+REQUEST_TIMEOUT = 20.0  # seconds for one request
+MAX_ATTEMPTS = 3  # attempts, because a compaction may pass the chosen revision
 
 
-class Asking(Protocol):
+class EtcdQueryAccess(Protocol):
     """The part of ClusterAccess that the comparison needs."""
 
     def view(self) -> ClusterView: ...
     def runner(self, host: str) -> Runner: ...
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]: ...
+    def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]: ...
 
 
-def compare_hashes(world: Asking, without: Collection[int] = ()) -> Comparison:
+def compare_hashes(cluster: EtcdQueryAccess, excluded_ids: Collection[int] = ()) -> HashComparison:
     """Compare the key hashes of all voters except those in ``excluded_ids``.
 
     Blocks. Raises Unreachable if no host can query etcd.
     """
-    listed = world.view().members.value
-    members = listed.members if listed else ()
-    voters = [m for m in members if not m.learner and m.id not in without]
-    learners = [m.label for m in members if m.learner]
-    host, access = world.etcdctl()
-    runner = world.runner(host)
-    comparison = compare(0, (), learners)
-    for _ in range(TRIES):
-        revision, missing = _lowest(runner, access, voters)
-        hashes = [missing.get(m.id) or _hash(runner, access, m, revision) for m in voters]
-        comparison = compare(revision, hashes, learners)
-        if comparison.sameness is not Sameness.UNKNOWN or not any(answer.overtaken for answer in hashes):
+    member_list = cluster.view().members.value
+    members = member_list.members if member_list else ()
+    voters = [member for member in members if not member.learner and member.id not in excluded_ids]
+    learners = [member.label for member in members if member.learner]
+    host, access = cluster.find_etcdctl()
+    runner = cluster.runner(host)
+    comparison = compare_key_hashes(0, (), learners)
+    for _ in range(MAX_ATTEMPTS):
+        revision, failed_answers = _find_lowest_revision(runner, access, voters)
+        hashes = [
+            failed_answers.get(member.id) or _fetch_member_hash(runner, access, member, revision)
+            for member in voters
+        ]
+        comparison = compare_key_hashes(revision, hashes, learners)
+        if comparison.verdict is not HashVerdict.UNKNOWN or not any(
+            answer.revision_was_compacted for answer in hashes
+        ):
             break
     return comparison
 
 
-def _lowest(
+def _find_lowest_revision(
     runner: Runner, access: ClientAccess, voters: Sequence[Member]
-) -> tuple[int, dict[int, HashAnswer]]:
+) -> tuple[int, dict[int, HashResponse]]:
     """Return the lowest revision among the responding members, and an error for each of the others."""
     revisions: list[int] = []
-    missing: dict[int, HashAnswer] = {}
+    failed_answers: dict[int, HashResponse] = {}
     for member in voters:
         if not member.client_urls:
-            missing[member.id] = HashAnswer(member.label, trouble="it never started")
+            failed_answers[member.id] = HashResponse(member.label, error="it never started")
             continue
         url = member.client_urls[0]
         try:
-            done = runner.run(endpoint_status_json(access, [url]), timeout=TIMEOUT)
-            status = answers.endpoint_statuses(done.out()).get(url) if done.stdout.strip() else None
+            result = runner.run(make_endpoint_status_command(access, [url]), timeout=REQUEST_TIMEOUT)
+            status = (
+                etcdctl_output.parse_endpoint_statuses(result.stdout_text()).get(url)
+                if result.stdout.strip()
+                else None
+            )
         except EtcdTuiError as exc:
-            missing[member.id] = HashAnswer(member.label, trouble=exc.message)
+            failed_answers[member.id] = HashResponse(member.label, error=exc.message)
             continue
         if status is None:
-            missing[member.id] = HashAnswer(member.label, trouble=_why(done.err()))
+            failed_answers[member.id] = HashResponse(
+                member.label, error=_describe_etcdctl_error(result.stderr_text())
+            )
         else:
             revisions.append(status.revision)
-    return min(revisions, default=0), missing
+    return min(revisions, default=0), failed_answers
 
 
-def _hash(runner: Runner, access: ClientAccess, member: Member, revision: int) -> HashAnswer:
+def _fetch_member_hash(runner: Runner, access: ClientAccess, member: Member, revision: int) -> HashResponse:
     url = member.client_urls[0]
     try:
-        done = runner.run(endpoint_hashkv_json(access, revision, [url]), timeout=TIMEOUT)
-        told = answers.endpoint_hashes(done.out()) if done.ok else ()
+        result = runner.run(make_endpoint_hashkv_command(access, revision, [url]), timeout=REQUEST_TIMEOUT)
+        hashes = etcdctl_output.parse_endpoint_hashes(result.stdout_text()) if result.ok else ()
     except EtcdTuiError as exc:
-        return HashAnswer(member.label, trouble=exc.message)
-    if not told:
-        return HashAnswer(member.label, trouble=_why(done.err()), overtaken="compacted" in done.err())
-    return HashAnswer(member.label, told[0].hash, told[0].compacted)
+        return HashResponse(member.label, error=exc.message)
+    if not hashes:
+        return HashResponse(
+            member.label,
+            error=_describe_etcdctl_error(result.stderr_text()),
+            revision_was_compacted="compacted" in result.stderr_text(),
+        )
+    return HashResponse(member.label, hashes[0].hash, hashes[0].compacted)
 
 
-def _why(said: str) -> str:
-    if "compacted" in said:
+def _describe_etcdctl_error(stderr: str) -> str:
+    if "compacted" in stderr:
         return "it has already compacted that revision"
-    if "future revision" in said:
+    if "future revision" in stderr:
         return "it has not reached that revision yet"
-    problem = causes.explain(said)
+    problem = stderr_causes.find_cause(stderr)
     if problem:
         return problem.message
-    return clean(causes.last_words(said), 200) or "it did not respond"
+    return sanitize(stderr_causes.find_last_error_line(stderr), 200) or "it did not respond"

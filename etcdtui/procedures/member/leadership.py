@@ -7,29 +7,29 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.etcd import stderr_causes as causes
-from etcdtui.etcd.commands import ClientAccess, move_leader
-from etcdtui.model.cluster.health import MemberHealth, in_words, judge
-from etcdtui.model.cluster.member_state import LAGGING
+from etcdtui.etcd import stderr_causes
+from etcdtui.etcd.commands import ClientAccess, make_move_leader_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, describe_member_state
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.next_leader import heir
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.model.diagnosis.next_leader import choose_next_leader
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step, StepContext
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 KIND = "leadership"
 
-Etcdctl = Callable[[], tuple[str, ClientAccess]]
+EtcdctlProvider = Callable[[], tuple[str, ClientAccess]]
 """Returns a host that has etcdctl, and how to call etcdctl there. Raises Unreachable."""
 
 
 @dataclass(frozen=True, slots=True)
-class Move:
+class LeadershipTransfer:
     """A transfer of leadership: the new leader, the host, and the command."""
 
     to: int
@@ -38,7 +38,9 @@ class Move:
     argv: tuple[str, ...]
 
 
-def move(leader: MemberHealth, to: MemberHealth, etcdctl: Etcdctl) -> Move:
+def prepare_transfer(
+    leader: MemberHealth, new_leader: MemberHealth, etcdctl: EtcdctlProvider
+) -> LeadershipTransfer:
     """Prepare the transfer from ``leader`` to ``new_leader``.
 
     Raises Unreachable if no host can run etcdctl.
@@ -46,14 +48,19 @@ def move(leader: MemberHealth, to: MemberHealth, etcdctl: Etcdctl) -> Move:
     host, access = etcdctl()
     # Only the leader itself can transfer leadership, so etcdctl must query its endpoint.
     url = leader.endpoint.url if leader.endpoint else leader.member.client_urls[0]
-    return Move(to.member.id, to.member.label, host, move_leader(access, to.member.id, url))
+    return LeadershipTransfer(
+        new_leader.member.id,
+        new_leader.member.label,
+        host,
+        make_move_leader_command(access, new_leader.member.id, url),
+    )
 
 
 @dataclass(frozen=True, slots=True)
 class LeadershipDecision:
     leader: int
     leader_name: str
-    move: Move
+    move: LeadershipTransfer
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,17 +71,21 @@ class LeadershipRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        return plan(context.view, self.member_id, context.cluster.etcdctl, procedure_id=context.new_id(KIND))
+        return plan_leadership_transfer(
+            context.view, self.member_id, context.cluster.find_etcdctl, procedure_id=context.make_run_id(KIND)
+        )
 
 
-def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: str) -> Procedure:
+def plan_leadership_transfer(
+    view: ClusterView, member_id: int, etcdctl: EtcdctlProvider, *, procedure_id: str
+) -> Procedure:
     """Plan to make this member the leader or, if it already leads, the best other member.
 
     Raises NotAllowed.
     """
-    health = judge(view)
-    row, leader = health.member(member_id), health.leader
-    if row is None:
+    health = assess_cluster_health(view)
+    member_health, leader = health.find_member(member_id), health.leader
+    if member_health is None:
         raise NotAllowed(
             f"{view.name} has no known member {member_id:x}.",
             "Wait until its members are shown, then choose one of them.",
@@ -86,87 +97,95 @@ def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: s
             "Wait until one is elected.",
             code=Refusal.NO_LEADER,
         )
-    to = heir(view, member_id) if leader is row else row
-    if to is None:
+    new_leader = choose_next_leader(view, member_id) if leader is member_health else member_health
+    if new_leader is None:
         raise NotAllowed(
             f"No other member can lead now, so {leader.member.label} stays leader.",
             "The others must be healthy and close behind the leader.",
             code=Refusal.MEMBER_UNHEALTHY,
         )
-    fit = may_lead(view, to.member.id, to.member.label)
-    if not fit.allowed:
-        raise NotAllowed(fit.reason, f"{leader.member.label} stays leader.", code=Refusal.MEMBER_UNHEALTHY)
+    eligibility = check_can_lead(view, new_leader.member.id, new_leader.member.label)
+    if not eligibility.allowed:
+        raise NotAllowed(
+            eligibility.reason, f"{leader.member.label} stays leader.", code=Refusal.MEMBER_UNHEALTHY
+        )
     try:
-        decided = LeadershipDecision(leader.member.id, leader.member.label, move(leader, to, etcdctl))
+        decision = LeadershipDecision(
+            leader.member.id, leader.member.label, prepare_transfer(leader, new_leader, etcdctl)
+        )
     except EtcdTuiError as exc:
         raise NotAllowed(
             f"Leadership cannot be moved: {exc.message}", exc.hint, code=Refusal.NO_HOST
         ) from exc
-    reasons = [fit.reason]
-    if leader is row:
-        reasons.append(f"{to.member.label} is the healthiest and most up-to-date follower.")
-    return build(procedure_id, view.name, decided, tuple(reasons))
+    reasons = [eligibility.reason]
+    if leader is member_health:
+        reasons.append(f"{new_leader.member.label} is the healthiest and most up-to-date follower.")
+    return build(procedure_id, view.name, decision, tuple(reasons))
 
 
 def build(
-    procedure_id: str, cluster: str, decided: LeadershipDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: LeadershipDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    name, moved = decided.leader_name, decided.move
+    leader_name, transfer = decision.leader_name, decision.move
     step = Step(
         key="move",
-        title=f"Move leadership to {moved.name}",
-        why="It takes milliseconds and needs no election. Clients may have to retry a request.",
-        action=HostCommand(moved.argv, explain=explain(moved)),
-        host=moved.host,
-        gate=_gate(name, moved),
-        prechecks=(still_leads(decided.leader, name), fit_to_lead(moved)),
-        already_done=leads(moved),
-        verify=Goal(leads(moved)),
+        title=f"Move leadership to {transfer.name}",
+        explanation="It takes milliseconds and needs no election. Clients may have to retry a request.",
+        action=HostCommand(transfer.argv, explain=make_failure_explainer(transfer)),
+        host=transfer.host,
+        gate=_make_transfer_gate(leader_name, transfer),
+        prechecks=(check_still_leader(decision.leader, leader_name), check_new_leader_is_eligible(transfer)),
+        already_done=check_leadership_moved(transfer),
+        goal=Goal(check_leadership_moved(transfer)),
         skippable=False,
-        changes=(led_by(moved, name),),
+        changes=(make_leader_change(transfer, leader_name),),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Move leadership of {cluster}", decided, (step,), reasons),
-        summary=(("From", name), ("To", moved.name), ("Effect", "no election, no data loss")),
+        *(KIND, procedure_id, cluster, f"Move leadership of {cluster}", decision, (step,), reasons),
+        summary=(("From", leader_name), ("To", transfer.name), ("Effect", "no election, no data loss")),
         action="Move",
         noun="move",
     )
 
 
-def led_by(moved: Move, before: str) -> Change:
+def make_leader_change(transfer: LeadershipTransfer, previous_leader: str) -> StepChange:
     """Declare the change made by a step that moves leadership away from ``previous_leader``."""
-    return Change(f"{moved.name} becomes leader", f":leader {before}")
+    return StepChange(f"{transfer.name} becomes leader", f":leader {previous_leader}")
 
 
-def _gate(name: str, moved: Move) -> Gate:
+def _make_transfer_gate(leader_name: str, transfer: LeadershipTransfer) -> Gate:
     return Gate(
         GateKind.CONFIRM,
-        prompt=f"Move leadership from {name} to {moved.name}?",
-        command=f"etcdctl move-leader {moved.to:x}",
+        prompt=f"Move leadership from {leader_name} to {transfer.name}?",
+        command=f"etcdctl move-leader {transfer.to:x}",
         action="Move",
     )
 
 
-def may_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
+def check_can_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     """Check that the member can become leader, according to the view."""
-    row = judge(view).member(member_id)
-    if row is None or not row.well or row.role != "follower":
-        state = in_words(row.state) if row and not row.well else "is not a follower now"
+    member_health = assess_cluster_health(view).find_member(member_id)
+    if member_health is None or not member_health.is_healthy or member_health.role != "follower":
+        state = (
+            describe_member_state(member_health.state)
+            if member_health and not member_health.is_healthy
+            else "is not a follower now"
+        )
         return CheckResult(False, f"{name} {state}: it cannot become leader.")
-    if row.lag is None or row.lag > LAGGING:
+    if member_health.lag is None or member_health.lag > MAX_LAG_ENTRIES:
         return CheckResult(False, f"{name} is too far behind to become leader.")
     return CheckResult(True, f"{name} can become leader.")
 
 
 @precheck(Refusal.MEMBER_UNHEALTHY)
-def fit_to_lead(world: StepContext, moved: Move) -> CheckResult:
-    return may_lead(world.view(), moved.to, moved.name)
+def check_new_leader_is_eligible(context: StepContext, transfer: LeadershipTransfer) -> CheckResult:
+    return check_can_lead(context.view(), transfer.to, transfer.name)
 
 
 @precheck(Refusal.STATE_CHANGED)
-def still_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
+def check_still_leader(context: StepContext, member_id: int, name: str) -> CheckResult:
     """Check that the member to which the command is sent is still the leader."""
-    leader = judge(world.view()).leader
+    leader = assess_cluster_health(context.view()).leader
     if leader is None:
         return CheckResult(False, "There is no known leader right now.")
     if leader.member.id != member_id:
@@ -175,9 +194,9 @@ def still_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
 
 
 @deferred
-def another_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
+def check_other_member_leads(context: StepContext, member_id: int, name: str) -> CheckResult:
     """Check that another member is the leader, so that this one can stop."""
-    leader = judge(world.view()).leader
+    leader = assess_cluster_health(context.view()).leader
     if leader is None:
         return CheckResult(False, "There is no known leader right now.")
     if leader.member.id == member_id:
@@ -186,25 +205,25 @@ def another_leads(world: StepContext, member_id: int, name: str) -> CheckResult:
 
 
 @deferred
-def leads(world: StepContext, moved: Move) -> CheckResult:
-    leader = judge(world.view()).leader
+def check_leadership_moved(context: StepContext, transfer: LeadershipTransfer) -> CheckResult:
+    leader = assess_cluster_health(context.view()).leader
     if leader is None:
         return CheckResult(False, "There is no known leader right now.")
-    if leader.member.id != moved.to:
-        return CheckResult(False, f"{leader.member.label} leads, not {moved.name}.")
-    return CheckResult(True, f"{moved.name} leads now.")
+    if leader.member.id != transfer.to:
+        return CheckResult(False, f"{leader.member.label} leads, not {transfer.name}.")
+    return CheckResult(True, f"{transfer.name} leads now.")
 
 
-def explain(moved: Move) -> Callable[[int, str], str]:
+def make_failure_explainer(transfer: LeadershipTransfer) -> Callable[[int, str], str]:
     """Return a function that turns known failures of the command into error messages."""
 
-    def words(status: int, output: str) -> str:
-        problem = causes.explain(output)
+    def explain_failure(exit_code: int, output: str) -> str:
+        problem = stderr_causes.find_cause(output)
         if problem is None:
             return ""
         return (
-            f"Leadership was not moved. etcdctl on {moved.host} exited with code {status}: "
-            f"{problem.message}. Last output: “{clean(causes.last_words(output))}”."
+            f"Leadership was not moved. etcdctl on {transfer.host} exited with code {exit_code}: "
+            f"{problem.message}. Last output: “{sanitize(stderr_causes.find_last_error_line(output))}”."
         )
 
-    return words
+    return explain_failure

@@ -11,19 +11,24 @@ from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.model.advice.maintenance import MaintenanceVerdict, may_take_down, safe_to_take_one_down
-from etcdtui.model.advice.member_return import away, back, unhealthy_others
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.member_return import (
+    check_member_recovered,
+    describe_other_unhealthy_members,
+    find_down_member,
+)
+from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
 from etcdtui.model.advice.reasons import Weight
-from etcdtui.model.cluster.health import MemberHealth, judge
+from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.diagnosis.next_leader import heir
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.diagnosis.next_leader import choose_next_leader
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
     HostCommand,
-    Labelled,
+    LabelledLines,
     ManualCommand,
     ManualTask,
     Procedure,
@@ -31,16 +36,15 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.member import leadership
-from etcdtui.procedures.member.leadership import Etcdctl, Move
+from etcdtui.procedures.member.leadership import EtcdctlProvider, LeadershipTransfer
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import age
+from etcdtui.text import format_duration
 
 KIND = "maintenance"
-STEADY = 5.0  # seconds for which a returned member must stay healthy
-PLACES = 15.0  # seconds to wait for fresh listings of all backup locations
-REMIND = 600.0  # seconds between reminders while a step waits
+STAY_HEALTHY_SECONDS = 5.0  # seconds for which a returned member must stay healthy
+BACKUP_LISTING_TIMEOUT = 15.0  # seconds to wait for fresh listings of all backup locations
+REMINDER_INTERVAL = 600.0  # seconds between reminders while a step waits
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +55,7 @@ class MaintenanceDecision:
     name: str
     host: str
     node: str
-    move: Move | None = None
+    move: LeadershipTransfer | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,150 +66,162 @@ class MaintenanceRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        return plan(context.view, self.member_id, context.cluster.etcdctl, procedure_id=context.new_id(KIND))
+        return plan_maintenance(
+            context.view, self.member_id, context.cluster.find_etcdctl, procedure_id=context.make_run_id(KIND)
+        )
 
 
-def plan(view: ClusterView, member_id: int, etcdctl: Etcdctl, *, procedure_id: str) -> Procedure:
+def plan_maintenance(
+    view: ClusterView, member_id: int, etcdctl: EtcdctlProvider, *, procedure_id: str
+) -> Procedure:
     """Plan the maintenance of one member.
 
     If the member must not go down now, the plan carries a warning and its first step refuses. Raises
     NotAllowed for an unknown member.
     """
-    row = judge(view).member(member_id)
-    if row is None:
+    member_health = assess_cluster_health(view).find_member(member_id)
+    if member_health is None:
         raise NotAllowed(
             f"{view.name} has no known member {member_id:x}.",
             "Wait until its members are shown, then choose one of them.",
             code=Refusal.BAD_REQUEST,
         )
-    move, unmoved = _move(view, row, etcdctl)
-    answer = may_take_down(view, member_id, leadership_moves=move is not None)
-    facts = view.api.current(view.now, FRESH_API)
-    node = row.member.name if facts and any(n.name == row.member.name for n in facts.nodes) else ""
-    host = row.host.name if row.host else row.member.name
-    decided = MaintenanceDecision(member_id, row.member.label, host, node, move)
-    made = build(procedure_id, view.name, decided, (*_reasons(answer), *unmoved))
-    warning = "" if answer.allowed else answer.sentence
-    return replace(made, summary=_summary(answer, move, unmoved), warning=warning)
+    move, transfer_obstacles = _prepare_leadership_transfer(view, member_health, etcdctl)
+    verdict = check_take_down(view, member_id, leadership_moves=move is not None)
+    api_facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    node = (
+        member_health.member.name
+        if api_facts and any(api_node.name == member_health.member.name for api_node in api_facts.nodes)
+        else ""
+    )
+    host = member_health.host.name if member_health.host else member_health.member.name
+    decision = MaintenanceDecision(member_id, member_health.member.label, host, node, move)
+    procedure = build(procedure_id, view.name, decision, (*_list_reasons(verdict), *transfer_obstacles))
+    warning = "" if verdict.allowed else verdict.message
+    return replace(procedure, summary=_build_summary(verdict, move, transfer_obstacles), warning=warning)
 
 
-def _move(view: ClusterView, row: MemberHealth, etcdctl: Etcdctl) -> tuple[Move | None, tuple[str, ...]]:
+def _prepare_leadership_transfer(
+    view: ClusterView, member_health: MemberHealth, etcdctl: EtcdctlProvider
+) -> tuple[LeadershipTransfer | None, tuple[str, ...]]:
     """Return the leadership transfer, or the reason why there is none.
 
     Return neither if the member is not the leader.
     """
-    if row.role != "leader":
+    if member_health.role != "leader":
         return None, ()
-    to = heir(view, row.member.id)
+    new_leader = choose_next_leader(view, member_health.member.id)
     if view.read_only:
         return None, (f"{view.name} is open read-only, so leadership will not be moved first.",)
-    if to is None:
+    if new_leader is None:
         return None, ("No other member can lead now, so leadership will not be moved first.",)
     try:
-        return leadership.move(row, to, etcdctl), ()
+        return leadership.prepare_transfer(member_health, new_leader, etcdctl), ()
     except EtcdTuiError as exc:
         return None, (f"Leadership cannot be moved first: {exc.message}",)
 
 
-def _reasons(answer: MaintenanceVerdict) -> tuple[str, ...]:
+def _list_reasons(verdict: MaintenanceVerdict) -> tuple[str, ...]:
     """Return the verdict's message, then the reasons that it does not mention, most severe first."""
     # The verdict already gives the first reason of this weight.
-    mentioned = Weight.WARNING if answer.allowed else Weight.NO
-    signs = {Weight.NO: "No: ", Weight.WARNING: "Warning: ", Weight.OK: ""}
-    rest = (
-        f"{sign}{sentence}"
-        for weight, sign in signs.items()
-        for sentence in answer.of(weight)[1 if weight is mentioned else 0 :]
+    verdict_weight = Weight.WARNING if verdict.allowed else Weight.BLOCKER
+    prefixes = {Weight.BLOCKER: "No: ", Weight.WARNING: "Warning: ", Weight.OK: ""}
+    other_reasons = (
+        f"{prefix}{reason}"
+        for weight, prefix in prefixes.items()
+        for reason in verdict.get_messages(weight)[1 if weight is verdict_weight else 0 :]
     )
-    return (answer.sentence, *rest)
+    return (verdict.message, *other_reasons)
 
 
-def _further(answer: MaintenanceVerdict) -> tuple[str, ...]:
+def _list_further_objections(verdict: MaintenanceVerdict) -> tuple[str, ...]:
     """Return the reasons against the maintenance except the first, which the verdict already gives."""
-    return answer.of(Weight.NO)[1:]
+    return verdict.get_messages(Weight.BLOCKER)[1:]
 
 
-def _summary(answer: MaintenanceVerdict, move: Move | None, unmoved: tuple[str, ...]) -> Labelled:
+def _build_summary(
+    verdict: MaintenanceVerdict, move: LeadershipTransfer | None, transfer_obstacles: tuple[str, ...]
+) -> LabelledLines:
     """Return the summary rows: the verdict and its most important reasons."""
-    if not answer.allowed:
-        return tuple(("Also", sentence) for sentence in _further(answer)[:3])
-    warnings = (*answer.of(Weight.WARNING), *unmoved)
-    rest = answer.rest
+    if not verdict.allowed:
+        return tuple(("Also", reason) for reason in _list_further_objections(verdict)[:3])
+    warnings = (*verdict.get_messages(Weight.WARNING), *transfer_obstacles)
+    remaining = verdict.remaining_quorum
     rows = [("Reboot", f"yes, after leadership moves to {move.name}" if move else "yes, now")]
-    if rest:
-        healthy_text = f"{rest.healthy} of {rest.voters} members stay healthy"
-        rows.append(("Quorum", f"holds: {healthy_text}, {rest.needed} needed"))
-    rows.extend(("Warning", sentence) for sentence in warnings[:2])
+    if remaining:
+        healthy_text = f"{remaining.healthy} of {remaining.voters} members stay healthy"
+        rows.append(("Quorum", f"holds: {healthy_text}, {remaining.needed} needed"))
+    rows.extend(("Warning", reason) for reason in warnings[:2])
     return tuple(rows)
 
 
 def build(
-    procedure_id: str, cluster: str, decided: MaintenanceDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: MaintenanceDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    name, watch = decided.name, _Watch(decided)
+    name, tracker = decision.name, _OutageTracker(decision)
     steps = [
         Step(
             key="check",
             title=f"Check if {name} can go down",
-            why="Quorum, health, rollouts, alarms and the last backup are checked again.",
-            prechecks=(_may_go(decided),),
+            explanation="Quorum, health, rollouts, alarms and the last backup are checked again.",
+            prechecks=(_check_can_take_down(decision),),
             skippable=False,
         ),
         Step(
             key="down",
             title=f"Reboot {name}",
-            why="etcdtui does not reboot nodes. Run the commands while it watches.",
-            action=ManualTask(_down(decided)),
-            host=decided.host,
-            prechecks=(watch.may_still_go,),
-            already_done=watch.already_gone,
-            verify=Goal(watch.gone, REMIND),
+            explanation="etcdtui does not reboot nodes. Run the commands while it watches.",
+            action=ManualTask(_list_reboot_commands(decision)),
+            host=decision.host,
+            prechecks=(tracker.check_can_still_take_down,),
+            already_done=tracker.check_is_down,
+            goal=Goal(tracker.check_went_down, REMINDER_INTERVAL),
         ),
         Step(
             key="back",
             title=f"Bring {name} back",
-            why="Its etcd, pod and node must be ready. Leave every other member alone until then.",
-            action=ManualTask(_up(decided)),
-            host=decided.host,
-            verify=Goal(watch.returned, REMIND),
-            cancel=f"{name} may still be down. Do not take another member down until it is back.",
+            explanation="Its etcd, pod and node must be ready. Leave every other member alone until then.",
+            action=ManualTask(_list_uncordon_commands(decision)),
+            host=decision.host,
+            goal=Goal(tracker.check_is_back, REMINDER_INTERVAL),
+            cancel_note=f"{name} may still be down. Do not take another member down until it is back.",
         ),
         Step(
             key="next",
             title="Check which node is next",
-            why="Take nodes down one at a time, and only when all others are healthy.",
-            prechecks=(watch.next_one,),
+            explanation="Take nodes down one at a time, and only when all others are healthy.",
+            prechecks=(tracker.report_next_node,),
             skippable=False,
         ),
     ]
-    if decided.move is not None:
-        steps.insert(1, _move_step(decided, decided.move))
+    if decision.move is not None:
+        steps.insert(1, _make_leadership_step(decision, decision.move))
     title = f"Take {name} down for maintenance"
     return Procedure(
-        *(KIND, procedure_id, cluster, title, decided, tuple(steps), reasons),
+        *(KIND, procedure_id, cluster, title, decision, tuple(steps), reasons),
         noun="maintenance",
     )
 
 
-def _down(decided: MaintenanceDecision) -> tuple[ManualCommand, ...]:
-    node = decided.node
+def _list_reboot_commands(decision: MaintenanceDecision) -> tuple[ManualCommand, ...]:
+    node = decision.node
     drain = (
         ManualCommand(f"oc adm cordon {node}"),
         ManualCommand(f"oc adm drain {node} --ignore-daemonsets --delete-emptydir-data"),
     )
-    return (*(drain if node else ()), ManualCommand("sudo systemctl reboot", decided.host))
+    return (*(drain if node else ()), ManualCommand("sudo systemctl reboot", decision.host))
 
 
-def _up(decided: MaintenanceDecision) -> tuple[ManualCommand, ...]:
-    return (ManualCommand(f"oc adm uncordon {decided.node}"),) if decided.node else ()
+def _list_uncordon_commands(decision: MaintenanceDecision) -> tuple[ManualCommand, ...]:
+    return (ManualCommand(f"oc adm uncordon {decision.node}"),) if decision.node else ()
 
 
-def _move_step(decided: MaintenanceDecision, move: Move) -> Step:
+def _make_leadership_step(decision: MaintenanceDecision, move: LeadershipTransfer) -> Step:
     return Step(
         key="move",
         title=f"Move leadership to {move.name}",
-        why=f"If {decided.name} goes down as leader, writes wait for an election.",
-        action=HostCommand(move.argv, explain=leadership.explain(move)),
+        explanation=f"If {decision.name} goes down as leader, writes wait for an election.",
+        action=HostCommand(move.argv, explain=leadership.make_failure_explainer(move)),
         host=move.host,
         gate=Gate(
             GateKind.CONFIRM,
@@ -214,10 +230,10 @@ def _move_step(decided: MaintenanceDecision, move: Move) -> Step:
             command=f"etcdctl move-leader {move.to:x}",
             action="Move",
         ),
-        prechecks=(_may_go(decided), leadership.fit_to_lead(move)),
-        already_done=leadership.another_leads(decided.member, decided.name),
-        verify=Goal(leadership.another_leads(decided.member, decided.name)),
-        changes=(leadership.led_by(move, decided.name),),
+        prechecks=(_check_can_take_down(decision), leadership.check_new_leader_is_eligible(move)),
+        already_done=leadership.check_other_member_leads(decision.member, decision.name),
+        goal=Goal(leadership.check_other_member_leads(decision.member, decision.name)),
+        changes=(leadership.make_leader_change(move, decision.name),),
     )
 
 
@@ -225,77 +241,104 @@ def _move_step(decided: MaintenanceDecision, move: Move) -> Step:
 
 
 @precheck(Refusal.QUORUM_AT_RISK)
-def _may_go(world: StepContext, decided: MaintenanceDecision) -> CheckResult:
-    moves = decided.move is not None
-    answer = may_take_down(world.look_at_places(PLACES), decided.member, leadership_moves=moves)
-    told = _reasons(answer) if answer.allowed else (answer.sentence, *_further(answer))
-    return CheckResult(answer.allowed, " ".join(told))
+def _check_can_take_down(context: StepContext, decision: MaintenanceDecision) -> CheckResult:
+    leadership_moves = decision.move is not None
+    verdict = check_take_down(
+        context.refresh_backup_listings(BACKUP_LISTING_TIMEOUT),
+        decision.member,
+        leadership_moves=leadership_moves,
+    )
+    reasons = (
+        _list_reasons(verdict) if verdict.allowed else (verdict.message, *_list_further_objections(verdict))
+    )
+    return CheckResult(verdict.allowed, " ".join(reasons))
 
 
 @dataclass(slots=True)
-class _Watch:
+class _OutageTracker:
     """Tracks when the member went down and when it returned, in epoch seconds.
 
     This state is lost when a run is resumed, so only later events are reported then.
     """
 
-    decided: MaintenanceDecision
-    since: float | None = field(default=None, init=False)
+    decision: MaintenanceDecision
+    down_since: float | None = field(default=None, init=False)
     # start of the current period of uninterrupted health
-    well: float | None = field(default=None, init=False)
-    length: float | None = field(default=None, init=False)
+    healthy_since: float | None = field(default=None, init=False)
+    outage_seconds: float | None = field(default=None, init=False)
 
-    def already_gone(self, world: StepContext) -> CheckResult:
-        view = world.view()
-        row = away(view, self.decided.member)
-        if row is None:
-            return CheckResult(False, f"{self.decided.name} is still up.")
-        if self.since is None:
-            self.since = row.since if row.since is not None else view.now
+    def check_is_down(self, context: StepContext) -> CheckResult:
+        view = context.view()
+        member_health = find_down_member(view, self.decision.member)
+        if member_health is None:
+            return CheckResult(False, f"{self.decision.name} is still up.")
+        if self.down_since is None:
+            self.down_since = member_health.since if member_health.since is not None else view.now
         return CheckResult(
-            True, " ".join((self._away(), unhealthy_others(view, self.decided.member))).strip()
+            True,
+            " ".join(
+                (self._describe_outage(), describe_other_unhealthy_members(view, self.decision.member))
+            ).strip(),
         )
 
-    def may_still_go(self, world: StepContext) -> CheckResult:
+    def check_can_still_take_down(self, context: StepContext) -> CheckResult:
         """Check that the member can still be taken down. One that is already down always passes."""
-        seen = self.already_gone(world)
-        return seen if seen.allowed else _may_go(self.decided)(world)
+        down_check = self.check_is_down(context)
+        return down_check if down_check.allowed else _check_can_take_down(self.decision)(context)
 
-    def gone(self, world: StepContext) -> CheckResult:
-        seen = self.already_gone(world)
-        if seen.allowed or self.since is not None:
-            return CheckResult(True, seen.reason if seen.allowed else self._away())
-        answer = may_take_down(world.view(), self.decided.member)
-        return CheckResult(False, answer.sentence)
+    def check_went_down(self, context: StepContext) -> CheckResult:
+        down_check = self.check_is_down(context)
+        if down_check.allowed or self.down_since is not None:
+            return CheckResult(True, down_check.reason if down_check.allowed else self._describe_outage())
+        verdict = check_take_down(context.view(), self.decision.member)
+        return CheckResult(False, verdict.message)
 
-    def returned(self, world: StepContext) -> CheckResult:
-        view, member = world.view(), self.decided.member
-        if self.since is None:
-            self.already_gone(world)
-        seen, ail = back(view, member), unhealthy_others(view, member)
-        if not seen.allowed:
-            self.well = None
-            state = self._away() if away(view, member) is not None else seen.reason
-            return CheckResult(False, f"{state} {ail}".strip())
-        if self.well is None:
-            self.well = view.now
-        if view.now - self.well < STEADY:
-            progress = f"{self.decided.name} is healthy; checking that it stays so for {STEADY:.0f} s."
-            return CheckResult(False, f"{progress} {ail}".strip())
-        if self.since is None:
-            return CheckResult(True, f"{seen.reason} {ail}".strip())
-        self.length = self.well - self.since
-        return CheckResult(True, f"{seen.reason} It was down for {age(self.length)}. {ail}".strip())
+    def check_is_back(self, context: StepContext) -> CheckResult:
+        view, member_id = context.view(), self.decision.member
+        if self.down_since is None:
+            self.check_is_down(context)
+        back_check, others_warning = (
+            check_member_recovered(view, member_id),
+            describe_other_unhealthy_members(view, member_id),
+        )
+        if not back_check.allowed:
+            self.healthy_since = None
+            state = (
+                self._describe_outage()
+                if find_down_member(view, member_id) is not None
+                else back_check.reason
+            )
+            return CheckResult(False, f"{state} {others_warning}".strip())
+        if self.healthy_since is None:
+            self.healthy_since = view.now
+        if view.now - self.healthy_since < STAY_HEALTHY_SECONDS:
+            progress = (
+                f"{self.decision.name} is healthy; "
+                f"checking that it stays so for {STAY_HEALTHY_SECONDS:.0f} s."
+            )
+            return CheckResult(False, f"{progress} {others_warning}".strip())
+        if self.down_since is None:
+            return CheckResult(True, f"{back_check.reason} {others_warning}".strip())
+        self.outage_seconds = self.healthy_since - self.down_since
+        return CheckResult(
+            True,
+            f"{back_check.reason} It was down for {format_duration(self.outage_seconds)}. "
+            f"{others_warning}".strip(),
+        )
 
-    def next_one(self, world: StepContext) -> CheckResult:
+    def report_next_node(self, context: StepContext) -> CheckResult:
         """Report which node can go next. This always passes, because this member's maintenance is done."""
-        decided = self.decided
-        long = f" after {age(self.length)}" if self.length is not None else ""
-        safe = safe_to_take_one_down(world.look_at_places(PLACES), done=(decided.member,))
-        is_back = back(world.view(), decided.member)
-        said = f"{decided.name} is back{long}." if is_back.allowed else is_back.reason
-        return CheckResult(True, f"{said} {safe.sentence}")
+        decision = self.decision
+        duration_text = (
+            f" after {format_duration(self.outage_seconds)}" if self.outage_seconds is not None else ""
+        )
+        next_verdict = check_take_down_any(
+            context.refresh_backup_listings(BACKUP_LISTING_TIMEOUT), done=(decision.member,)
+        )
+        back_check = check_member_recovered(context.view(), decision.member)
+        status_text = f"{decision.name} is back{duration_text}." if back_check.allowed else back_check.reason
+        return CheckResult(True, f"{status_text} {next_verdict.message}")
 
-    def _away(self) -> str:
-        since = time.strftime("%H:%M:%S", time.localtime(self.since))
-        return f"{self.decided.name} has been down since {since}."
+    def _describe_outage(self) -> str:
+        since = time.strftime("%H:%M:%S", time.localtime(self.down_since))
+        return f"{self.decision.name} has been down since {since}."

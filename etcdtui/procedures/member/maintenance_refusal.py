@@ -3,30 +3,30 @@
 from __future__ import annotations
 
 from etcdtui.errors import NotAllowed, NothingToDo
-from etcdtui.model.advice.member_return import AWAY
-from etcdtui.model.advice.next_step import advise_member
-from etcdtui.model.advice.quorum_return import advise_recovery
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.member_return import DOWN_STATES
+from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.advice.quorum_recovery import advise_quorum_recovery
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.refusals import Refusal
 
 
-def known_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
+def find_maintenance_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
     """Return the refusal, with one reason and the next step, or None if it takes a plan to decide."""
-    health = judge(view)
-    row = health.member(member_id)
-    lost = health.level is Level.NO_QUORUM
-    if row is None or not (lost or row.state in AWAY):
+    health = assess_cluster_health(view)
+    member_health = health.find_member(member_id)
+    quorum_lost = health.level is HealthLevel.NO_QUORUM
+    if member_health is None or not (quorum_lost or member_health.state in DOWN_STATES):
         return None
-    name = row.member.label
-    if row.state not in AWAY:
+    name = member_health.member.label
+    if member_health.state not in DOWN_STATES:
         return NotAllowed(
             f"Do not take {name} down: quorum is lost.",
             code=Refusal.NO_QUORUM,
-            way=advise_recovery(view, health),
+            next_step=advise_quorum_recovery(view, health),
         )
-    if lost:
-        sentence = f"{name} is already down. Quorum is lost, so do not take another node down."
-        return NothingToDo(sentence, advise_recovery(view, health).sentence)
-    sentence = f"{name} is already down. Do not take another node down until it is healthy."
-    return NothingToDo(sentence, advise_member(view, health, row).sentence)
+    if quorum_lost:
+        message = f"{name} is already down. Quorum is lost, so do not take another node down."
+        return NothingToDo(message, advise_quorum_recovery(view, health).message)
+    message = f"{name} is already down. Do not take another node down until it is healthy."
+    return NothingToDo(message, choose_next_step(view, health, member_health).message)

@@ -5,19 +5,24 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from etcdtui.model.advice.member_return import pod_ready
-from etcdtui.model.advice.unsettled import find_restore_pods, is_revision_due, list_open_items
-from etcdtui.model.cluster.platform import OPERATORS
+from etcdtui.model.advice.member_return import is_pod_ready
+from etcdtui.model.advice.open_items import find_restore_pods, is_revision_pending, list_open_items
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.openshift import operator_activity as activity
-from etcdtui.openshift.operators import Rollout, parse_rollout, secret_names, secret_path
-from etcdtui.procedures.engine.procedure import LEFT, NEXT_STEPS, KubernetesApi, StepContext
-from etcdtui.procedures.operator.wait import read_optional
-from etcdtui.text import clean, listed
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.openshift import operator_activity
+from etcdtui.openshift.operators import (
+    OperatorRollout,
+    build_secret_path,
+    list_node_secret_names,
+    parse_rollout,
+)
+from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, NEXT_STEPS_FACT, KubernetesApi, StepContext
+from etcdtui.procedures.operator.wait import read_optional_object
+from etcdtui.text import join_with_and, sanitize
 
 
-def check_settled(
+def check_control_plane_settled(
     context: StepContext, resource: Mapping[str, Any], deleted_secrets: Collection[str] = ()
 ) -> CheckResult:
     """Check that etcd has settled, and that no other control plane operator is rolling out.
@@ -26,9 +31,13 @@ def check_settled(
     """
     result, view = check_etcd_settled(context, resource, deleted_secrets), context.view()
     operators = view.api.value.operators if view.api.value else ()
-    rolling = [operator.name for operator in operators if operator.name in OPERATORS and operator.progressing]
-    if result.allowed and rolling:
-        return CheckResult(False, f"Still rolling out: {listed(rolling)}.")
+    progressing = [
+        operator.name
+        for operator in operators
+        if operator.name in CONTROL_PLANE_OPERATORS and operator.progressing
+    ]
+    if result.allowed and progressing:
+        return CheckResult(False, f"Still rolling out: {join_with_and(progressing)}.")
     return result
 
 
@@ -37,55 +46,67 @@ def check_etcd_settled(
 ) -> CheckResult:
     """Check that no etcd rollout is running or still to come, and that every node runs its usual pod."""
     rollout = parse_rollout(resource)
-    if not rollout.done:
-        return CheckResult(False, rollout.sentence)
-    api, view = context.objects(), context.view()
-    voters = activity.parse_voters(read_optional(api, activity.endpoints_path(rollout.latest)))
-    if is_revision_due(view, voters):
+    if not rollout.is_complete:
+        return CheckResult(False, rollout.description)
+    api, view = context.get_api_client(), context.view()
+    voters = operator_activity.parse_voters(
+        read_optional_object(api, operator_activity.build_endpoints_path(rollout.latest))
+    )
+    if is_revision_pending(view, voters):
         return CheckResult(False, "The operator has yet to create a revision for the current members.")
-    pending = _describe_pending_certificates(api, rollout, deleted_secrets) or _describe_pods(view, rollout)
-    return CheckResult(not pending, pending or rollout.sentence)
+    pending = _describe_pending_certificates(api, rollout, deleted_secrets) or _describe_unready_pods(
+        view, rollout
+    )
+    return CheckResult(not pending, pending or rollout.description)
 
 
-def _describe_pending_certificates(api: KubernetesApi, rollout: Rollout, deleted: Collection[str]) -> str:
+def _describe_pending_certificates(
+    api: KubernetesApi, rollout: OperatorRollout, deleted: Collection[str]
+) -> str:
     """Describe what is still pending for the deleted certificates, or return "" if nothing is.
 
     The operator issues certificates between two rollouts, and then rolls out once more.
     """
     # The certificates of a node that has left are not issued again.
-    names = [name for node in rollout.nodes for name in secret_names(node.name) if name in deleted]
-    secrets = {name: read_optional(api, secret_path(name)) for name in names}
+    names = [name for node in rollout.nodes for name in list_node_secret_names(node.name) if name in deleted]
+    secrets = {name: read_optional_object(api, build_secret_path(name)) for name in names}
     missing = [name for name, secret in secrets.items() if not secret]
     if missing:
-        return f"The operator has yet to issue {listed(missing)}. Another rollout will follow."
-    issued = [time for secret in secrets.values() if (time := activity.parse_creation(secret))]
-    if not issued:
+        return f"The operator has yet to issue {join_with_and(missing)}. Another rollout will follow."
+    issue_times = [
+        created_at
+        for secret in secrets.values()
+        if (created_at := operator_activity.parse_creation_time(secret))
+    ]
+    if not issue_times:
         return ""
-    revised = activity.parse_creation(read_optional(api, activity.revision_path(rollout.latest)))
-    if revised is not None and revised < max(issued):
+    revision_created_at = operator_activity.parse_creation_time(
+        read_optional_object(api, operator_activity.build_revision_path(rollout.latest))
+    )
+    if revision_created_at is not None and revision_created_at < max(issue_times):
         return "The operator has yet to create a revision with the new certificates."
     return ""
 
 
-def _describe_pods(view: ClusterView, rollout: Rollout) -> str:
-    facts = view.api.current(view.now, FRESH_API)
+def _describe_unready_pods(view: ClusterView, rollout: OperatorRollout) -> str:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return "The API is not responding, so the state of the pods is unknown."
     if restoring := find_restore_pods(view):
-        return f"The restore pod is still running on {listed(list(map(clean, restoring)))}."
-    if unready := [clean(node.name) for node in rollout.nodes if not pod_ready(facts, node.name)]:
-        return f"The etcd pod is not ready on {listed(unready)}."
+        return f"The restore pod is still running on {join_with_and(list(map(sanitize, restoring)))}."
+    if unready := [sanitize(node.name) for node in rollout.nodes if not is_pod_ready(facts, node.name)]:
+        return f"The etcd pod is not ready on {join_with_and(unready)}."
     return ""
 
 
-def report_open_items(view: ClusterView, *next_steps: str) -> dict[str, Any]:
+def build_open_item_facts(view: ClusterView, *next_steps: str) -> dict[str, Any]:
     """Build the facts for a procedure's last step: what has not settled, and what to do next.
 
     The steps for the open items come before ``next_steps``.
     """
     items = list_open_items(view)
-    steps = [*dict.fromkeys(item.step for item in items), *next_steps]
-    facts: dict[str, Any] = {NEXT_STEPS: steps} if steps else {}
+    steps = [*dict.fromkeys(item.next_step for item in items), *next_steps]
+    facts: dict[str, Any] = {NEXT_STEPS_FACT: steps} if steps else {}
     if items:
-        facts[LEFT] = listed([item.state for item in items])
+        facts[INCOMPLETE_FACT] = join_with_and([item.state for item in items])
     return facts

@@ -12,14 +12,14 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
-from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND, describe_dead_target, is_guard_blocking
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, describe_blocked_rollout, is_guard_blocking
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.openshift.api_objects import ETCD, parse_conditions
-from etcdtui.openshift.operator_activity import LEASE, LOG_COMMAND, parse_renewal
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.openshift.api_objects import ETCD_PATH, parse_conditions
+from etcdtui.openshift.operator_activity import LEASE_PATH, LOG_COMMAND, parse_lease_renewal_time
 from etcdtui.procedures.engine.procedure import Check, Goal, KubernetesApi, StepContext
-from etcdtui.text import age, clean
+from etcdtui.text import format_duration, sanitize
 
 StatusGoal = Callable[[StepContext, Mapping[str, Any]], CheckResult]
 """Evaluates the operator's resource."""
@@ -32,12 +32,18 @@ STEADY_RENEWALS = 5
 STEADY_SECONDS = 120.0
 MAX_CONDITIONS_SHOWN = 2
 
-SILENT = (
+AWAITING_LEASE_MESSAGE = (
     "Waiting for the etcd operator to renew its lease, because its status may predate the last "
     "change. After an API outage, that takes about 3 minutes."
 )
 # These stop a rollout. All other conditions only describe members and nodes that it has not reached yet.
-_BLOCKING = ("RevisionController", "NodeInstaller", "InstallerPod", "ClusterMember", "EtcdCertSigner")
+_BLOCKING_CONDITION_PREFIXES = (
+    "RevisionController",
+    "NodeInstaller",
+    "InstallerPod",
+    "ClusterMember",
+    "EtcdCertSigner",
+)
 
 
 class OperatorWait:
@@ -54,11 +60,11 @@ class OperatorWait:
         *,
         members: Check | None = None,
         steady: bool = False,
-        path: str = ETCD,
+        path: str = ETCD_PATH,
     ) -> None:
-        self._goal, self._members, self._steady, self._path = goal, members, steady, path
+        self._goal, self._check_members, self._steady, self._path = goal, members, steady, path
         self._last_renewal: float | None = None
-        self._has_lease = path == ETCD  # until the API says otherwise
+        self._has_lease = path == ETCD_PATH  # until the API says otherwise
         self._renewals = 0  # since the wait started or the API last failed
         self._holds_since: tuple[int, float] | None = None  # in renewals, and in epoch seconds
 
@@ -69,47 +75,52 @@ class OperatorWait:
 
     def as_goal(self, timeout: float = ROLLOUT_TIMEOUT) -> Goal:
         alternatives = (
-            f"If there is no progress, read the operator's log: {LOG_COMMAND}" if self._path == ETCD else ""
+            f"If there is no progress, read the operator's log: {LOG_COMMAND}"
+            if self._path == ETCD_PATH
+            else ""
         )
         return Goal(self, timeout, USUAL_ROLLOUT_SECONDS, alternatives)
 
     def __call__(self, context: StepContext) -> CheckResult:
-        members = self._members(context) if self._members else CheckResult(True, "")
-        if self._goal is None and members.allowed:
-            return members
+        members_result = self._check_members(context) if self._check_members else CheckResult(True, "")
+        if self._goal is None and members_result.allowed:
+            return members_result
         try:
-            return self._judge(context, members)
+            return self._evaluate_status(context, members_result)
         except EtcdTuiError as error:
             self._last_renewal, self._renewals, self._holds_since = None, 0, None
-            self._has_lease = self._path == ETCD
-            return CheckResult(False, _join(members.reason, error.message))
+            self._has_lease = self._path == ETCD_PATH
+            return CheckResult(False, _join_messages(members_result.reason, error.message))
 
-    def _judge(self, context: StepContext, members: CheckResult) -> CheckResult:
-        api = context.objects()
-        if self._path == ETCD:
+    def _evaluate_status(self, context: StepContext, members_result: CheckResult) -> CheckResult:
+        api = context.get_api_client()
+        if self._path == ETCD_PATH:
             self._count_renewal(api)  # first, so that the status is not older than the renewal
         resource = api.get(self._path)
         if not self.is_operator_working:
-            return CheckResult(False, _join(members.reason, SILENT))
+            return CheckResult(False, _join_messages(members_result.reason, AWAITING_LEASE_MESSAGE))
         status = self._goal(context, resource) if self._goal else CheckResult(True, "")
-        message = _join(members.reason, status.reason)
-        if not (members.allowed and status.allowed):
+        message = _join_messages(members_result.reason, status.reason)
+        if not (members_result.allowed and status.allowed):
             self._holds_since = None
-            advice = _advise(context.view()) if self._path == ETCD else ""
-            return CheckResult(False, _join(message, _quote_conditions(resource), advice))
-        if self._steady and not self._has_held(context.now()):
-            hold = f"This must hold for about {age(STEADY_SECONDS)}, in case another rollout follows."
-            return CheckResult(False, _join(message, hold))
-        return CheckResult(True, message, members.facts)
+            advice = _suggest_next_step(context.view()) if self._path == ETCD_PATH else ""
+            return CheckResult(False, _join_messages(message, _quote_conditions(resource), advice))
+        if self._steady and not self._has_held_long_enough(context.now()):
+            hold_message = (
+                f"This must hold for about {format_duration(STEADY_SECONDS)}, "
+                "in case another rollout follows."
+            )
+            return CheckResult(False, _join_messages(message, hold_message))
+        return CheckResult(True, message, members_result.facts)
 
     def _count_renewal(self, api: KubernetesApi) -> None:
-        renewal = parse_renewal(read_optional(api, LEASE))
+        renewal = parse_lease_renewal_time(read_optional_object(api, LEASE_PATH))
         self._has_lease = renewal is not None
         if renewal is not None and self._last_renewal is not None and renewal != self._last_renewal:
             self._renewals += 1
         self._last_renewal = renewal
 
-    def _has_held(self, now: float) -> bool:
+    def _has_held_long_enough(self, now: float) -> bool:
         if self._holds_since is None:
             self._holds_since = (self._renewals, now)
         renewals_at_start, started_at = self._holds_since
@@ -119,7 +130,7 @@ class OperatorWait:
         return renewals >= STEADY_RENEWALS or (worked_meanwhile and seconds >= STEADY_SECONDS)
 
 
-def read_optional(api: KubernetesApi, path: str) -> Mapping[str, Any]:
+def read_optional_object(api: KubernetesApi, path: str) -> Mapping[str, Any]:
     """Return an object, or an empty mapping if this release has none or this login may not read it."""
     try:
         return api.get(path)
@@ -129,27 +140,35 @@ def read_optional(api: KubernetesApi, path: str) -> Mapping[str, Any]:
 
 def _quote_conditions(resource: Mapping[str, Any]) -> str:
     degraded = [
-        c for c in parse_conditions(dict(resource)) if c.type.endswith("Degraded") and c.status == "True"
+        condition
+        for condition in parse_conditions(dict(resource))
+        if condition.type.endswith("Degraded") and condition.status == "True"
     ]
-    blocking = [condition for condition in degraded if condition.type.startswith(_BLOCKING)]
-    shown = blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1]
-    return _join(
-        *(f"The operator reports {clean(c.type, 60)}: {clean(c.message, 150).rstrip('.')}." for c in shown)
+    blocking = [
+        condition for condition in degraded if condition.type.startswith(_BLOCKING_CONDITION_PREFIXES)
+    ]
+    selected = blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1]
+    return _join_messages(
+        *(
+            f"The operator reports {sanitize(condition.type, 60)}: "
+            f"{sanitize(condition.message, 150).rstrip('.')}."
+            for condition in selected
+        )
     )
 
 
-def _advise(view: ClusterView) -> str:
+def _suggest_next_step(view: ClusterView) -> str:
     """Return the next step for the two obstacles that never clear by themselves, or ""."""
-    facts = view.api.current(view.now, FRESH_API)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return ""
-    if dead_target := describe_dead_target(view, facts):
-        return f"For now {dead_target.state}. {dead_target.step}"
-    health = judge(view)
-    if health.nodes and is_guard_blocking(facts, health):
+    if stuck_target := describe_blocked_rollout(view, facts):
+        return f"For now {stuck_target.state}. {stuck_target.next_step}"
+    health = assess_cluster_health(view)
+    if health.expected_members and is_guard_blocking(facts, health):
         return f"The quorum guard is blocking it. To turn the quorum guard off: {GUARD_OFF_COMMAND}"
     return ""
 
 
-def _join(*sentences: str) -> str:
-    return " ".join(filter(None, sentences))
+def _join_messages(*messages: str) -> str:
+    return " ".join(filter(None, messages))

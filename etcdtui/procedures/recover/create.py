@@ -11,22 +11,28 @@ from etcdtui.errors import (
     Conflict,
     DatabaseFull,
     Forbidden,
-    Invalid,
+    InvalidObject,
     NotFound,
     WriteUnconfirmed,
 )
-from etcdtui.procedures.recover.bodies import Body, list_attempts, prepare_body, refer_to, release_volume
-from etcdtui.procedures.recover.decision import Item, Reason
-from etcdtui.procedures.recover.fates import is_deleting, judge_claim, refer_to_volume
+from etcdtui.procedures.recover.decision import DispositionReason, RecoveryItem
+from etcdtui.procedures.recover.dispositions import classify_claim, is_being_deleted, make_volume_ref
 from etcdtui.procedures.recover.live_objects import LiveObjects
-from etcdtui.text import clean
+from etcdtui.procedures.recover.object_bodies import (
+    ObjectBody,
+    iter_create_attempts,
+    make_object_ref,
+    make_volume_release_patch,
+    prepare_create_body,
+)
+from etcdtui.text import sanitize
 
 # Limits retries after server errors, because a webhook that is down causes one every time.
-TRIES = 3
+MAX_WRITE_ATTEMPTS = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class CreateResult:
     """The result of creating one object.
 
     ``refusal`` says why it was not created, ``existed`` that it was already there, and ``reassigned`` which
@@ -35,56 +41,71 @@ class Outcome:
 
     refusal: str = ""
     existed: bool = False
-    renewed: str = ""
+    reassigned: str = ""
 
 
 def create_object(
-    live: LiveObjects, item: Item, stored: Body, before_change: Callable[[], None], *, dry: bool = False
-) -> Outcome:
+    live_objects: LiveObjects,
+    item: RecoveryItem,
+    stored_body: ObjectBody,
+    before_change: Callable[[], None],
+    *,
+    dry_run: bool = False,
+) -> CreateResult:
     """Create one object from the backup, unless its name is taken.
 
     Raises only the errors that affect all objects alike, such as Unreachable and AuthFailed.
     """
-    for _ in range(TRIES):
+    for _ in range(MAX_WRITE_ATTEMPTS):
         try:
-            return _create(live, item, stored, before_change, dry)
+            return _try_create_object(live_objects, item, stored_body, before_change, dry_run)
         except DatabaseFull:
             raise
         # The next attempt reads the current state
         except (WriteUnconfirmed, Conflict) as error:
             refusal = error.message
-        except (Forbidden, Invalid, NotFound) as error:
-            return Outcome(clean(error.message))
-    return Outcome(existed=True) if live.find(refer_to(stored)) else Outcome(clean(refusal))
+        except (Forbidden, InvalidObject, NotFound) as error:
+            return CreateResult(sanitize(error.message))
+    return (
+        CreateResult(existed=True)
+        if live_objects.find(make_object_ref(stored_body))
+        else CreateResult(sanitize(refusal))
+    )
 
 
-def _create(
-    live: LiveObjects, item: Item, stored: Body, before_change: Callable[[], None], dry: bool
-) -> Outcome:
-    ref = refer_to(stored)
-    if found := live.find(ref):
-        if is_deleting(found):
-            return Outcome("An object with this name is being deleted.")
-        return Outcome(existed=True)
-    body = prepare_body(stored, item.reason, live.find)
-    if item.reason is Reason.VOLUME_KEPT and not dry:
-        volume = live.find(refer_to_volume(stored))
-        if volume is None or judge_claim(stored, volume).reason is not Reason.VOLUME_KEPT:
-            return Outcome(f"Its volume {clean(item.detail)} was deleted or taken since the plan was made.")
-        if patch := release_volume(volume):
+def _try_create_object(
+    live_objects: LiveObjects,
+    item: RecoveryItem,
+    stored_body: ObjectBody,
+    before_change: Callable[[], None],
+    dry_run: bool,
+) -> CreateResult:
+    ref = make_object_ref(stored_body)
+    if existing := live_objects.find(ref):
+        if is_being_deleted(existing):
+            return CreateResult("An object with this name is being deleted.")
+        return CreateResult(existed=True)
+    body = prepare_create_body(stored_body, item.reason, live_objects.find)
+    if item.reason is DispositionReason.VOLUME_KEPT and not dry_run:
+        volume = live_objects.find(make_volume_ref(stored_body))
+        if volume is None or classify_claim(stored_body, volume).reason is not DispositionReason.VOLUME_KEPT:
+            return CreateResult(
+                f"Its volume {sanitize(item.detail)} was deleted or taken since the plan was made."
+            )
+        if patch := make_volume_release_patch(volume):
             before_change()
-            live.api.patch(live.find_path(refer_to_volume(stored)), patch)
+            live_objects.api.patch(live_objects.find_object_path(make_volume_ref(stored_body)), patch)
 
-    def send(attempt: Body, renewed: str) -> Outcome:
+    def send_create(attempt: ObjectBody, reassigned: str) -> CreateResult:
         before_change()
         try:
-            live.api.create(live.find_collection(ref), attempt, dry=dry)
+            live_objects.api.create(live_objects.find_collection_path(ref), attempt, dry_run=dry_run)
         except AlreadyExists:
-            return Outcome(existed=True)
-        return Outcome(renewed=renewed)
+            return CreateResult(existed=True)
+        return CreateResult(reassigned=reassigned)
 
-    *earlier, last = list_attempts(body)
-    for attempt in earlier:
-        with suppress(Invalid):
-            return send(*attempt)
-    return send(*last)
+    *earlier_attempts, last_attempt = iter_create_attempts(body)
+    for attempt in earlier_attempts:
+        with suppress(InvalidObject):
+            return send_create(*attempt)
+    return send_create(*last_attempt)

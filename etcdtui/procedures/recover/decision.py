@@ -5,18 +5,18 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 
-class Fate(Enum):
+class Disposition(Enum):
     CREATE = auto()
     EXISTS = auto()
-    LEFT = auto()
-    ENDED = auto()  # it must not run or exist again
-    LOST = auto()
+    LEFT_TO_CONTROLLER = auto()
+    FINISHED = auto()  # it must not run or exist again
+    UNRECOVERABLE = auto()
 
 
-class Reason(StrEnum):
+class DispositionReason(StrEnum):
     """Why an object has its disposition. The values are stored in the journal."""
 
     MISSING = "missing"
@@ -46,28 +46,39 @@ class Reason(StrEnum):
     VOLUME_DELETED = "volume-deleted"
 
     @property
-    def fate(self) -> Fate:
-        return next((fate for fate, reasons in _FATES.items() if self in reasons), Fate.LOST)
+    def disposition(self) -> Disposition:
+        return next(
+            (disposition for disposition, reasons in _REASONS_BY_DISPOSITION.items() if self in reasons),
+            Disposition.UNRECOVERABLE,
+        )
 
 
-_FATES = {
-    Fate.CREATE: {
-        Reason.MISSING,
-        Reason.VOLUME_KEPT,
-        Reason.VOLUME_GONE,
-        Reason.SUSPENDED,
-        Reason.NEW_TOKEN,
-        Reason.NO_IMAGES,
-        Reason.RANGE_SHARED,
-        Reason.NEWEST_VERSION,
+_REASONS_BY_DISPOSITION = {
+    Disposition.CREATE: {
+        DispositionReason.MISSING,
+        DispositionReason.VOLUME_KEPT,
+        DispositionReason.VOLUME_GONE,
+        DispositionReason.SUSPENDED,
+        DispositionReason.NEW_TOKEN,
+        DispositionReason.NO_IMAGES,
+        DispositionReason.RANGE_SHARED,
+        DispositionReason.NEWEST_VERSION,
     },
-    Fate.EXISTS: {Reason.EXISTS, Reason.OTHER_RANGE},
-    Fate.LEFT: {Reason.GENERATED, Reason.OWNED, Reason.UNLINKED},
-    Fate.ENDED: {Reason.FINISHED, Reason.ONE_SHOT, Reason.WAS_DELETED},
+    Disposition.EXISTS: {DispositionReason.EXISTS, DispositionReason.OTHER_RANGE},
+    Disposition.LEFT_TO_CONTROLLER: {
+        DispositionReason.GENERATED,
+        DispositionReason.OWNED,
+        DispositionReason.UNLINKED,
+    },
+    Disposition.FINISHED: {
+        DispositionReason.FINISHED,
+        DispositionReason.ONE_SHOT,
+        DispositionReason.WAS_DELETED,
+    },
 }
 
 
-class Stage(StrEnum):
+class RecoveryStage(StrEnum):
     """The groups of objects, in the order of creation. Each stage is one step."""
 
     NAMESPACES = "namespaces"
@@ -79,7 +90,7 @@ class Stage(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Item:
+class RecoveryItem:
     """One object in the backup.
 
     ``detail`` adds to the reason. ``unknown`` lists the fields that cannot be decoded. ``objection`` is why
@@ -89,18 +100,18 @@ class Item:
     key: str
     kind: str
     name: str
-    reason: Reason
-    stage: Stage = Stage.OTHERS
+    reason: DispositionReason
+    stage: RecoveryStage = RecoveryStage.OTHERS
     detail: str = ""
     unknown: tuple[str, ...] = ()
     objection: str = ""
 
     def __str__(self) -> str:
-        return clean(f"{self.kind} {self.name}", 120)
+        return sanitize(f"{self.kind} {self.name}", 120)
 
 
 @dataclass(frozen=True, slots=True)
-class Source:
+class RecoverySource:
     """The local files of the backup. ``cluster_id`` identifies the cluster that the plan was made for."""
 
     stamp: str
@@ -118,11 +129,11 @@ class RecoverDecision:
     counts the items sent to the server in a dry run. Without a ``phrase``, the gate is a plain confirmation.
     """
 
-    source: Source
+    source: RecoverySource
     namespaces: tuple[str, ...]
-    items: tuple[Item, ...]
+    items: tuple[RecoveryItem, ...]
     phrase: str = ""
     tried: int = 0
 
-    def list_items(self, fate: Fate) -> list[Item]:
-        return [item for item in self.items if item.reason.fate is fate]
+    def list_items(self, disposition: Disposition) -> list[RecoveryItem]:
+        return [item for item in self.items if item.reason.disposition is disposition]

@@ -9,28 +9,32 @@ from pathlib import Path
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
-from etcdtui.model.backups.contents import KeyName, key_name
-from etcdtui.model.backups.locations import HERE
-from etcdtui.model.cluster.backup_inventory import foreign_to
+from etcdtui.guidance.hints import ReadKey, choose_wording, format_cli_command, format_key_hint
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.backups.contents import ObjectName, parse_object_name
+from etcdtui.model.backups.locations import LOCAL_MACHINE
+from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.hints import ReadKey, name_command, name_key, pick
 from etcdtui.openshift.objects.backup_objects import StoredObject, read_objects
 from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.recover import text
-from etcdtui.procedures.recover.bodies import refer_to
 from etcdtui.procedures.recover.create import create_object
-from etcdtui.procedures.recover.decision import Fate, Item, RecoverDecision, Source
-from etcdtui.procedures.recover.fates import decide_fates, is_deleting
-from etcdtui.procedures.recover.live_objects import ListedObjects, LiveObjects, refer_to_namespace
-from etcdtui.procedures.recover.steps import check_file, check_namespaces, make_steps
-from etcdtui.procedures.restore import choose
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, grouped
+from etcdtui.procedures.recover.decision import Disposition, RecoverDecision, RecoveryItem, RecoverySource
+from etcdtui.procedures.recover.dispositions import decide_dispositions, is_being_deleted
+from etcdtui.procedures.recover.live_objects import CachedLiveObjects, LiveObjects, make_namespace_ref
+from etcdtui.procedures.recover.object_bodies import make_object_ref
+from etcdtui.procedures.recover.steps import (
+    check_namespaces_not_terminating,
+    check_snapshot_unchanged,
+    make_recovery_steps,
+)
+from etcdtui.procedures.restore import selection
+from etcdtui.text import format_number, sanitize
 
 KIND = "recover"
-MOST = 20_000
-MOST_TRIED = 200  # keeps planning down to a few seconds
+MAX_OBJECTS_PER_RUN = 20_000
+MAX_DRY_RUN_OBJECTS = 200  # keeps planning down to a few seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,151 +49,173 @@ class RecoverRequest:
     backup: str
     namespace: str = ""
     keys: tuple[str, ...] = ()
-    wanted: str = ""
-    typed: bool = False
+    object_filter: str = ""
+    name_typed: bool = False
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        source, objects = self._search(context.view)
+        source, objects = self._search_backups(context.view)
         try:
-            decided = decide(source, objects, context.cluster.objects())
+            decision = decide_recovery(source, objects, context.cluster.get_api_client())
         except NotAllowed:
             raise
         except EtcdTuiError as error:
             message = f"A recovery needs the API. {error.message}"
             raise NotAllowed(
-                message, f"{error.hint} {_offer_extract()}".strip(), code=Refusal.NO_API
+                message, f"{error.hint} {_suggest_extract()}".strip(), code=Refusal.NO_API
             ) from error
-        phrase = decided.namespaces[0] if len(decided.namespaces) == 1 else context.view.name
+        phrase = decision.namespaces[0] if len(decision.namespaces) == 1 else context.view.name
         return build(
-            context.new_id(KIND), context.view.name, replace(decided, phrase="" if self.typed else phrase)
+            context.make_run_id(KIND),
+            context.view.name,
+            replace(decision, phrase="" if self.name_typed else phrase),
         )
 
-    def _search(self, view: ClusterView) -> tuple[Source, list[StoredObject]]:
-        here = (
-            b
-            for b in view.known_backups
-            if (copy := b.copy_in(HERE)) and copy.proven and not foreign_to(view, b)
+    def _search_backups(self, view: ClusterView) -> tuple[RecoverySource, list[StoredObject]]:
+        local_backups = (
+            backup
+            for backup in view.known_backups
+            if (copy := backup.find_copy(LOCAL_MACHINE))
+            and copy.is_verified
+            and not is_from_other_cluster(view, backup)
         )
-        stamps = [self.backup] if self.backup else [backup.stamp for backup in here]
+        stamps = [self.backup] if self.backup else [backup.stamp for backup in local_backups]
         if not stamps:
             message = f"No verified backup of {view.name} is on this machine."
-            raise NotAllowed(message, f"Download one: {_name_download()}.", code=Refusal.NO_BACKUP)
+            raise NotAllowed(message, f"Download one: {_format_download_hint()}.", code=Refusal.NO_BACKUP)
         for stamp in stamps:
-            source = find_source(view, stamp)
+            source = find_recovery_source(view, stamp)
             try:
-                return source, self._read(source)
+                return source, self._read_selected_objects(source)
             except NotAllowed as refusal:
                 if refusal.code is not Refusal.DATA_MISSING or len(stamps) == 1:
                     raise
         raise NotAllowed(
-            f"None of the {len(stamps)} local backups has {clean(self.namespace) or 'these objects'}.",
-            f"Check the name, or download an older one: {_name_download()}.",
+            f"None of the {len(stamps)} local backups has {sanitize(self.namespace) or 'these objects'}.",
+            f"Check the name, or download an older one: {_format_download_hint()}.",
             code=Refusal.DATA_MISSING,
         )
 
-    def _select(self) -> Callable[[KeyName], bool]:
+    def _make_key_filter(self) -> Callable[[ObjectName], bool]:
         if self.keys:
-            return {key_name(key) for key in self.keys}.__contains__
-        if not (self.namespace or self.wanted):
+            return {parse_object_name(key) for key in self.keys}.__contains__
+        if not (self.namespace or self.object_filter):
             raise NotAllowed(
                 "Nothing is selected.", "Name a namespace or an object.", code=Refusal.BAD_REQUEST
             )
         return lambda key: (
             (key.namespace == self.namespace or (key.kind == "namespaces" and not self.namespace))
-            and (not self.wanted or key.matches(self.wanted))
+            and (not self.object_filter or key.matches(self.object_filter))
         )
 
-    def _read(self, source: Source) -> list[StoredObject]:
+    def _read_selected_objects(self, source: RecoverySource) -> list[StoredObject]:
         """Read the selected objects, and the namespaces that they belong to."""
-        select, homes = self._select(), {self.namespace, *(key_name(key).namespace for key in self.keys)}
-        found = read_objects(
+        is_selected, namespace_names = (
+            self._make_key_filter(),
+            {self.namespace, *(parse_object_name(key).namespace for key in self.keys)},
+        )
+        object_stream = read_objects(
             Path(source.snapshot),
             Path(source.resources),
-            lambda key: select(key) or (key.kind == "namespaces" and key.name in homes),
+            lambda key: is_selected(key) or (key.kind == "namespaces" and key.name in namespace_names),
         )
-        objects = list(islice(found, MOST + 1))
-        if len(objects) > MOST:
+        objects = list(islice(object_stream, MAX_OBJECTS_PER_RUN + 1))
+        if len(objects) > MAX_OBJECTS_PER_RUN:
             raise NotAllowed(
-                f"More than {grouped(MOST)} objects are selected.",
-                f"Recover one kind at a time: {name_command('recover BACKUP KIND -n NAMESPACE')}",
+                f"More than {format_number(MAX_OBJECTS_PER_RUN)} objects are selected.",
+                f"Recover one kind at a time: {format_cli_command('recover BACKUP KIND -n NAMESPACE')}",
                 code=Refusal.OVER_LIMIT,
             )
-        if not any(select(one.name) for one in objects):
-            place = f"in the namespace {clean(self.namespace)}" if self.namespace else "outside a namespace"
-            what = "none of these objects" if self.keys else f"no {clean(self.wanted) or 'object'} {place}"
+        if not any(is_selected(stored.name) for stored in objects):
+            scope = (
+                f"in the namespace {sanitize(self.namespace)}" if self.namespace else "outside a namespace"
+            )
+            missing_text = (
+                "none of these objects"
+                if self.keys
+                else f"no {sanitize(self.object_filter) or 'object'} {scope}"
+            )
             raise NotAllowed(
-                f"The backup {source.stamp} has {what}.",
+                f"The backup {source.stamp} has {missing_text}.",
                 "Check the name, or use an older backup.",
                 code=Refusal.DATA_MISSING,
             )
-        for one in objects:
-            if one.name.kind == "namespaces" and is_deleting(one.body):
+        for stored in objects:
+            if stored.name.kind == "namespaces" and is_being_deleted(stored.body):
                 raise NotAllowed(
-                    f"The namespace {clean(one.name.name)} was being deleted when {source.stamp} was taken.",
+                    f"The namespace {sanitize(stored.name.name)} was being deleted when "
+                    f"{source.stamp} was taken.",
                     "Use an older backup.",
                     code=Refusal.DATA_MISSING,
                 )
         return objects
 
 
-def find_source(view: ClusterView, stamp: str) -> Source:
+def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
     """Return the verified local files of a backup of this cluster. Raises NotAllowed."""
-    backup = choose.backup_of(view, stamp)
-    if foreign_to(view, backup):
+    backup = selection.find_backup(view, stamp)
+    if is_from_other_cluster(view, backup):
         raise NotAllowed(
             f"The backup {backup.stamp} is from another cluster, so its volumes and accounts do not "
             f"belong to {view.name}.",
-            f"Use a backup of this cluster. {_offer_extract()}",
+            f"Use a backup of this cluster. {_suggest_extract()}",
             code=Refusal.OTHER_CLUSTER,
         )
-    if backup.copy_in(HERE) is None:
-        on_host = any(copy.place.is_host for copy in backup.copies)
-        fetch = pick(_name_download(), name_command("fetch", backup.stamp))
+    if backup.find_copy(LOCAL_MACHINE) is None:
+        on_host = any(copy.location.is_host for copy in backup.copies)
+        fetch_hint = choose_wording(_format_download_hint(), format_cli_command("fetch", backup.stamp))
         raise NotAllowed(
             f"The backup {backup.stamp} is not on this machine.",
-            f"Download it: {_name_download() if on_host else fetch}.",
+            f"Download it: {_format_download_hint() if on_host else fetch_hint}.",
             code=Refusal.NO_BACKUP,
         )
-    chosen = choose.as_read(view, backup, choose.chosen(view, backup, ""))
-    if chosen.host:
+    backup_files = selection.read_version_from_snapshot(
+        view, backup, selection.choose_backup_files(view, backup, "")
+    )
+    if backup_files.host:
         raise NotAllowed(
             f"The copy of {backup.stamp} on this machine is not verified.",
-            f"Verify it: {pick(':backups, enter, v', name_command('verify', backup.stamp))}.",
+            f"Verify it: {choose_wording(':backups, enter, v', format_cli_command('verify', backup.stamp))}.",
             code=Refusal.BAD_BACKUP,
         )
-    snapshot, resources = (str(Path(chosen.directory).absolute() / file.name) for file in chosen.files)
-    source = Source(backup.stamp, snapshot, resources, chosen.snapshot.sha256, view.openshift.cluster_id)
-    same = check_file(source)
-    if not same.allowed:
-        raise NotAllowed(same.reason, code=same.code)
+    snapshot, resources = (
+        str(Path(backup_files.directory).absolute() / file.name) for file in backup_files.files
+    )
+    source = RecoverySource(
+        backup.stamp, snapshot, resources, backup_files.snapshot.sha256, view.openshift.cluster_id
+    )
+    file_check = check_snapshot_unchanged(source)
+    if not file_check.allowed:
+        raise NotAllowed(file_check.reason, code=file_check.code)
     return source
 
 
-def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) -> RecoverDecision:
+def decide_recovery(
+    source: RecoverySource, objects: Sequence[StoredObject], api: KubernetesApi
+) -> RecoverDecision:
     """Compare the objects with the cluster, then try them in a server-side dry run.
 
     Raises NotAllowed and the API's errors.
     """
-    live = ListedObjects(api)
-    if not live.serves("v1", "Namespace"):
+    live_objects = CachedLiveObjects(api)
+    if not live_objects.is_kind_served("v1", "Namespace"):
         raise NotAllowed(
             "This API does not support discovery, so no objects can be created through it.",
-            _offer_extract(),
+            _suggest_extract(),
             code=Refusal.NO_API,
         )
-    namespaces = tuple(sorted({one.name.namespace for one in objects} - {""}))
-    usable = check_namespaces(live, namespaces)
-    if not usable.allowed:
-        raise NotAllowed(usable.reason, code=usable.code)
-    decided = RecoverDecision(source, namespaces, decide_fates(objects, live))
-    if decided.list_items(Fate.CREATE):
-        return _try_on_server(decided, objects, live)
-    if decided.list_items(Fate.LOST):
+    namespaces = tuple(sorted({stored.name.namespace for stored in objects} - {""}))
+    namespace_check = check_namespaces_not_terminating(live_objects, namespaces)
+    if not namespace_check.allowed:
+        raise NotAllowed(namespace_check.reason, code=namespace_check.code)
+    decision = RecoverDecision(source, namespaces, decide_dispositions(objects, live_objects))
+    if decision.list_items(Disposition.CREATE):
+        return _run_server_dry_run(decision, objects, live_objects)
+    if decision.list_items(Disposition.UNRECOVERABLE):
         raise NotAllowed(
-            "Nothing can be created.", " ".join(text.list_losses(decided)), code=Refusal.ALL_REFUSED
+            "Nothing can be created.", " ".join(text.list_follow_ups(decision)), code=Refusal.ALL_REFUSED
         )
-    counts = " ".join(f"{label} {kinds}." for label, kinds in text.summarise(decided))
+    counts = " ".join(f"{label} {kinds}." for label, kinds in text.summarise_recovery(decision))
     raise NothingToDo(
         f"Nothing that you selected from {source.stamp} is missing in the cluster. {counts}",
         "Existing objects are never overwritten. If something is missing, use an older backup: "
@@ -197,39 +223,56 @@ def decide(source: Source, objects: Sequence[StoredObject], api: KubernetesApi) 
     )
 
 
-def _try_on_server(
-    decided: RecoverDecision, objects: Sequence[StoredObject], live: LiveObjects
+def _run_server_dry_run(
+    decision: RecoverDecision, objects: Sequence[StoredObject], live_objects: LiveObjects
 ) -> RecoverDecision:
     """Send the objects to the server as a dry run, and record its objections.
 
     Only objects whose namespace and CRD already exist can be tried.
     """
-    places = {"", *(name for name in decided.namespaces if live.find(refer_to_namespace(name)))}
-    bodies = {one.key: one.body for one in objects if one.body}
-    tried: dict[str, Item] = {}
-    for item in decided.list_items(Fate.CREATE):
-        ref = refer_to(bodies[item.key])
-        if len(tried) < MOST_TRIED and ref.namespace in places and live.serves(ref.version, ref.kind):
-            outcome = create_object(live, item, bodies[item.key], lambda: None, dry=True)
-            tried[item.key] = replace(item, objection=outcome.refusal)
+    existing_namespaces = {
+        "",
+        *(name for name in decision.namespaces if live_objects.find(make_namespace_ref(name))),
+    }
+    bodies = {stored.key: stored.body for stored in objects if stored.body}
+    tried_items: dict[str, RecoveryItem] = {}
+    for item in decision.list_items(Disposition.CREATE):
+        ref = make_object_ref(bodies[item.key])
+        if (
+            len(tried_items) < MAX_DRY_RUN_OBJECTS
+            and ref.namespace in existing_namespaces
+            and live_objects.is_kind_served(ref.version, ref.kind)
+        ):
+            result = create_object(live_objects, item, bodies[item.key], lambda: None, dry_run=True)
+            tried_items[item.key] = replace(item, objection=result.refusal)
     return replace(
-        decided, items=tuple(tried.get(item.key, item) for item in decided.items), tried=len(tried)
+        decision,
+        items=tuple(tried_items.get(item.key, item) for item in decision.items),
+        tried=len(tried_items),
     )
 
 
-def build(procedure_id: str, cluster: str, decided: RecoverDecision) -> Procedure:
-    title = f"Recover {text.name_target(decided)} from {decided.source.stamp}"
+def build(procedure_id: str, cluster: str, decision: RecoverDecision) -> Procedure:
+    title = f"Recover {text.describe_target(decision)} from {decision.source.stamp}"
     return Procedure(
-        *(KIND, procedure_id, cluster, title, decided, make_steps(decided), text.explain(decided)),
-        summary=text.summarise(decided),
-        warning=text.warn(decided),
+        *(
+            KIND,
+            procedure_id,
+            cluster,
+            title,
+            decision,
+            make_recovery_steps(decision),
+            text.explain_recovery(decision),
+        ),
+        summary=text.summarise_recovery(decision),
+        warning=text.describe_worst_loss(decision),
         noun="recovery",
     )
 
 
-def _offer_extract() -> str:
-    return f"{name_command('extract BACKUP')} prints the objects without a cluster."
+def _suggest_extract() -> str:
+    return f"{format_cli_command('extract BACKUP')} prints the objects without a cluster."
 
 
-def _name_download() -> str:
-    return name_key(":backups, enter, b", ":backups")
+def _format_download_hint() -> str:
+    return format_key_hint(":backups, enter, b", ":backups")

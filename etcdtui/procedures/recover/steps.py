@@ -8,59 +8,70 @@ from functools import partial
 from pathlib import Path
 
 from etcdtui.errors import Cancelled
-from etcdtui.local_files import LocalFault, sha256_of
-from etcdtui.model.backups.contents import key_name
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import LocalFileError, compute_sha256
+from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.hints import name_command
 from etcdtui.openshift.objects.backup_objects import read_objects
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
-from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
-    LEFT,
-    NEXT_STEPS,
-    WARNING,
+    INCOMPLETE_FACT,
+    NEXT_STEPS_FACT,
+    WARNING_FACT,
     Gate,
     LocalWork,
     Reporter,
     Step,
     StepContext,
 )
+from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.recover import text
-from etcdtui.procedures.recover.bodies import Body, refer_to
 from etcdtui.procedures.recover.create import create_object
-from etcdtui.procedures.recover.decision import Fate, Item, Reason, RecoverDecision, Source, Stage
-from etcdtui.procedures.recover.fates import is_deleting
-from etcdtui.procedures.recover.live_objects import LiveObjects, refer_to_namespace
+from etcdtui.procedures.recover.decision import (
+    Disposition,
+    DispositionReason,
+    RecoverDecision,
+    RecoveryItem,
+    RecoverySource,
+    RecoveryStage,
+)
+from etcdtui.procedures.recover.dispositions import is_being_deleted
+from etcdtui.procedures.recover.live_objects import LiveObjects, make_namespace_ref
+from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, counted, grouped
+from etcdtui.text import format_count, format_number, sanitize
 
-ESTABLISHED = 30.0  # seconds to wait for the API to serve a new CRD's kind
-PAUSE = 0.5  # seconds
-EACH = 0.05  # for the estimated duration of a step
-SHOWN = 5  # in the final report; the journal has all of them
+CRD_ESTABLISHED_TIMEOUT = 30.0  # seconds to wait for the API to serve a new CRD's kind
+CRD_POLL_INTERVAL = 0.5  # seconds
+SECONDS_PER_OBJECT = 0.05  # for the estimated duration of a step
+MAX_REPORTED_REFUSALS = 5  # in the final report; the journal has all of them
 
-_TITLES = {
-    Stage.NAMESPACES: "Create namespaces and definitions",
-    Stage.ACCESS: "Create accounts, roles and policies",
-    Stage.SETTINGS: "Create secrets and settings",
-    Stage.CLAIMS: "Create volume claims",
-    Stage.WORKLOADS: "Create services and workloads",
-    Stage.OTHERS: "Create the other objects",
+_STAGE_TITLES = {
+    RecoveryStage.NAMESPACES: "Create namespaces and definitions",
+    RecoveryStage.ACCESS: "Create accounts, roles and policies",
+    RecoveryStage.SETTINGS: "Create secrets and settings",
+    RecoveryStage.CLAIMS: "Create volume claims",
+    RecoveryStage.WORKLOADS: "Create services and workloads",
+    RecoveryStage.OTHERS: "Create the other objects",
 }
 
 
-def make_steps(decided: RecoverDecision) -> tuple[Step, ...]:
-    bodies: dict[str, Body] = {}
-    created, source = decided.list_items(Fate.CREATE), decided.source
+def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
+    bodies: dict[str, ObjectBody] = {}
+    items_to_create, source = decision.list_items(Disposition.CREATE), decision.source
     gate = Gate(
-        GateKind.PHRASE if decided.phrase else GateKind.CONFIRM,
-        decided.phrase,
-        f"Create {text.name_target(decided)} from the backup {source.stamp}? Any workloads will start.",
+        GateKind.PHRASE if decision.phrase else GateKind.CONFIRM,
+        decision.phrase,
+        f"Create {text.describe_target(decision)} from the backup {source.stamp}? Any workloads will start.",
         action="Recover",
     )
-    stages = {stage: items for stage in Stage if (items := [one for one in created if one.stage is stage])}
+    items_by_stage = {
+        stage: items
+        for stage in RecoveryStage
+        if (items := [item for item in items_to_create if item.stage is stage])
+    }
     return (
         Step(
             "confirm",
@@ -73,147 +84,178 @@ def make_steps(decided: RecoverDecision) -> tuple[Step, ...]:
             "read",
             "Read the backup",
             "It must be the same file that the plan was made from.",
-            LocalWork(_read(source, created, bodies), transient=True),
-            prechecks=(_same_cluster(source), _same_file(source)),
+            LocalWork(_load_object_bodies(source, items_to_create, bodies), transient=True),
+            prechecks=(_check_same_cluster(source), _precheck_snapshot(source)),
             skippable=False,
         ),
         *(
             Step(
                 f"create {stage}",
-                _TITLES[stage],
-                f"{text.name_some([str(item) for item in items], 40)}.",
-                LocalWork(_create(items, bodies)),
-                prechecks=(_not_terminating(decided.namespaces),),
-                cancel="Objects that were already created remain.",
+                _STAGE_TITLES[stage],
+                f"{text.format_first_names([str(item) for item in items], 40)}.",
+                LocalWork(_create_objects(items, bodies)),
+                prechecks=(_precheck_namespaces(decision.namespaces),),
+                cancel_note="Objects that were already created remain.",
                 skippable=False,
-                estimate=1 + EACH * len(items),
-                changes=(Change(f"objects are created: {text.count_kinds(items)}"),),
+                estimate=1 + SECONDS_PER_OBJECT * len(items),
+                changes=(StepChange(f"objects are created: {text.format_kind_counts(items)}"),),
             )
-            for stage, items in stages.items()
+            for stage, items in items_by_stage.items()
         ),
         Step(
             "report",
             "Report the result",
             "Lists what was recovered and what was not.",
-            prechecks=(_report(decided),),
+            prechecks=(_report_recovery(decision),),
         ),
     )
 
 
-def check_file(source: Source) -> CheckResult:
+def check_snapshot_unchanged(source: RecoverySource) -> CheckResult:
     try:
-        if sha256_of(Path(source.snapshot)) == source.sha256:
+        if compute_sha256(Path(source.snapshot)) == source.sha256:
             return CheckResult(True, "The snapshot is unchanged.")
-        trouble = f"{source.snapshot} has changed since it was verified."
-    except LocalFault as error:
-        trouble = error.message
-    way = "Restore the original file, or make a new plan with another backup."
-    return CheckResult(False, f"{trouble} {way}", code=Refusal.FILE_CHANGED)
+        problem = f"{source.snapshot} has changed since it was verified."
+    except LocalFileError as error:
+        problem = error.message
+    advice = "Restore the original file, or make a new plan with another backup."
+    return CheckResult(False, f"{problem} {advice}", code=Refusal.FILE_CHANGED)
 
 
-def check_namespaces(live: LiveObjects, names: Iterable[str]) -> CheckResult:
+def check_namespaces_not_terminating(live: LiveObjects, names: Iterable[str]) -> CheckResult:
     for name in names:
-        if is_deleting(live.find(refer_to_namespace(name))):
+        if is_being_deleted(live.find(make_namespace_ref(name))):
             return CheckResult(
                 False,
-                f"The namespace {clean(name)} is still being deleted and accepts no new objects. Try again "
-                f"when it is gone. To see what is blocking it, run: oc describe namespace {clean(name)}",
+                f"The namespace {sanitize(name)} is still being deleted and accepts no new objects. "
+                "Try again "
+                f"when it is gone. To see what is blocking it, run: oc describe namespace {sanitize(name)}",
                 code=Refusal.NAMESPACE_TERMINATING,
             )
     return CheckResult(True, "No namespace is being deleted.")
 
 
 @deferred
-def _same_file(world: StepContext, source: Source) -> CheckResult:
-    return check_file(source)
+def _precheck_snapshot(context: StepContext, source: RecoverySource) -> CheckResult:
+    return check_snapshot_unchanged(source)
 
 
 @precheck(Refusal.OTHER_CLUSTER)
-def _same_cluster(world: StepContext, source: Source) -> CheckResult:
-    now = world.view().openshift.cluster_id
-    if now and source.cluster_id and now != source.cluster_id:
+def _check_same_cluster(context: StepContext, source: RecoverySource) -> CheckResult:
+    current_id = context.view().openshift.cluster_id
+    if current_id and source.cluster_id and current_id != source.cluster_id:
         return CheckResult(
-            False, f"The plan is for the cluster {source.cluster_id}, but this is {now}. Make a new plan."
+            False,
+            f"The plan is for the cluster {source.cluster_id}, but this is {current_id}. Make a new plan.",
         )
     return CheckResult(True, "This is the cluster that the plan was made for.")
 
 
 @deferred
-def _not_terminating(world: StepContext, names: Sequence[str]) -> CheckResult:
-    return check_namespaces(LiveObjects(world.objects()), names)
+def _precheck_namespaces(context: StepContext, names: Sequence[str]) -> CheckResult:
+    return check_namespaces_not_terminating(LiveObjects(context.get_api_client()), names)
 
 
 @deferred_work
-def _read(
-    world: StepContext, report: Reporter, source: Source, items: Sequence[Item], bodies: dict[str, Body]
+def _load_object_bodies(
+    context: StepContext,
+    report: Reporter,
+    source: RecoverySource,
+    items: Sequence[RecoveryItem],
+    bodies: dict[str, ObjectBody],
 ) -> CheckResult:
-    names = {key_name(item.key) for item in items}
-    found = read_objects(
+    names = {parse_object_name(item.key) for item in items}
+    stored_objects = read_objects(
         Path(source.snapshot), Path(source.resources), names.__contains__, report.cancelled.is_set
     )
     problems = {}
-    for one in found:
-        if one.body is None:
-            problems[one.key] = one.problem
+    for stored in stored_objects:
+        if stored.body is None:
+            problems[stored.key] = stored.problem
         else:
-            bodies[one.key] = one.body
+            bodies[stored.key] = stored.body
     for item in items:
         if item.key not in bodies:
             return CheckResult(False, f"{item} can no longer be read. {problems.get(item.key, '')}".strip())
-    return CheckResult(True, f"Read {counted(len(items), 'object')}.")
+    return CheckResult(True, f"Read {format_count(len(items), 'object')}.")
 
 
 @deferred_work
-def _create(
-    world: StepContext, report: Reporter, items: Sequence[Item], bodies: Mapping[str, Body]
+def _create_objects(
+    context: StepContext, report: Reporter, items: Sequence[RecoveryItem], bodies: Mapping[str, ObjectBody]
 ) -> CheckResult:
-    live = LiveObjects(patiently(report, world.objects))
-    refused, renewed, existed = [], [], 0
+    live_objects = LiveObjects(retry_while_unreachable(report, context.get_api_client))
+    refused, reassigned, existed_count = [], [], 0
     # The API needs a moment before it serves the CRDs that this run created.
-    end = time.monotonic() + (ESTABLISHED if world.fact(f"create {Stage.NAMESPACES}", "back") else 0)
+    deadline = time.monotonic() + (
+        CRD_ESTABLISHED_TIMEOUT if context.get_fact(f"create {RecoveryStage.NAMESPACES}", "back") else 0
+    )
     for number, item in enumerate(items, 1):
-        ref = refer_to(bodies[item.key])
-        while not patiently(report, partial(live.serves, ref.version, ref.kind)) and time.monotonic() < end:
-            if report.cancelled.wait(PAUSE):
+        ref = make_object_ref(bodies[item.key])
+        while (
+            not retry_while_unreachable(report, partial(live_objects.is_kind_served, ref.version, ref.kind))
+            and time.monotonic() < deadline
+        ):
+            if report.cancelled.wait(CRD_POLL_INTERVAL):
                 raise Cancelled("Stopped while waiting for a CRD.")
-            live.forget_kinds()
-        outcome = patiently(
-            report, partial(create_object, live, item, bodies[item.key], report.before_change)
+            live_objects.clear_discovery_cache()
+        result = retry_while_unreachable(
+            report, partial(create_object, live_objects, item, bodies[item.key], report.check_before_change)
         )
-        existed += outcome.existed
-        if outcome.refusal and ref.group_kind == "Namespace":  # nothing can be created in it
-            return CheckResult(False, f"{item}: {outcome.refusal}", code=Refusal.ALL_REFUSED)
-        if outcome.refusal:
-            refused.append(f"{item}: {outcome.refusal}")
-        if outcome.renewed:
-            renewed.append(f"{item} ({outcome.renewed})")
-        report.say(f"{number} of {len(items)}: {item} {'was refused' if outcome.refusal else 'is present'}")
-    back = len(items) - len(refused)
-    counts = {"created": back - existed, "already present": existed, "refused": len(refused)}
-    sentence = ", ".join(f"{grouped(count)} {word}" for word, count in counts.items() if count)
-    facts = {"back": back, "refused": refused, "renewed": renewed}
-    return CheckResult(True, f"{sentence}.", (facts | {WARNING: f"{sentence}."}) if refused else facts)
+        existed_count += result.existed
+        if result.refusal and ref.group_kind == "Namespace":  # nothing can be created in it
+            return CheckResult(False, f"{item}: {result.refusal}", code=Refusal.ALL_REFUSED)
+        if result.refusal:
+            refused.append(f"{item}: {result.refusal}")
+        if result.reassigned:
+            reassigned.append(f"{item} ({result.reassigned})")
+        report.log(f"{number} of {len(items)}: {item} {'was refused' if result.refusal else 'is present'}")
+    recovered_count = len(items) - len(refused)
+    counts = {
+        "created": recovered_count - existed_count,
+        "already present": existed_count,
+        "refused": len(refused),
+    }
+    message = ", ".join(f"{format_number(count)} {label}" for label, count in counts.items() if count)
+    facts = {"back": recovered_count, "refused": refused, "renewed": reassigned}
+    return CheckResult(True, f"{message}.", (facts | {WARNING_FACT: f"{message}."}) if refused else facts)
 
 
 @precheck(Refusal.ALL_REFUSED)
-def _report(world: StepContext, decided: RecoverDecision) -> CheckResult:
-    def collect(fact: str) -> list[str]:
-        return [line for stage in Stage for line in world.fact(f"create {stage}", fact) or ()]
+def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckResult:
+    def collect_fact(fact: str) -> list[str]:
+        return [line for stage in RecoveryStage for line in context.get_fact(f"create {stage}", fact) or ()]
 
-    refused, renewed = collect("refused"), collect("renewed")
-    planned, lost = len(decided.list_items(Fate.CREATE)), len(decided.list_items(Fate.LOST))
-    again = "Fix the cause, then run the recovery again. Existing objects are left alone."
-    if len(refused) == planned:
-        return CheckResult(False, f"Nothing was recovered. {refused[0]} {again}")
-    lines = refused[:SHOWN]
+    refused, reassigned = collect_fact("refused"), collect_fact("renewed")
+    planned_count, unrecoverable_count = (
+        len(decision.list_items(Disposition.CREATE)),
+        len(decision.list_items(Disposition.UNRECOVERABLE)),
+    )
+    retry_advice = "Fix the cause, then run the recovery again. Existing objects are left alone."
+    if len(refused) == planned_count:
+        return CheckResult(False, f"Nothing was recovered. {refused[0]} {retry_advice}")
+    lines = refused[:MAX_REPORTED_REFUSALS]
     if refused:
-        more = f"{name_command('journal ID')} lists all {len(refused)}. " if refused[SHOWN:] else ""
-        lines.append(f"{more}{again}")
-    if renewed:
-        lines.append(f"These have new addresses, as the old ones were in use: {text.name_some(renewed)}.")
-    empty = sum(item.reason is Reason.VOLUME_GONE for item in decided.items)
-    counts = {"refused": len(refused), "unrecoverable": lost, "without data": empty}
-    left = ", ".join(f"{grouped(count)} {word}" for word, count in counts.items() if count)
-    sentence = f"Recovered {grouped(planned - len(refused))} of {counted(planned + lost, 'object')}"
-    facts = {LEFT: left, NEXT_STEPS: [*lines, *text.list_losses(decided)]}
-    return CheckResult(True, f"{sentence}; {left}." if left else f"{sentence}.", facts)
+        journal_hint = (
+            f"{format_cli_command('journal ID')} lists all {len(refused)}. "
+            if refused[MAX_REPORTED_REFUSALS:]
+            else ""
+        )
+        lines.append(f"{journal_hint}{retry_advice}")
+    if reassigned:
+        lines.append(
+            f"These have new addresses, as the old ones were in use: {text.format_first_names(reassigned)}."
+        )
+    empty_claim_count = sum(item.reason is DispositionReason.VOLUME_GONE for item in decision.items)
+    counts = {
+        "refused": len(refused),
+        "unrecoverable": unrecoverable_count,
+        "without data": empty_claim_count,
+    }
+    leftovers = ", ".join(f"{format_number(count)} {label}" for label, count in counts.items() if count)
+    message = (
+        f"Recovered {format_number(planned_count - len(refused))} of "
+        f"{format_count(planned_count + unrecoverable_count, 'object')}"
+    )
+    facts = {INCOMPLETE_FACT: leftovers, NEXT_STEPS_FACT: [*lines, *text.list_follow_ups(decision)]}
+    return CheckResult(True, f"{message}; {leftovers}." if leftovers else f"{message}.", facts)

@@ -7,104 +7,122 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.errors import ConfigError, NotAllowed, NotFound
-from etcdtui.model.advice.next_step import NEW_CERTIFICATE
-from etcdtui.model.cluster.certificate_expiry import expiring
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.probe import Port, Probe
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.next_step import NEW_CERTIFICATE_ADVICE
+from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.probe import MemberProbeResult, Port
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift import operators, quorum_guard
-from etcdtui.openshift.api_objects import ETCD, NAMESPACE, VERSION, parse_version
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, NAMESPACE, parse_version
 from etcdtui.openshift.operator_activity import LOG_COMMAND
-from etcdtui.openshift.releases import recognise
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.openshift.releases import get_release_features
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Gate, LocalWork, Step, StepContext
 from etcdtui.procedures.operator.goals import check_etcd_settled
 from etcdtui.procedures.operator.wait import USUAL_ROLLOUT_SECONDS, OperatorWait
-from etcdtui.procedures.repair import member_checks as checks
+from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.replace.operator_steps import (
+    check_secrets_deleted,
     delete_secrets,
-    guard_off,
-    guard_on,
-    secrets_gone,
-    secrets_left,
-    uid_of,
+    fetch_uid,
+    list_remaining_secrets,
+    make_disable_guard_step,
+    make_enable_guard_step,
 )
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import counted, listed
+from etcdtui.text import format_count, join_with_and
 
-_KINDS = {Port.CLIENT: ("serving", "serving-metrics"), Port.PEER: ("peer",)}
+_SECRET_KINDS_BY_PORT = {Port.CLIENT: ("serving", "serving-metrics"), Port.PEER: ("peer",)}
 
 
-def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
+def decide_certificate_renewal(
+    cluster: ClusterAccess, probe: MemberProbeResult, decision: RepairDecision
+) -> RepairDecision:
     """Add the secrets to delete, and what their rollout needs, to the decision. Raises NotAllowed."""
     try:
-        api = world.objects()
-        etcd = api.get(ETCD)
+        api = cluster.get_api_client()
+        etcd = api.get(ETCD_PATH)
     except (ConfigError, NotFound) as exc:
         raise NotAllowed(
-            f"{decided.what}. This cluster has no OpenShift etcd operator that could issue a new one.",
-            NEW_CERTIFICATE,
+            f"{decision.what}. This cluster has no OpenShift etcd operator that could issue a new one.",
+            NEW_CERTIFICATE_ADVICE,
             code=Refusal.NO_REPAIR,
         ) from exc
-    issues = _issues_now(world)
-    if not issues.allowed:
-        raise NotAllowed(issues.reason, code=issues.code)
-    names = _expiring(world, decided) if decided.cause is Cause.EXPIRES else _shown(probe, decided)
-    secrets = {name: uid for name in names if (uid := uid_of(api, operators.secret_path(name)))}
+    operator_check = _check_operator_can_issue(cluster)
+    if not operator_check.allowed:
+        raise NotAllowed(operator_check.reason, code=operator_check.code)
+    names = (
+        _list_expiring_secrets(cluster, decision)
+        if decision.cause is Cause.CERTIFICATE_EXPIRING
+        else _list_rejected_secrets(probe, decision)
+    )
+    secrets = {name: uid for name in names if (uid := fetch_uid(api, operators.build_secret_path(name)))}
     if not secrets:
         raise NotAllowed(
-            f"The certificate secrets of {decided.name} are gone and have not been recreated yet.",
+            f"The certificate secrets of {decision.name} are gone and have not been recreated yet.",
             f"Wait a minute for the etcd operator, then read its log: {LOG_COMMAND}",
             code=Refusal.NOTHING_TO_DO,
         )
     spec = etcd.get("spec")
-    release = recognise(parse_version(api.get(VERSION))[0])
+    release = get_release_features(parse_version(api.get(CLUSTER_VERSION_PATH))[0])
     return replace(
-        decided,
+        decision,
         secrets=secrets,
         # With all members healthy, the etcd operator rolls out with the guard on.
-        guard=decided.cause is not Cause.EXPIRES
-        and release.guard is not False
-        and not quorum_guard.is_off(etcd),
+        guard=decision.cause is not Cause.CERTIFICATE_EXPIRING
+        and release.has_quorum_guard is not False
+        and not quorum_guard.is_disabled(etcd),
         overrides=spec.get("unsupportedConfigOverrides") if isinstance(spec, dict) else None,
         latest=operators.parse_rollout(etcd).latest,
     )
 
 
-def _issues_now(world: ClusterAccess) -> CheckResult:
+def _check_operator_can_issue(cluster: ClusterAccess) -> CheckResult:
     """Check that the etcd operator would replace a deleted secret right now."""
-    api = world.objects()
-    release = recognise(parse_version(api.get(VERSION))[0])
-    rollout = operators.parse_rollout(api.get(ETCD))
-    if rollout.done or not release.rollout_delays_certificates:
+    api = cluster.get_api_client()
+    release = get_release_features(parse_version(api.get(CLUSTER_VERSION_PATH))[0])
+    rollout = operators.parse_rollout(api.get(ETCD_PATH))
+    if rollout.is_complete or not release.rollout_delays_certificates:
         return CheckResult(True, "The etcd operator can issue certificates.")
     return CheckResult(
         False,
-        f"The etcd operator will not issue certificates until its rollout has finished. {rollout.sentence} "
+        "The etcd operator will not issue certificates until its rollout has finished. "
+        f"{rollout.description} "
         "Try again afterwards. If it is stuck, see “A stuck rollout” in: etcdtui help diagnosis",
         code=Refusal.ROLLOUT_RUNNING,
     )
 
 
-def _shown(probe: Probe, decided: RepairDecision) -> list[str]:
+def _list_rejected_secrets(probe: MemberProbeResult, decision: RepairDecision) -> list[str]:
     """List the secrets of the presented certificates that failed verification."""
-    ports = {tried.port for tried in probe.tries if tried.certificate is not None and tried.verified}
-    return [f"etcd-{kind}-{decided.name}" for port in _KINDS if port in ports for kind in _KINDS[port]]
+    ports = {
+        attempt.port for attempt in probe.attempts if attempt.certificate is not None and attempt.verify_code
+    }
+    return [
+        f"etcd-{kind}-{decision.name}"
+        for port in _SECRET_KINDS_BY_PORT
+        if port in ports
+        for kind in _SECRET_KINDS_BY_PORT[port]
+    ]
 
 
-def _expiring(world: ClusterAccess, decided: RepairDecision) -> list[str]:
+def _list_expiring_secrets(cluster: ClusterAccess, decision: RepairDecision) -> list[str]:
     """List the secrets of the certificates that expire soon."""
-    view = world.view()
-    row = judge(view).member(decided.member)
-    facts = row.host.facts.value if row is not None and row.host is not None else None
-    return list(expiring(facts, decided.name, view.now)) if facts else []
+    view = cluster.view()
+    member_health = assess_cluster_health(view).find_member(decision.member)
+    facts = (
+        member_health.host.facts.value
+        if member_health is not None and member_health.host is not None
+        else None
+    )
+    return list(find_expiring_certificates(facts, decision.name, view.now)) if facts else []
 
 
-def steps(decided: RepairDecision) -> tuple[Step, ...]:
+def make_certificate_steps(decision: RepairDecision) -> tuple[Step, ...]:
     """Return the steps that renew the certificates.
 
     The quorum guard stays off until every member has its new revision, because the operator considers one
@@ -112,63 +130,77 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
     """
     prompt = "Turn off the quorum guard until the new certificates are rolled out?"
     renewal_steps = []
-    if decided.guard:
-        renewal_steps.append(replace(guard_off(*_before(decided), prompt=prompt), needs_screen=True))
-    renewal_steps.append(_delete(decided, decided.secrets))
-    renewal_steps.append(_watch(decided, decided.latest))
-    if decided.guard:
-        renewal_steps.append(guard_on(decided.overrides))
+    if decision.guard:
+        renewal_steps.append(
+            replace(make_disable_guard_step(*_list_prechecks(decision), prompt=prompt), needs_screen=True)
+        )
+    renewal_steps.append(_make_delete_secrets_step(decision, decision.secrets))
+    renewal_steps.append(_make_rollout_step(decision, decision.latest))
+    if decision.guard:
+        renewal_steps.append(make_enable_guard_step(decision.overrides))
     return tuple(renewal_steps)
 
 
-def _before(decided: RepairDecision) -> tuple[Check, ...]:
-    return (checks.undisturbed(decided), checks.others_healthy(decided), _issues_now, checks.still(decided))
+def _list_prechecks(decision: RepairDecision) -> tuple[Check, ...]:
+    return (
+        member_checks.make_no_disturbance_check(decision),
+        member_checks.check_other_members_healthy(decision),
+        _check_operator_can_issue,
+        member_checks.check_cause_unchanged(decision),
+    )
 
 
-def _delete(decided: RepairDecision, secrets: Mapping[str, str]) -> Step:
+def _make_delete_secrets_step(decision: RepairDecision, secrets: Mapping[str, str]) -> Step:
     return Step(
         key="secrets",
-        title=f"Delete {counted(len(secrets), 'secret')} of {decided.name}",
-        why="The etcd operator issues a new certificate for every secret that is missing.",
+        title=f"Delete {format_count(len(secrets), 'secret')} of {decision.name}",
+        explanation="The etcd operator issues a new certificate for every secret that is missing.",
         action=LocalWork(delete_secrets(secrets), argv=("oc", "delete", "secret", "-n", NAMESPACE, *secrets)),
         gate=Gate(
             GateKind.CONFIRM,
-            prompt=f"Delete {listed(list(secrets))}? Every member will be restarted, one at a time.",
+            prompt=f"Delete {join_with_and(list(secrets))}? Every member will be restarted, one at a time.",
             action="Delete",
         ),
         needs_screen=True,
-        prechecks=tuple(_unless_begun(secrets, check) for check in _before(decided)),
-        already_done=secrets_gone(secrets),
-        cancel="The run stops. The operator recreates the secrets that were already deleted.",
-        changes=(Change(f"secrets of {decided.name} were deleted; the etcd operator recreates them"),),
+        prechecks=tuple(
+            _check_unless_deletion_started(secrets, check) for check in _list_prechecks(decision)
+        ),
+        already_done=check_secrets_deleted(secrets),
+        cancel_note="The run stops. The operator recreates the secrets that were already deleted.",
+        changes=(StepChange(f"secrets of {decision.name} were deleted; the etcd operator recreates them"),),
         skippable=False,
     )
 
 
 @deferred
-def _unless_begun(world: StepContext, secrets: Mapping[str, str], before: Check) -> CheckResult:
+def _check_unless_deletion_started(
+    context: StepContext, secrets: Mapping[str, str], check: Check
+) -> CheckResult:
     """Run ``check`` unless a secret has already been deleted.
 
     By then the rollout has started, and may have removed the cause that the check looks for.
     """
-    gone = len(secrets) - len(secrets_left(world, secrets))
-    if gone:
-        return CheckResult(True, f"Already deleted {gone} of {counted(len(secrets), 'old secret')}.")
-    return before(world)
+    deleted_count = len(secrets) - len(list_remaining_secrets(context, secrets))
+    if deleted_count:
+        return CheckResult(
+            True, f"Already deleted {deleted_count} of {format_count(len(secrets), 'old secret')}."
+        )
+    return check(context)
 
 
-def _watch(decided: RepairDecision, before: int) -> Step:
+def _make_rollout_step(decision: RepairDecision, previous_revision: int) -> Step:
     def check_rolled_out(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
-        if operators.parse_rollout(resource).latest <= before:
+        if operators.parse_rollout(resource).latest <= previous_revision:
             return CheckResult(False, "The operator has not created a new revision yet.")
-        return check_etcd_settled(context, resource, decided.secrets)
+        return check_etcd_settled(context, resource, decision.secrets)
 
     return Step(
         key="rollout",
         title="Watch the rollout on every node",
-        why="The operator puts the new certificates into a new revision, and restarts etcd with it on one "
+        explanation="The operator puts the new certificates into a new revision, "
+        "and restarts etcd with it on one "
         "node at a time.",
-        verify=OperatorWait(check_rolled_out, steady=True).as_goal(),
+        goal=OperatorWait(check_rolled_out, steady=True).as_goal(),
         estimate=USUAL_ROLLOUT_SECONDS,
         skippable=False,
     )

@@ -5,12 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.stderr_causes import last_words
-from etcdtui.model.cluster.probe import Probe
+from etcdtui.etcd.stderr_causes import find_last_error_line
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.diagnosis.report import clock_trouble
+from etcdtui.model.diagnosis.report import describe_clock_problem
 from etcdtui.openshift.host import chrony
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
@@ -20,55 +21,67 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.repair import member_checks as checks
+from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
 
-RIGHT = 60.0  # seconds
+CLOCK_SYNC_TIMEOUT = 60.0  # seconds
 
 
-def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
+def decide_clock_repair(
+    cluster: ClusterAccess, probe: MemberProbeResult, decision: RepairDecision
+) -> RepairDecision:
     """Decide to step the clock if chrony has a time server, or to start chrony if it should be running.
 
     Raises NotAllowed.
     """
-    host = decided.host
-    source = probe.own.time_source if probe.own else None
-    if source is not None and source.without_chrony:
-        why = "PTP sets the clock" if source.instead == "PTP" else "chronyd is disabled"
+    host = decision.host
+    time_source = probe.own_host.time_source if probe.own_host else None
+    if time_source is not None and time_source.must_not_run_chrony:
+        reason = "PTP sets the clock" if time_source.alternative_source == "PTP" else "chronyd is disabled"
         raise NotAllowed(
-            f"{decided.what}. On {host}, {why}, and chrony would conflict with that setup.",
+            f"{decision.what}. On {host}, {reason}, and chrony would conflict with that setup.",
             "Check PTP: oc get pods -n openshift-ptp. Without PTP: sudo systemctl enable --now chronyd",
             code=Refusal.NO_TIME_SERVER,
         )
-    done = world.runner(host).run(chrony.tracking(decided.layout), timeout=checks.ASK)
+    result = cluster.runner(host).run(
+        chrony.build_tracking_command(decision.layout), timeout=member_checks.HOST_QUERY_TIMEOUT
+    )
     # Without a time source, it is unknown whether chronyd was disabled on purpose.
-    if not done.ok and source is not None:
-        said = f"chrony is not responding: {last_words(done.out()) or done.reason}"
-        return replace(decided, argv=chrony.restart(decided.layout), chrony=said, stopped=True)
-    tracking = source or chrony.parse_tracking(done.out())
-    if tracking.lost or not tracking.server:
+    if not result.ok and time_source is not None:
+        chrony_status = (
+            f"chrony is not responding: {find_last_error_line(result.stdout_text()) or result.reason}"
+        )
+        return replace(
+            decision, argv=chrony.build_restart_command(decision.layout), chrony=chrony_status, stopped=True
+        )
+    tracking = time_source or chrony.parse_tracking(result.stdout_text())
+    if tracking.is_unsynchronized or not tracking.server:
         raise NotAllowed(
-            f"{decided.what}. {host} has no time server to synchronize with: {chrony.in_words(tracking)}.",
+            f"{decision.what}. {host} has no time server to synchronize with: "
+            f"{chrony.describe_time_source(tracking)}.",
             "Restore access to one of its time servers, then try again. To list them: chronyc sources -v",
             code=Refusal.NO_TIME_SERVER,
         )
-    return replace(decided, argv=chrony.step_clock(decided.layout), chrony=chrony.in_words(tracking))
+    return replace(
+        decision,
+        argv=chrony.build_makestep_command(decision.layout),
+        chrony=chrony.describe_time_source(tracking),
+    )
 
 
-def steps(decided: RepairDecision) -> tuple[Step, ...]:
-    tracking, host = decided.chrony, decided.host
-    if decided.stopped:
+def make_clock_steps(decision: RepairDecision) -> tuple[Step, ...]:
+    tracking, host = decision.chrony, decision.host
+    if decision.stopped:
         title, prompt, action = f"Start chrony on {host}", f"Start chrony on {host}?", "Start it"
-        why = (
+        explanation = (
             "Without chrony, the clock drifts, typically by a second in a day or two. A clock that is far "
             "off jumps when chrony starts. etcd keeps running."
         )
     else:
         title, action = f"Set the clock of {host}", "Set the clock"
         prompt = f"Set the clock of {host} from its time server?"
-        why = (
+        explanation = (
             "On its own, chrony adjusts the clock so gradually that a few seconds take hours. Times in that "
             "host's logs and tokens jump with the clock. etcd keeps running."
         )
@@ -76,33 +89,36 @@ def steps(decided: RepairDecision) -> tuple[Step, ...]:
         Step(
             key="clock",
             title=title,
-            why=why,
-            action=HostCommand(decided.argv),
+            explanation=explanation,
+            action=HostCommand(decision.argv),
             host=host,
             gate=Gate(
                 GateKind.CONFIRM,
                 prompt=prompt,
-                facts=(("Cause", decided.what), ("Chrony", tracking)),
+                facts=(("Cause", decision.what), ("Chrony", tracking)),
                 action=action,
             ),
             needs_screen=True,
-            prechecks=(checks.undisturbed(decided), checks.still(decided)),
-            already_done=_right(decided),
-            verify=Goal(_right(decided), RIGHT),
-            cancel="The run stops. The clock is unchanged.",
-            changes=(Change("its clock was set", host=host),),
+            prechecks=(
+                member_checks.make_no_disturbance_check(decision),
+                member_checks.check_cause_unchanged(decision),
+            ),
+            already_done=_check_clock_in_sync(decision),
+            goal=Goal(_check_clock_in_sync(decision), CLOCK_SYNC_TIMEOUT),
+            cancel_note="The run stops. The clock is unchanged.",
+            changes=(StepChange("its clock was set", host=host),),
             skippable=False,
         ),
     )
 
 
 @deferred
-def _right(world: StepContext, decided: RepairDecision) -> CheckResult:
+def _check_clock_in_sync(context: StepContext, decision: RepairDecision) -> CheckResult:
     """Check that the clock agrees with those of the other hosts."""
-    probe = world.examine(decided.member, lambda seen: None)
-    if probe.own is None or probe.own.clock_offset is None:
-        return CheckResult(False, f"The clock of {decided.host} could not be read.")
-    trouble = clock_trouble(world.view(), decided.member, probe)
-    if trouble:
-        return CheckResult(False, f"{trouble}.")
-    return CheckResult(True, f"The clock of {decided.host} is correct.")
+    probe = context.probe_member(decision.member, lambda progress: None)
+    if probe.own_host is None or probe.own_host.clock_offset is None:
+        return CheckResult(False, f"The clock of {decision.host} could not be read.")
+    clock_problem = describe_clock_problem(context.view(), decision.member, probe)
+    if clock_problem:
+        return CheckResult(False, f"{clock_problem}.")
+    return CheckResult(True, f"The clock of {decision.host} is correct.")

@@ -6,40 +6,40 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import advise_repair
 from etcdtui.model.advice.defragmentation import (
-    LEAST_GAIN,
+    MIN_GAIN_BYTES,
     NOSPACE,
-    database_of,
-    defects,
-    in_turn,
-    is_only_full,
-    may_defragment,
+    check_defragmentation,
+    describe_known_defects,
+    get_database_size,
+    has_only_nospace_alarm,
+    order_for_defragmentation,
 )
-from etcdtui.model.advice.risks import Acceptance, describe_defect, list_disturbances
-from etcdtui.model.cluster.health import advise_access, judge
+from etcdtui.model.advice.risks import AcceptableRisk, list_restart_risks, make_version_defect_risk
+from etcdtui.model.cluster.health import advise_on_api_access, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.problems import ACCESS
-from etcdtui.model.write_keys import advise_repair
-from etcdtui.openshift.operators import NO_DEFRAGMENTATION
-from etcdtui.procedures.accept_steps import ask_to_accept, summarise, undisturbed
-from etcdtui.procedures.engine.debug_pods import opening
-from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, Labelled, Procedure, Step
+from etcdtui.model.sources.problems import ACCESS_FAULTS
+from etcdtui.openshift.operators import DISABLE_DEFRAG_PATH
+from etcdtui.procedures.accept_steps import check_no_new_disturbance, make_accept_risk_step, summarise_risks
+from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
+from etcdtui.procedures.engine.procedure import ClusterAccess, Gate, LabelledLines, Procedure, Step
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.repair import defragment_steps as defragment
-from etcdtui.procedures.repair.defragment_steps import Turn
-from etcdtui.procedures.repair.refusals import refuse_everywhere
-from etcdtui.procedures.replace.checks import fresh_backup
+from etcdtui.procedures.repair import defragment_steps
+from etcdtui.procedures.repair.defragment_steps import DefragmentTarget
+from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
+from etcdtui.procedures.replace.checks import check_fresh_backup
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import counted, listed, size
+from etcdtui.text import format_count, format_size, join_with_and
 
 KIND = "defragment"
 
 
 @dataclass(frozen=True, slots=True)
 class DefragmentDecision:
-    turns: tuple[Turn, ...]
-    accept: tuple[Acceptance, ...] = ()
+    turns: tuple[DefragmentTarget, ...]
+    accept: tuple[AcceptableRisk, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,72 +49,89 @@ class DefragmentRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        made = plan(context.view, context.cluster, procedure_id=context.new_id(KIND))
-        return opening(made, context.view)
+        procedure = plan_defragmentation(
+            context.view, context.cluster, procedure_id=context.make_run_id(KIND)
+        )
+        return add_debug_pod_steps(procedure, context.view)
 
 
-def plan(view: ClusterView, world: ClusterAccess, *, procedure_id: str) -> Procedure:
+def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure_id: str) -> Procedure:
     """Plan to defragment every member that would free enough space, the leader last.
 
     Queries the API, which may take a few seconds. Raises NotAllowed if no member would benefit, or if
     defragmenting could lose data or quorum.
     """
-    refuse_everywhere(view, "defragmenting is not allowed")
-    health = judge(view)
-    databases = {row: database for row in in_turn(health) if (database := database_of(row)) is not None}
+    refuse_if_externally_managed(view, "defragmenting is not allowed")
+    health = assess_cluster_health(view)
+    databases = {
+        member_health: database
+        for member_health in order_for_defragmentation(health)
+        if (database := get_database_size(member_health)) is not None
+    }
     if not databases:
         for problem in (host.link.problem for host in view.hosts):
-            if problem is not None and problem.fault in ACCESS:
+            if problem is not None and problem.fault in ACCESS_FAULTS:
                 raise NotAllowed(
                     f"No member can be defragmented: {problem.message}", problem.hint, code=Refusal.NO_HOST
                 )
         raise NotAllowed(
             "No member is reporting its database size.",
-            advise_access(view) or "See its findings.",
+            advise_on_api_access(view) or "See its findings.",
             code=Refusal.STALE_DATA,
         )
-    if full := next(filter(is_only_full, databases), None):
+    if full_member := next(filter(has_only_nospace_alarm, databases), None):
         raise NotAllowed(
             f"Defragmenting alone does not clear the {NOSPACE} alarm.",
-            advise_repair("clear the alarm", False, full.member.label),
+            advise_repair("clear the alarm", False, full_member.member.label),
             code=Refusal.ALARM,
         )
-    sizes = ", ".join(f"{row.member.label} {database.sentence}" for row, database in databases.items())
-    worth = [row for row, database in databases.items() if database.worthwhile]
-    if not worth:
+    sizes = ", ".join(
+        f"{member_health.member.label} {database.description}"
+        for member_health, database in databases.items()
+    )
+    worthwhile_members = [
+        member_health for member_health, database in databases.items() if database.is_worth_defragmenting
+    ]
+    if not worthwhile_members:
         raise NothingToDo(
             f"No member would free enough space: {sizes}.",
-            f"At least {size(LEAST_GAIN)} must be reclaimable.",
+            f"At least {format_size(MIN_GAIN_BYTES)} must be reclaimable.",
         )
-    verdict = may_defragment(view, worth[0].member.id, leads=True)
+    verdict = check_defragmentation(view, worthwhile_members[0].member.id, leadership_moves=True)
     if not verdict.allowed:
         raise NotAllowed(verdict.reason, code=verdict.code)
-    accept = list_disturbances(view)
-    if defect := " ".join(defects(health)):
-        backup = fresh_backup(world)
-        if not backup.allowed:
-            raise NotAllowed(defect, backup.reason, code=backup.code)
-        accept += (describe_defect(view.name, defect),)
+    risks = list_restart_risks(view)
+    if defect := " ".join(describe_known_defects(health)):
+        backup_check = check_fresh_backup(cluster)
+        if not backup_check.allowed:
+            raise NotAllowed(defect, backup_check.reason, code=backup_check.code)
+        risks += (make_version_defect_risk(view.name, defect),)
     try:
-        turns = defragment.turns_of(view, world, [row.member.id for row in worth])
+        targets = defragment_steps.list_defragment_targets(
+            view, cluster, [member_health.member.id for member_health in worthwhile_members]
+        )
     except EtcdTuiError as exc:
         raise NotAllowed(
             f"No member can be defragmented: {exc.message}", exc.hint, code=Refusal.NO_HOST
         ) from exc
-    alone: tuple[str, ...] = ()
+    single_member_note: tuple[str, ...] = ()
     if len(databases) == 1:
-        alone = ("There is only one member, so the API will not respond until it is done.",)
-    reasons = (f"Databases: {sizes}.", *alone, *_by_itself(view, world))
-    return build(procedure_id, view.name, DefragmentDecision(turns, accept), reasons)
+        single_member_note = ("There is only one member, so the API will not respond until it is done.",)
+    reasons = (
+        f"Databases: {sizes}.",
+        *single_member_note,
+        *_describe_automatic_defragmentation(view, cluster),
+    )
+    return build(procedure_id, view.name, DefragmentDecision(targets, risks), reasons)
 
 
-def _by_itself(view: ClusterView, world: ClusterAccess) -> tuple[str, ...]:
+def _describe_automatic_defragmentation(view: ClusterView, cluster: ClusterAccess) -> tuple[str, ...]:
     """Return a note on the etcd operator's automatic defragmentation, if the operator has that feature."""
     facts = view.api.value
-    if facts is None or not facts.defragments:
+    if facts is None or not facts.has_auto_defrag:
         return ()
     try:
-        world.objects().get(NO_DEFRAGMENTATION)
+        cluster.get_api_client().get(DISABLE_DEFRAG_PATH)
     except NotFound:
         return (
             "The etcd operator defragments automatically once about half of a database is free. Waiting "
@@ -125,53 +142,58 @@ def _by_itself(view: ClusterView, world: ClusterAccess) -> tuple[str, ...]:
     return ("The ConfigMap etcd-disable-defrag turns off the etcd operator's automatic defragmentation.",)
 
 
-def gains(turns: tuple[Turn, ...]) -> Labelled:
+def summarise_reclaimable_space(targets: tuple[DefragmentTarget, ...]) -> LabelledLines:
     """Return a row for each member, with the space that it is expected to free."""
-    return tuple((turn.name, f"{size(turn.database.gain)} of {size(turn.file)}") for turn in turns)
+    return tuple(
+        (target.name, f"{format_size(target.database.gain)} of {format_size(target.file)}")
+        for target in targets
+    )
 
 
-def _ask_to_accept(risk: Acceptance) -> Step:
-    step = ask_to_accept(risk)
-    return replace(step, prechecks=(fresh_backup,)) if risk.key == Refusal.VERSION_DEFECT else step
+def _make_accept_risk_step(risk: AcceptableRisk) -> Step:
+    step = make_accept_risk_step(risk)
+    return replace(step, prechecks=(check_fresh_backup,)) if risk.key == Refusal.VERSION_DEFECT else step
 
 
 def build(
-    procedure_id: str, cluster: str, decided: DefragmentDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: DefragmentDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    turns = decided.turns
-    names = [turn.name for turn in turns]
-    quiet = undisturbed(decided.accept)
-    first = Step(
+    targets = decision.turns
+    names = [target.name for target in targets]
+    no_disturbance_check = check_no_new_disturbance(decision.accept)
+    check_step = Step(
         key="check",
         title="Check that members can be defragmented",
-        why="Each member in turn stops responding for a moment, so all others must be healthy.",
+        explanation="Each member in turn stops responding for a moment, so all others must be healthy.",
         prechecks=(
-            defragment.may_begin([turn.member for turn in turns], out_of_space=False, leads=True),
-            quiet,
+            defragment_steps.check_can_defragment(
+                [target.member for target in targets], out_of_space=False, leads=True
+            ),
+            no_disturbance_check,
         ),
         gate=Gate(
             GateKind.CONFIRM,
-            prompt=f"Defragment {counted(len(turns), 'member')}, one after another?",
-            facts=(*gains(turns), ("Order", listed(names))),
+            prompt=f"Defragment {format_count(len(targets), 'member')}, one after another?",
+            facts=(*summarise_reclaimable_space(targets), ("Order", join_with_and(names))),
             action="Defragment",
         ),
         skippable=False,
     )
     steps = (
-        *map(_ask_to_accept, decided.accept),
-        first,
-        *defragment.steps(turns, quiet),
-        defragment.summary_step(turns),
+        *map(_make_accept_risk_step, decision.accept),
+        check_step,
+        *defragment_steps.make_defragment_steps(targets, no_disturbance_check),
+        defragment_steps.make_final_check_step(targets),
     )
     return Procedure(
         KIND,
         procedure_id,
         cluster,
-        f"Defragment {listed(names)} in {cluster}",
-        decided,
+        f"Defragment {join_with_and(names)} in {cluster}",
+        decision,
         steps,
         reasons,
-        summary=(*gains(turns), *summarise(decided.accept)),
-        changed=lambda _, history: defragment.tell_progress(turns, history),
+        summary=(*summarise_reclaimable_space(targets), *summarise_risks(decision.accept)),
+        describe_changes=lambda _, history: defragment_steps.describe_progress(targets, history),
         noun="defragmentation",
     )

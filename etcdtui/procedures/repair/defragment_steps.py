@@ -5,15 +5,20 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from etcdtui.etcd import stderr_causes as causes
-from etcdtui.etcd.commands import defragment
-from etcdtui.model.advice.defragmentation import DatabaseSize, database_of, in_turn, may_defragment
-from etcdtui.model.cluster.health import MemberHealth, in_words, judge
-from etcdtui.model.cluster.member_state import LAGGING
+from etcdtui.etcd import stderr_causes
+from etcdtui.etcd.commands import make_defrag_command
+from etcdtui.model.advice.defragmentation import (
+    DatabaseSize,
+    check_defragmentation,
+    get_database_size,
+    order_for_defragmentation,
+)
+from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, describe_member_state
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.openshift.etcd_pod import is_exec
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.openshift.etcd_pod import has_exec_prefix
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import (
@@ -26,16 +31,16 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.member import leadership
-from etcdtui.procedures.member.leadership import Move
+from etcdtui.procedures.member.leadership import LeadershipTransfer
 from etcdtui.procedures.states import StepState
-from etcdtui.text import clean, listed, size
+from etcdtui.text import format_size, join_with_and, sanitize
 
-LONGEST = 1800  # seconds; the member carries on after etcdctl gives up
-RETURN = 120.0  # seconds for a member to respond and follow again
+ETCDCTL_TIMEOUT = 1800  # seconds; the member carries on after etcdctl gives up
+REJOIN_TIMEOUT = 120.0  # seconds for a member to respond and follow again
 
 
 @dataclass(frozen=True, slots=True)
-class Turn:
+class DefragmentTarget:
     """One member to defragment, with the command and the host that runs it.
 
     ``file`` and ``used`` are the sizes of its database in bytes at planning time, and ``led`` is whether it
@@ -49,7 +54,7 @@ class Turn:
     host: str
     argv: tuple[str, ...]
     directory: str
-    hand_over: Move | None = None
+    hand_over: LeadershipTransfer | None = None
     led: bool = False
 
     @property
@@ -61,182 +66,223 @@ class Turn:
         return DatabaseSize(self.file, self.used)
 
 
-def turns_of(view: ClusterView, world: ClusterAccess, members: Sequence[int]) -> tuple[Turn, ...]:
+def list_defragment_targets(
+    view: ClusterView, cluster: ClusterAccess, member_ids: Sequence[int]
+) -> tuple[DefragmentTarget, ...]:
     """Return a target for each of these members, in the order in which to defragment them.
 
     Raises Unreachable if no host can run etcdctl.
     """
-    health = judge(view)
-    rows = in_turn(health)
-    host, access = world.etcdctl()
-    layout = world.layout_of(host)
-    made = []
-    for row in rows:
-        if row.member.id not in members:
+    health = assess_cluster_health(view)
+    ordered_members = order_for_defragmentation(health)
+    host, access = cluster.find_etcdctl()
+    layout = cluster.get_layout(host)
+    targets = []
+    for member_health in ordered_members:
+        if member_health.member.id not in member_ids:
             continue
-        database = database_of(row) or DatabaseSize(0, 0)
-        url = row.endpoint.url if row.endpoint else row.member.client_urls[0]
-        to = next((one for one in (health.leader, *rows) if one is not None and one is not row), None)
-        made.append(
-            Turn(
-                row.member.id,
-                row.member.label,
+        database = get_database_size(member_health) or DatabaseSize(0, 0)
+        url = member_health.endpoint.url if member_health.endpoint else member_health.member.client_urls[0]
+        new_leader = next(
+            (
+                candidate
+                for candidate in (health.leader, *ordered_members)
+                if candidate is not None and candidate is not member_health
+            ),
+            None,
+        )
+        targets.append(
+            DefragmentTarget(
+                member_health.member.id,
+                member_health.member.label,
                 database.file,
                 database.used,
                 host,
-                defragment(access, url, f"{LONGEST}s"),
-                layout.at(layout.jobs),
-                leadership.move(row, to, lambda: (host, access)) if to else None,
-                row is health.leader,
+                make_defrag_command(access, url, f"{ETCDCTL_TIMEOUT}s"),
+                layout.resolve(layout.jobs),
+                leadership.prepare_transfer(member_health, new_leader, lambda: (host, access))
+                if new_leader
+                else None,
+                member_health is health.leader,
             )
         )
-    return tuple(made)
+    return tuple(targets)
 
 
-def steps(turns: Sequence[Turn], *also: Check, out_of_space: bool = False) -> tuple[Step, ...]:
+def make_defragment_steps(
+    targets: Sequence[DefragmentTarget], *extra_checks: Check, out_of_space: bool = False
+) -> tuple[Step, ...]:
     """Return two steps for each member: move leadership away if it leads by then, and defragment it.
 
     ``extra_checks`` are added to the prechecks of every step.
     """
     member_steps = []
-    for turn in turns:
-        if turn.hand_over:
-            member_steps.append(_lead(turn, turn.hand_over, out_of_space))
-        member_steps.append(adapt_to_pod(_defragment(turn, out_of_space)))
-    return tuple(replace(step, prechecks=(*step.prechecks, *also)) for step in member_steps)
+    for target in targets:
+        if target.hand_over:
+            member_steps.append(_make_leadership_step(target, target.hand_over, out_of_space))
+        member_steps.append(adapt_job_step_to_pod(_make_defragment_step(target, out_of_space)))
+    return tuple(replace(step, prechecks=(*step.prechecks, *extra_checks)) for step in member_steps)
 
 
-def adapt_to_pod(job: Step) -> Step:
+def adapt_job_step_to_pod(step: Step) -> Step:
     """Turn the step's job into a plain command if it runs in the etcd pod, where jobs are not available.
 
     etcd finishes a compaction or defragmentation even without its client, and repeating one is harmless.
     """
-    if not isinstance(job.action, HostJob) or not is_exec(job.argv):
-        return job
-    command = HostCommand(job.argv, LONGEST + 30.0, repeatable=True, explain=job.action.explain)
-    return replace(job, action=command, cancel="The run stops when etcdctl has finished.")
+    if not isinstance(step.action, HostJob) or not has_exec_prefix(step.argv):
+        return step
+    command = HostCommand(step.argv, ETCDCTL_TIMEOUT + 30.0, repeatable=True, explain=step.action.explain)
+    return replace(step, action=command, cancel_note="The run stops when etcdctl has finished.")
 
 
-def tell_progress(turns: Sequence[Turn], history: RunHistory) -> str:
+def describe_progress(targets: Sequence[DefragmentTarget], history: RunHistory) -> str:
     """Describe how far a run got before it ended early."""
-    done = [turn.name for turn in turns if history.of(turn.key).state is StepState.DONE]
-    if not done:
+    finished_names = [
+        target.name for target in targets if history.get_step(target.key).state is StepState.DONE
+    ]
+    if not finished_names:
         return "No member is known to have been defragmented."
-    return f"Defragmented: {listed(done)} ({len(done)} of {len(turns)})."
+    return f"Defragmented: {join_with_and(finished_names)} ({len(finished_names)} of {len(targets)})."
 
 
-def _lead(turn: Turn, move: Move, out_of_space: bool) -> Step:
+def _make_leadership_step(target: DefragmentTarget, transfer: LeadershipTransfer, out_of_space: bool) -> Step:
     return Step(
-        key=f"lead {turn.member:x}",
-        title=f"Let {move.name} lead{'' if turn.led else ' if needed'}",
-        why=f"Runs only if {turn.name} is the leader by then, because all writes wait while a leader is "
+        key=f"lead {target.member:x}",
+        title=f"Let {transfer.name} lead{'' if target.led else ' if needed'}",
+        explanation=f"Runs only if {target.name} is the leader by then, "
+        "because all writes wait while a leader is "
         "defragmented. Moving leadership takes milliseconds.",
-        action=HostCommand(move.argv, explain=leadership.explain(move)),
-        host=move.host,
-        prechecks=(may_begin((turn.member,), out_of_space=out_of_space, leads=True),),
-        already_done=leadership.another_leads(turn.member, turn.name),
-        verify=Goal(leadership.another_leads(turn.member, turn.name)),
-        cancel=f"The run stops. {turn.name} stays leader unless the command has already run.",
+        action=HostCommand(transfer.argv, explain=leadership.make_failure_explainer(transfer)),
+        host=transfer.host,
+        prechecks=(check_can_defragment((target.member,), out_of_space=out_of_space, leads=True),),
+        already_done=leadership.check_other_member_leads(target.member, target.name),
+        goal=Goal(leadership.check_other_member_leads(target.member, target.name)),
+        cancel_note=f"The run stops. {target.name} stays leader unless the command has already run.",
         skippable=False,
-        phase=f"Defragment {turn.name}",
-        changes=(Change(f"{move.name} was made the leader"),),
+        phase=f"Defragment {target.name}",
+        changes=(StepChange(f"{transfer.name} was made the leader"),),
     )
 
 
-def _defragment(turn: Turn, out_of_space: bool) -> Step:
+def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
     return Step(
-        key=turn.key,
-        title=f"Defragment {turn.name}",
-        why=f"{turn.name} rewrites its database without the free pages ({turn.database.sentence}). It does "
+        key=target.key,
+        title=f"Defragment {target.name}",
+        explanation=f"{target.name} rewrites its database without the free pages "
+        f"({target.database.description}). It does "
         "not respond for several seconds per gigabyte, while the others serve the cluster.",
-        action=HostJob(turn.argv, directory=turn.directory, explain=_explain(turn)),
-        host=turn.host,
-        prechecks=(may_begin((turn.member,), out_of_space=out_of_space),),
+        action=HostJob(target.argv, directory=target.directory, explain=_make_failure_explainer(target)),
+        host=target.host,
+        prechecks=(check_can_defragment((target.member,), out_of_space=out_of_space),),
         # Pages freed by a compaction are reported late, so the database size does
         # not prove that nothing is left to do.
-        already_done=None if out_of_space else _defragmented(turn, out_of_space),
-        verify=Goal(_defragmented(turn, out_of_space), RETURN),
-        cancel=f"etcdctl is stopped, but {turn.name} still finishes its defragmentation.",
+        already_done=None if out_of_space else _check_defragmented(target, out_of_space),
+        goal=Goal(_check_defragmented(target, out_of_space), REJOIN_TIMEOUT),
+        cancel_note=f"etcdctl is stopped, but {target.name} still finishes its defragmentation.",
         # The member may still be defragmenting, and starting on a second one would lose quorum.
         skippable=False,
-        phase=f"Defragment {turn.name}",
-        estimate=10.0 + 10.0 * turn.used / (1 << 30),
-        changes=(Change(f"{turn.name} was defragmented"),),
+        phase=f"Defragment {target.name}",
+        estimate=10.0 + 10.0 * target.used / (1 << 30),
+        changes=(StepChange(f"{target.name} was defragmented"),),
     )
 
 
 @deferred
-def may_begin(
-    world: StepContext, members: Sequence[int], *, out_of_space: bool, leads: bool = False
+def check_can_defragment(
+    context: StepContext, member_ids: Sequence[int], *, out_of_space: bool, leads: bool = False
 ) -> CheckResult:
     """Check that the cluster can do without each of these members, one at a time.
 
     With ``leads``, the member is allowed to be the leader, because leadership is transferred next.
     """
-    view = world.view()
+    view = context.view()
     verdict = CheckResult(True, "")
-    for member in members:
-        verdict = may_defragment(view, member, out_of_space=out_of_space, leads=leads)
+    for member_id in member_ids:
+        verdict = check_defragmentation(view, member_id, out_of_space=out_of_space, leadership_moves=leads)
         if not verdict.allowed:
             return verdict
     return verdict
 
 
 @deferred
-def _defragmented(world: StepContext, turn: Turn, out_of_space: bool) -> CheckResult:
+def _check_defragmented(context: StepContext, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
     """Check that the database has few free pages, and that the member votes and follows the leader."""
-    row = judge(world.view()).member(turn.member)
-    database = database_of(row) if row is not None else None
-    if row is None or database is None:
-        return CheckResult(False, f"{turn.name} is not reporting its database size.")
-    if not follows(row, out_of_space=out_of_space):
-        return CheckResult(False, f"{turn.name} {in_words(row.state)} and is not following the leader yet.")
-    if database.worthwhile:
-        return CheckResult(False, f"The database of {turn.name} has {database.sentence}.")
-    return CheckResult(True, f"{turn.name} is now {size(database.file)} and follows the leader.")
+    member_health = assess_cluster_health(context.view()).find_member(target.member)
+    database = get_database_size(member_health) if member_health is not None else None
+    if member_health is None or database is None:
+        return CheckResult(False, f"{target.name} is not reporting its database size.")
+    if not is_following_leader(member_health, out_of_space=out_of_space):
+        return CheckResult(
+            False,
+            f"{target.name} {describe_member_state(member_health.state)} and is not following "
+            "the leader yet.",
+        )
+    if database.is_worth_defragmenting:
+        return CheckResult(False, f"The database of {target.name} has {database.description}.")
+    return CheckResult(True, f"{target.name} is now {format_size(database.file)} and follows the leader.")
 
 
-def follows(row: MemberHealth, *, out_of_space: bool) -> bool:
+def is_following_leader(member_health: MemberHealth, *, out_of_space: bool) -> bool:
     """Return whether the member votes and is close behind the leader."""
-    healthy = row.votes if out_of_space else row.well
-    return row.current and healthy and row.lag is not None and row.lag <= LAGGING
+    healthy = member_health.is_voting if out_of_space else member_health.is_healthy
+    return (
+        member_health.is_current
+        and healthy
+        and member_health.lag is not None
+        and member_health.lag <= MAX_LAG_ENTRIES
+    )
 
 
-def _explain(turn: Turn) -> Callable[[int, str], str]:
-    def words(status: int, output: str) -> str:
-        problem = causes.explain(output)
+def _make_failure_explainer(target: DefragmentTarget) -> Callable[[int, str], str]:
+    def explain_failure(exit_code: int, output: str) -> str:
+        problem = stderr_causes.find_cause(output)
         if problem is None:
             return ""
         return (
-            f"It is unknown whether {turn.name} was defragmented. etcdctl on {turn.host} exited with code "
-            f"{status}: {problem.message}. Last output: “{clean(causes.last_words(output))}”. The member "
+            f"It is unknown whether {target.name} was defragmented. "
+            f"etcdctl on {target.host} exited with code "
+            f"{exit_code}: {problem.message}. Last output: "
+            f"“{sanitize(stderr_causes.find_last_error_line(output))}”. The member "
             "may still be defragmenting; a retry checks that first."
         )
 
-    return words
+    return explain_failure
 
 
-def summary_step(turns: Sequence[Turn]) -> Step:
+def make_final_check_step(targets: Sequence[DefragmentTarget]) -> Step:
     """Return the step that checks all members at the end and reports the space freed."""
 
-    def all_vote(world: StepContext) -> CheckResult:
-        health = judge(world.view())
-        away = [row.member.label for row in health.members if not follows(row, out_of_space=False)]
-        if away or not health.members:
-            if not away:
-                return CheckResult(False, "No member is voting and following the leader yet.")
-            return CheckResult(False, f"Waiting for {listed(away)} to vote and follow the leader.")
-        now = {row.member.id: database.file for row in health.members if (database := database_of(row))}
-        freed = [
-            f"{turn.name} {size(turn.file)} → {size(now[turn.member])}"
-            for turn in turns
-            if turn.member in now
+    def check_all_members_vote(context: StepContext) -> CheckResult:
+        health = assess_cluster_health(context.view())
+        lagging_names = [
+            member_health.member.label
+            for member_health in health.members
+            if not is_following_leader(member_health, out_of_space=False)
         ]
-        return CheckResult(True, f"All members vote and follow the leader. Database: {', '.join(freed)}.")
+        if lagging_names or not health.members:
+            if not lagging_names:
+                return CheckResult(False, "No member is voting and following the leader yet.")
+            return CheckResult(
+                False, f"Waiting for {join_with_and(lagging_names)} to vote and follow the leader."
+            )
+        current_sizes = {
+            member_health.member.id: database.file
+            for member_health in health.members
+            if (database := get_database_size(member_health))
+        }
+        size_changes = [
+            f"{target.name} {format_size(target.file)} → {format_size(current_sizes[target.member])}"
+            for target in targets
+            if target.member in current_sizes
+        ]
+        return CheckResult(
+            True, f"All members vote and follow the leader. Database: {', '.join(size_changes)}."
+        )
 
     return Step(
         key="votes",
         title="Check that all members vote",
-        why="The defragmentation is complete when every member votes and has caught up with the leader.",
-        verify=Goal(all_vote, RETURN),
+        explanation="The defragmentation is complete when every member votes and has caught up "
+        "with the leader.",
+        goal=Goal(check_all_members_vote, REJOIN_TIMEOUT),
     )

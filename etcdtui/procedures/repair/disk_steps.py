@@ -6,147 +6,195 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdtui.model.cluster.disk_room import room_of
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.probe import Probe
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.disk_forecast import forecast_disk_space
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.report import examine
-from etcdtui.openshift.host.disk_usage import DiskUsage, Usage, parse_usage, remove, usage_script
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.model.diagnosis.report import diagnose_member
+from etcdtui.openshift.host.disk_usage import (
+    DiskUsage,
+    PathSize,
+    build_remove_command,
+    build_usage_script,
+    parse_usage,
+)
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
     Gate,
     Goal,
     HostCommand,
-    Labelled,
+    LabelledLines,
     ManualTask,
     Step,
     StepContext,
 )
-from etcdtui.procedures.host_query import look
-from etcdtui.procedures.repair import member_checks as checks
+from etcdtui.procedures.host_query import query_host_state
+from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, counted, size
+from etcdtui.text import format_count, format_size, sanitize
 
-ASK = 40.0  # seconds
-SHOWN = 5
-REMIND = 600.0  # seconds between reminders while a step waits
+DISK_USAGE_TIMEOUT = 40.0  # seconds
+MAX_LISTED_DIRECTORIES = 5
+REMINDER_INTERVAL = 600.0  # seconds between reminders while a step waits
 
 
-def decide(world: ClusterAccess, probe: Probe, decided: RepairDecision) -> RepairDecision:
+def decide_disk_cleanup(
+    cluster: ClusterAccess, probe: MemberProbeResult, decision: RepairDecision
+) -> RepairDecision:
     """Add what can be deleted, and the other large directories, to the decision.
 
     Raises Unreachable and its subclasses.
     """
-    lines = look(world, decided.host, usage_script(decided.layout), timeout=ASK)
+    lines = query_host_state(
+        cluster, decision.host, build_usage_script(decision.layout), timeout=DISK_USAGE_TIMEOUT
+    )
     usage = parse_usage(lines) if lines is not None else DiskUsage()
-    ours = superseded(world.view(), decided.host, usage.old)
-    rest = [one for one in usage.folders if not any(_within(mine, one) for mine in ours)]
-    argv = remove(decided.layout, tuple(one.path for one in ours)) if ours else ()
-    return replace(decided, argv=argv, ours=ours, largest=tuple(rest[:SHOWN]))
+    deletable = find_superseded_data(cluster.view(), decision.host, usage.old_member_data)
+    other_directories = [
+        entry
+        for entry in usage.directories
+        if not any(_contains_path(deletable_entry, entry) for deletable_entry in deletable)
+    ]
+    argv = (
+        build_remove_command(decision.layout, tuple(entry.path for entry in deletable)) if deletable else ()
+    )
+    return replace(
+        decision, argv=argv, ours=deletable, largest=tuple(other_directories[:MAX_LISTED_DIRECTORIES])
+    )
 
 
-def _within(one: Usage, folder: Usage) -> bool:
-    return one.path == folder.path or folder.path.startswith(f"{one.path}/")
+def _contains_path(parent: PathSize, entry: PathSize) -> bool:
+    return parent.path == entry.path or entry.path.startswith(f"{parent.path}/")
 
 
-def superseded(view: ClusterView, host: str, old: Sequence[Usage]) -> tuple[Usage, ...]:
+def find_superseded_data(
+    view: ClusterView, host: str, replaced_member_data: Sequence[PathSize]
+) -> tuple[PathSize, ...]:
     """Return the data on the host that is safe to delete, largest first.
 
     That is the data of replaced members, if the cluster has quorum without them, and backups that have a
     verified copy off the cluster.
     """
-    found = list(old) if judge(view).quorum.present else []
+    usages = list(replaced_member_data) if assess_cluster_health(view).quorum.has_majority else []
     for backup in view.known_backups:
-        if backup.off_cluster:
-            copies = [copy for copy in backup.copies if copy.place.is_host and copy.set.host == host]
-            found += [Usage(f"{f.directory}/{f.name}", f.size) for copy in copies for f in copy.set.files]
-    return tuple(sorted(found, key=lambda one: -one.size))
+        if backup.is_off_cluster:
+            copies = [copy for copy in backup.copies if copy.location.is_host and copy.file_set.host == host]
+            usages += [
+                PathSize(f"{file.directory}/{file.name}", file.size)
+                for copy in copies
+                for file in copy.file_set.files
+            ]
+    return tuple(sorted(usages, key=lambda usage: -usage.size))
 
 
-def steps(decided: RepairDecision) -> tuple[Step, ...]:
-    if decided.ours:
-        return _remove(decided, decided.ours), _room(decided, decided.largest)
-    return (_room(decided, decided.largest),)
+def make_disk_steps(decision: RepairDecision) -> tuple[Step, ...]:
+    if decision.ours:
+        return _make_delete_step(decision, decision.ours), _make_free_space_step(decision, decision.largest)
+    return (_make_free_space_step(decision, decision.largest),)
 
 
-def _labelled_usages(usages: Sequence[Usage]) -> Labelled:
-    shown = tuple((size(one.size), clean(one.path)) for one in usages[:SHOWN])
-    more = len(usages) - SHOWN
-    return (*shown, ("", f"and {counted(more, 'more')}")) if more > 0 else shown
+def _format_usage_rows(usages: Sequence[PathSize]) -> LabelledLines:
+    rows = tuple((format_size(usage.size), sanitize(usage.path)) for usage in usages[:MAX_LISTED_DIRECTORIES])
+    hidden_count = len(usages) - MAX_LISTED_DIRECTORIES
+    return (*rows, ("", f"and {format_count(hidden_count, 'more')}")) if hidden_count > 0 else rows
 
 
-def _remove(decided: RepairDecision, ours: Sequence[Usage]) -> Step:
-    total = size(sum(one.size for one in ours))
+def _make_delete_step(decision: RepairDecision, deletable: Sequence[PathSize]) -> Step:
+    total = format_size(sum(usage.size for usage in deletable))
     return Step(
         key="remove",
         title=f"Delete {total} of superseded data",
-        why="Deletes the data of members that have since been replaced, and backups that have a verified "
+        explanation="Deletes the data of members that have since been replaced, "
+        "and backups that have a verified "
         "copy off the cluster. This cannot be undone.",
-        action=HostCommand(decided.argv),
-        host=decided.host,
+        action=HostCommand(decision.argv),
+        host=decision.host,
         gate=Gate(
             GateKind.CONFIRM,
-            prompt=f"Delete {total} on {decided.host}?",
-            facts=_labelled_usages(ours),
-            command=shlex.join(decided.argv),
+            prompt=f"Delete {total} on {decision.host}?",
+            facts=_format_usage_rows(deletable),
+            command=shlex.join(decision.argv),
             action="Delete",
         ),
         needs_screen=True,
-        prechecks=(checks.still(decided), _still_superseded(decided, ours)),
-        already_done=_has_room(decided),
-        cancel="The run stops. Files that were already deleted are gone; the rest are kept.",
-        changes=(Change("superseded data was deleted", host=decided.host),),
+        prechecks=(
+            member_checks.check_cause_unchanged(decision),
+            _check_still_superseded(decision, deletable),
+        ),
+        already_done=_check_disk_has_space(decision),
+        cancel_note="The run stops. Files that were already deleted are gone; the rest are kept.",
+        changes=(StepChange("superseded data was deleted", host=decision.host),),
     )
 
 
 @precheck(Refusal.STATE_CHANGED)
-def _still_superseded(world: StepContext, decided: RepairDecision, ours: Sequence[Usage]) -> CheckResult:
+def _check_still_superseded(
+    context: StepContext, decision: RepairDecision, deletable: Sequence[PathSize]
+) -> CheckResult:
     """Check that the data is still safe to delete: every copy off the cluster must still exist."""
-    replaced = f"{decided.layout.at(decided.layout.data)}-replaced-"
-    old = [one for one in ours if one.path.startswith(replaced)]
-    allowed = {one.path for one in superseded(world.look_at_places(ASK), decided.host, old)}
-    lost = [one.path for one in ours if one.path not in allowed]
-    if lost:
+    replaced_prefix = f"{decision.layout.resolve(decision.layout.data)}-replaced-"
+    replaced_member_data = [usage for usage in deletable if usage.path.startswith(replaced_prefix)]
+    safe_paths = {
+        usage.path
+        for usage in find_superseded_data(
+            context.refresh_backup_listings(DISK_USAGE_TIMEOUT), decision.host, replaced_member_data
+        )
+    }
+    needed_paths = [usage.path for usage in deletable if usage.path not in safe_paths]
+    if needed_paths:
         return CheckResult(
             False,
-            f"{clean(lost[0])} is needed after all: its off-cluster copy was not found. Make a new plan.",
+            f"{sanitize(needed_paths[0])} is needed after all: its off-cluster copy was not found. "
+            "Make a new plan.",
             code=Refusal.NO_BACKUP,
         )
     return CheckResult(True, "All of it is superseded.")
 
 
-def _room(decided: RepairDecision, largest: Sequence[Usage]) -> Step:
-    named = ", ".join(f"{clean(one.path)} {size(one.size)}" for one in largest) or "see: sudo du -xh /var"
+def _make_free_space_step(decision: RepairDecision, largest: Sequence[PathSize]) -> Step:
+    directory_list = (
+        ", ".join(f"{sanitize(usage.path)} {format_size(usage.size)}" for usage in largest)
+        or "see: sudo du -xh /var"
+    )
     return Step(
         key="room",
-        title=f"Free space on {decided.host}",
-        why=f"Largest directories: {named}. Delete what you can, but leave {decided.layout.data}/member "
+        title=f"Free space on {decision.host}",
+        explanation=f"Largest directories: {directory_list}. Delete what you can, "
+        f"but leave {decision.layout.data}/member "
         "alone. The run continues as soon as there is enough space.",
         action=ManualTask(),
-        host=decided.host,
-        already_done=_has_room(decided),
-        verify=Goal(_has_room(decided), REMIND),
-        cancel="The run stops waiting. Nothing on the disk is changed.",
+        host=decision.host,
+        already_done=_check_disk_has_space(decision),
+        goal=Goal(_check_disk_has_space(decision), REMINDER_INTERVAL),
+        cancel_note="The run stops waiting. Nothing on the disk is changed.",
     )
 
 
 @deferred
-def _has_room(world: StepContext, decided: RepairDecision) -> CheckResult:
-    probe = world.examine(decided.member, lambda seen: None)
-    disk = probe.own.disk if probe.own else None
+def _check_disk_has_space(context: StepContext, decision: RepairDecision) -> CheckResult:
+    probe = context.probe_member(decision.member, lambda progress: None)
+    disk = probe.own_host.disk if probe.own_host else None
     if disk is None:
-        return CheckResult(False, f"The disk of {decided.host} could not be read.")
-    view = world.view()
-    row = judge(view).member(decided.member)
-    room = room_of(view, row.host, disk) if row is not None and row.host is not None else None
+        return CheckResult(False, f"The disk of {decision.host} could not be read.")
+    view = context.view()
+    member_health = assess_cluster_health(view).find_member(decision.member)
+    disk_space = (
+        forecast_disk_space(view, member_health.host, disk)
+        if member_health is not None and member_health.host is not None
+        else None
+    )
     # etcd's log may report a full disk before df does, for example with a filesystem quota.
-    full = disk.full or examine(view, decided.member, probe).cause is Cause.DISK_FULL
-    if full or (decided.cause is Cause.DISK_FILLS and room is not None and room.short):
-        return CheckResult(False, f"{size(disk.free)} of {size(disk.total)} is free on {clean(disk.path)}.")
-    return CheckResult(True, f"{size(disk.free)} is free on {decided.host}.")
+    is_full = disk.is_full or diagnose_member(view, decision.member, probe).cause is Cause.DISK_FULL
+    if is_full or (
+        decision.cause is Cause.DISK_ALMOST_FULL and disk_space is not None and disk_space.is_running_out
+    ):
+        return CheckResult(
+            False, f"{format_size(disk.free)} of {format_size(disk.total)} is free on {sanitize(disk.path)}."
+        )
+    return CheckResult(True, f"{format_size(disk.free)} is free on {decision.host}.")

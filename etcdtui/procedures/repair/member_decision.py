@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from etcdtui.model.advice.risks import Acceptance
+from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.openshift.host.disk_usage import Usage
+from etcdtui.openshift.host.disk_usage import PathSize
 from etcdtui.openshift.paths import Layout
 
 
@@ -28,11 +28,11 @@ class RepairDecision:
     listed: bool = False  # a quorum confirmed that the member is in the member list
     chrony: str = ""  # chrony's state, as text for the user
     stopped: bool = False  # chrony is not running
-    ours: tuple[Usage, ...] = ()  # superseded data on a full disk
-    largest: tuple[Usage, ...] = ()  # the other large directories on that disk
+    ours: tuple[PathSize, ...] = ()  # superseded data on a full disk
+    largest: tuple[PathSize, ...] = ()  # the other large directories on that disk
     # certificate secrets to renew: name -> UID
     secrets: Mapping[str, str] = field(default_factory=dict)
     latest: int = 0  # the operator's latest revision before the renewal
     guard: bool = False  # the quorum guard has to be turned off
     overrides: Any = None  # the operator's previous ``unsupportedConfigOverrides``
-    accept: tuple[Acceptance, ...] = ()
+    accept: tuple[AcceptableRisk, ...] = ()

@@ -6,29 +6,29 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
-from etcdtui.model.advice.next_step import advise_member
-from etcdtui.model.advice.risks import list_disturbances
-from etcdtui.model.cluster.health import Level, in_words, judge
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.advice.risks import list_restart_risks
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health, describe_member_state
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.diagnosis.causes import Advice, Cause
-from etcdtui.model.diagnosis.report import Examination, examine
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
+from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
 from etcdtui.monitoring.diagnoses import diagnose_members
-from etcdtui.procedures.accept_steps import ask_to_accept, summarise
-from etcdtui.procedures.engine.debug_pods import opening
+from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
+from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.member.leadership import LeadershipRequest
-from etcdtui.procedures.node_csrs.plan import CsrRequest
+from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.repair import member_checks as checks
+from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
-from etcdtui.procedures.repair.member_steps import REPAIRS, repair_steps
+from etcdtui.procedures.repair.member_steps import REPAIR_BY_CAUSE, make_repair_steps
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
-from etcdtui.procedures.repair.refusals import refuse_everywhere
-from etcdtui.procedures.replace.operator_steps import GUARD_OFF
-from etcdtui.refusals import Refusal
-from etcdtui.text import listed
-from etcdtui.way_on import WayKind, WayOn
+from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
+from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY
+from etcdtui.text import join_with_and
 
 KIND = "repair"
 
@@ -46,126 +46,155 @@ class RepairRequest:
         Queries every host, which may take a few seconds. Raises NotAllowed, with an alternative, if there is
         no suitable repair.
         """
-        view, world, member_id = context.view, context.cluster, self.member_id
-        refuse_everywhere(view, "repairs are not allowed")
-        if judge(view).member(member_id) is None:
+        view, cluster, member_id = context.view, context.cluster, self.member_id
+        refuse_if_externally_managed(view, "repairs are not allowed")
+        if assess_cluster_health(view).find_member(member_id) is None:
             raise NotAllowed(
                 f"{view.name} has no known member {member_id:x}.",
                 "Wait until its members are shown, then choose one of them.",
                 code=Refusal.BAD_REQUEST,
             )
-        probe = world.examine(member_id, lambda seen: None)
-        view = world.view()
+        probe = cluster.probe_member(member_id, lambda progress: None)
+        view = cluster.view()
         view = replace(view, probes={**view.probes, member_id: probe})
         # Until the members responded, this member may only have been inferred from a host's files.
-        row = judge(view).member(member_id)
-        if row is None:
+        member_health = assess_cluster_health(view).find_member(member_id)
+        if member_health is None:
             raise NotAllowed(
                 f"The member list of {view.name} has changed in the meantime.",
                 "Choose the member again.",
                 code=Refusal.STATE_CHANGED,
             )
         context = replace(context, view=view)
-        found = examine(view, member_id, probe)
+        diagnosis = diagnose_member(view, member_id, probe)
         # To the API, a kubelet that waits for its certificate looks like a stopped one.
-        unseen = found.cause is Cause.KUBELET_STOPPED and found.needs_ssh
-        if (found.cause is Cause.NOTHING or unseen) and (made := _requests(context, row.member.name)):
-            return made
-        way = advise_member(view, judge(view), row)
-        alone = way.member_id == member_id and judge(view).level is not Level.NO_QUORUM
-        # The next step depends on the state of the other members.
-        if not (alone or _is_repair(way, member_id)):
-            view = replace(view, probes={**diagnose_members(world).probes, member_id: probe})
-            way = advise_member(view, judge(view), row)
-        if found.cause is Cause.QUOTA and _is_repair(way, member_id):
-            return NospaceRequest().plan(context)
-        if found.heir_id is not None and _is_repair(way, member_id):
-            made = LeadershipRequest(found.heir_id).plan(context)
-            return replace(made, summary=(("Cause", found.trouble), *made.summary))
-        if not _is_repair(way, member_id) or row.host is None:
-            raise _refuse(view, found, way)
-        repair = REPAIRS[found.cause]
-        host = row.host.name
-        decided = RepairDecision(
-            member_id, row.member.name, host, found.cause, found.trouble, world.layout_of(host)
+        may_await_certificate = diagnosis.cause is Cause.KUBELET_STOPPED and diagnosis.needs_ssh
+        if (diagnosis.cause is Cause.HEALTHY or may_await_certificate) and (
+            procedure := _plan_csr_approval(context, member_health.member.name)
+        ):
+            return procedure
+        next_step = choose_next_step(view, assess_cluster_health(view), member_health)
+        concerns_only_member = (
+            next_step.member_id == member_id
+            and assess_cluster_health(view).level is not HealthLevel.NO_QUORUM
         )
-        if repair.guarded:
-            decided = replace(decided, accept=list_disturbances(view, decided.name))
+        # The next step depends on the state of the other members.
+        if not (concerns_only_member or _is_repair_of_member(next_step, member_id)):
+            view = replace(view, probes={**diagnose_members(cluster).probes, member_id: probe})
+            next_step = choose_next_step(view, assess_cluster_health(view), member_health)
+        if diagnosis.cause is Cause.QUOTA and _is_repair_of_member(next_step, member_id):
+            return NospaceRequest().plan(context)
+        if diagnosis.next_leader_id is not None and _is_repair_of_member(next_step, member_id):
+            procedure = LeadershipRequest(diagnosis.next_leader_id).plan(context)
+            return replace(procedure, summary=(("Cause", diagnosis.headline), *procedure.summary))
+        if not _is_repair_of_member(next_step, member_id) or member_health.host is None:
+            raise _make_refusal(view, diagnosis, next_step)
+        repair = REPAIR_BY_CAUSE[diagnosis.cause]
+        host = member_health.host.name
+        decision = RepairDecision(
+            member_id,
+            member_health.member.name,
+            host,
+            diagnosis.cause,
+            diagnosis.headline,
+            cluster.get_layout(host),
+        )
+        if repair.checks_node_disturbances:
+            decision = replace(decision, accept=list_restart_risks(view, decision.name))
         try:
-            decided = repair.decide(world, probe, decided)
+            decision = repair.decide(cluster, probe, decision)
         except EtcdTuiError as exc:
             if isinstance(exc, NotAllowed):
                 raise
             raise NotAllowed(
-                f"{found.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
+                f"{diagnosis.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
             ) from exc
-        made = build(context.new_id(KIND), view.name, decided, found.because)
-        quorum = checks.spared(view, member_id, found.cause)
-        return opening(replace(made, summary=(*made.summary, ("Quorum", _clause(quorum)))), view)
+        procedure = build(context.make_run_id(KIND), view.name, decision, diagnosis.reasons)
+        quorum = member_checks.check_can_stop_etcd(view, member_id, diagnosis.cause)
+        return add_debug_pod_steps(
+            replace(procedure, summary=(*procedure.summary, ("Quorum", _format_as_clause(quorum)))), view
+        )
 
 
 def build(
-    procedure_id: str, cluster: str, decided: RepairDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: RepairDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    steps: tuple[Step, ...] = repair_steps(decided)
+    steps: tuple[Step, ...] = make_repair_steps(decision)
     return Procedure(
         KIND,
         procedure_id,
         cluster,
-        f"Repair {decided.name} in {cluster}",
-        decided,
-        (*map(ask_to_accept, decided.accept), *steps),
+        f"Repair {decision.name} in {cluster}",
+        decision,
+        (*map(make_accept_risk_step, decision.accept), *steps),
         reasons,
-        summary=(("Cause", decided.what), ("Repair", _repair(steps)), *summarise(decided.accept)),
+        summary=(
+            ("Cause", decision.what),
+            ("Repair", _find_repair_title(steps)),
+            *summarise_risks(decision.accept),
+        ),
         noun="repair",
     )
 
 
-def _repair(steps: tuple[Step, ...]) -> str:
+def _find_repair_title(steps: tuple[Step, ...]) -> str:
     """Return the title of the step that performs the repair."""
-    return next(step.title for step in steps if step.key != GUARD_OFF)
+    return next(step.title for step in steps if step.key != GUARD_OFF_KEY)
 
 
-def _clause(verdict: CheckResult) -> str:
+def _format_as_clause(verdict: CheckResult) -> str:
     return verdict.reason.rstrip(".")
 
 
-def _requests(context: PlanContext, node: str) -> Procedure | None:
+def _plan_csr_approval(context: PlanContext, node_name: str) -> Procedure | None:
     """Plan the approval of certificate requests, if the member is healthy but its node is not Ready."""
-    facts = context.view.api.current(context.view.now, FRESH_API)
-    known = facts.node(node) if facts else None
-    if known is None or known.ready:
+    api_facts = context.view.api.get_if_fresh(context.view.now, API_MAX_AGE_SECONDS)
+    node = api_facts.find_node(node_name) if api_facts else None
+    if node is None or node.ready:
         return None
     try:
-        return CsrRequest(known.name).plan(context)
+        return CsrRequest(node.name).plan(context)
     except NotAllowed:
         return None
 
 
-def _is_repair(way: WayOn, member_id: int) -> bool:
-    return (way.kind, way.member_id) == (WayKind.REPAIR, member_id)
+def _is_repair_of_member(next_step: NextStep, member_id: int) -> bool:
+    return (next_step.kind, next_step.member_id) == (NextStepKind.REPAIR, member_id)
 
 
-def _refuse(view: ClusterView, found: Examination, way: WayOn) -> NotAllowed:
+def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: NextStep) -> NotAllowed:
     """Return the error that explains why there is no repair, and what to do instead."""
-    if not found.ails:
-        return NothingToDo(f"{found.trouble}: no repair is needed.")
-    evidence = f" Evidence: {found.because[0].rstrip('.')}." if found.because else ""
-    if found.needs_ssh:
+    if not diagnosis.has_problem:
+        return NothingToDo(f"{diagnosis.headline}: no repair is needed.")
+    evidence = f" Evidence: {diagnosis.reasons[0].rstrip('.')}." if diagnosis.reasons else ""
+    if diagnosis.needs_ssh:
         return NotAllowed(
-            f"{found.trouble}. Repairing it needs SSH.{evidence}", code=Refusal.NEEDS_SSH, way=way
+            f"{diagnosis.headline}. Repairing it needs SSH.{evidence}",
+            code=Refusal.NEEDS_SSH,
+            next_step=next_step,
         )
-    if found.repairable:
-        rows = [row for row in judge(view).members if not row.well and row.member.label != found.name]
-        others = listed([f"{row.member.label} {in_words(row.state)}" for row in rows])
-        why = f"It cannot be repaired while {others}" if others else "Its host is unknown"
-        return NotAllowed(f"{found.trouble}. {why}.", code=Refusal.MEMBER_UNHEALTHY, way=way)
-    if found.cause in (Cause.UNKNOWN, Cause.UNASKED) and evidence:
-        why = evidence
-    elif found.advice is Advice.REPLACE:
-        why = " It cannot be repaired in place."
-    elif way.kind is WayKind.WAIT:
-        why = " A repair would only interfere."
+    if diagnosis.is_repairable:
+        unhealthy_members = [
+            member_health
+            for member_health in assess_cluster_health(view).members
+            if not member_health.is_healthy and member_health.member.label != diagnosis.name
+        ]
+        others_text = join_with_and(
+            [
+                f"{member_health.member.label} {describe_member_state(member_health.state)}"
+                for member_health in unhealthy_members
+            ]
+        )
+        reason = f"It cannot be repaired while {others_text}" if others_text else "Its host is unknown"
+        return NotAllowed(
+            f"{diagnosis.headline}. {reason}.", code=Refusal.MEMBER_UNHEALTHY, next_step=next_step
+        )
+    if diagnosis.cause in (Cause.UNKNOWN, Cause.CANNOT_PROBE) and evidence:
+        reason = evidence
+    elif diagnosis.advice is RecommendedAction.REPLACE:
+        reason = " It cannot be repaired in place."
+    elif next_step.kind is NextStepKind.WAIT:
+        reason = " A repair would only interfere."
     else:
-        why = " etcdtui has no repair for that."
-    return NotAllowed(f"{found.trouble}.{why}", code=Refusal.NO_REPAIR, way=way)
+        reason = " etcdtui has no repair for that."
+    return NotAllowed(f"{diagnosis.headline}.{reason}", code=Refusal.NO_REPAIR, next_step=next_step)

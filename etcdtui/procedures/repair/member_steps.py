@@ -5,22 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.probe import Probe
+from etcdtui.guidance.hints import format_diagnosis_hint
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.hints import name_diagnosis
 from etcdtui.procedures.engine.procedure import ClusterAccess, Goal, Step
-from etcdtui.procedures.repair import certificate_steps as certificates
-from etcdtui.procedures.repair import clock_steps as clock
-from etcdtui.procedures.repair import disk_steps as disk
-from etcdtui.procedures.repair import member_checks as checks
-from etcdtui.procedures.repair import start_steps as start
+from etcdtui.procedures.repair import certificate_steps, clock_steps, disk_steps, member_checks, start_steps
 from etcdtui.procedures.repair.member_decision import RepairDecision
 
-FOLLOWS = 300.0  # seconds for the member to follow the leader, and for its pod to be ready
+CATCH_UP_TIMEOUT = 300.0  # seconds for the member to follow the leader, and for its pod to be ready
 
 
 @dataclass(frozen=True, slots=True)
-class Repair:
+class RepairStrategy:
     """How to repair one cause.
 
     ``decide`` completes the decision when the repair is planned. It queries the host and the API, and raises
@@ -28,51 +24,57 @@ class Repair:
     interrupted run is resumed.
     """
 
-    decide: Callable[[ClusterAccess, Probe, RepairDecision], RepairDecision]
-    steps: Callable[[RepairDecision], tuple[Step, ...]]
-    guarded: bool = True  # The repair is risky while the node is being updated or deleted.
+    decide: Callable[[ClusterAccess, MemberProbeResult, RepairDecision], RepairDecision]
+    make_steps: Callable[[RepairDecision], tuple[Step, ...]]
+    checks_node_disturbances: bool = True  # The repair is risky while the node is being updated or deleted.
 
 
-_KUBELET = Repair(start.decide_kubelet, start.kubelet_steps)
-_CONTAINER = Repair(start.decide_container, start.container_steps)
-_CERTIFICATE = Repair(certificates.decide, certificates.steps)
-_CLOCK = Repair(clock.decide, clock.steps)
-_DISK = Repair(disk.decide, disk.steps, guarded=False)
+_KUBELET_REPAIR = RepairStrategy(start_steps.decide_kubelet_start, start_steps.make_kubelet_steps)
+_CONTAINER_REPAIR = RepairStrategy(start_steps.decide_container_stop, start_steps.make_container_steps)
+_CERTIFICATE_REPAIR = RepairStrategy(
+    certificate_steps.decide_certificate_renewal, certificate_steps.make_certificate_steps
+)
+_CLOCK_REPAIR = RepairStrategy(clock_steps.decide_clock_repair, clock_steps.make_clock_steps)
+_DISK_REPAIR = RepairStrategy(
+    disk_steps.decide_disk_cleanup, disk_steps.make_disk_steps, checks_node_disturbances=False
+)
 
-REPAIRS: dict[Cause, Repair] = {
-    Cause.PROCESS_ENDED: _KUBELET,
-    Cause.KUBELET_STOPPED: _KUBELET,
-    Cause.FROZEN: _CONTAINER,
-    Cause.HUNG: _CONTAINER,
-    Cause.MANIFEST_AWAY: Repair(start.decide_manifest, start.manifest_steps),
-    Cause.EXPIRED: _CERTIFICATE,
-    Cause.UNTRUSTED: _CERTIFICATE,
-    Cause.MISNAMED: _CERTIFICATE,
-    Cause.EXPIRES: _CERTIFICATE,
-    Cause.CLOCK: _CLOCK,
-    Cause.CLOCK_ALONE: _CLOCK,
-    Cause.DISK_FULL: _DISK,
-    Cause.DISK_FILLS: _DISK,
+REPAIR_BY_CAUSE: dict[Cause, RepairStrategy] = {
+    Cause.PROCESS_EXITED: _KUBELET_REPAIR,
+    Cause.KUBELET_STOPPED: _KUBELET_REPAIR,
+    Cause.FROZEN: _CONTAINER_REPAIR,
+    Cause.HUNG: _CONTAINER_REPAIR,
+    Cause.MANIFEST_MISSING: RepairStrategy(
+        start_steps.decide_manifest_restore, start_steps.make_manifest_steps
+    ),
+    Cause.CERTIFICATE_EXPIRED: _CERTIFICATE_REPAIR,
+    Cause.CERTIFICATE_UNTRUSTED: _CERTIFICATE_REPAIR,
+    Cause.CERTIFICATE_NAME_MISMATCH: _CERTIFICATE_REPAIR,
+    Cause.CERTIFICATE_EXPIRING: _CERTIFICATE_REPAIR,
+    Cause.CLOCK_SKEW: _CLOCK_REPAIR,
+    Cause.NO_TIME_SERVER: _CLOCK_REPAIR,
+    Cause.DISK_FULL: _DISK_REPAIR,
+    Cause.DISK_ALMOST_FULL: _DISK_REPAIR,
 }
 
 
-def repair_steps(decided: RepairDecision) -> tuple[Step, ...]:
+def make_repair_steps(decision: RepairDecision) -> tuple[Step, ...]:
     """Return the steps that repair the cause, followed by the final check."""
-    return (*REPAIRS[decided.cause].steps(decided), _follow(decided))
+    return (*REPAIR_BY_CAUSE[decision.cause].make_steps(decision), _make_catch_up_step(decision))
 
 
-def _follow(decided: RepairDecision) -> Step:
+def _make_catch_up_step(decision: RepairDecision) -> Step:
     return Step(
         key="follow",
-        title=f"Wait for {decided.name} to catch up",
-        why="The repair is complete when the member votes, has caught up, and has a ready pod.",
-        host=decided.host,
-        verify=Goal(
-            checks.follows(decided),
-            FOLLOWS,
+        title=f"Wait for {decision.name} to catch up",
+        explanation="The repair is complete when the member votes, has caught up, and has a ready pod.",
+        host=decision.host,
+        goal=Goal(
+            member_checks.check_member_caught_up(decision),
+            CATCH_UP_TIMEOUT,
             usual_seconds=90.0,
             alternatives="If it does not come back, diagnose it again "
-            f"({name_diagnosis(decided.name, decided.name)}).",
+            f"({format_diagnosis_hint(decision.name, decision.name)}).",
         ),
         estimate=60.0,
     )

@@ -5,39 +5,46 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from etcdtui.etcd import stderr_causes as causes
-from etcdtui.model.advice.defragmentation import NOSPACE, database_of
-from etcdtui.model.advice.space import MARGIN
-from etcdtui.model.cluster.etcd_versions import deletes_over_quota
-from etcdtui.model.cluster.health import MemberHealth, judge
+from etcdtui.etcd import stderr_causes
+from etcdtui.guidance.hints import ReadKey, format_key_hint
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.defragmentation import NOSPACE, get_database_size
+from etcdtui.model.advice.space_advice import TARGET_QUOTA_RATIO
+from etcdtui.model.cluster.etcd_versions import can_delete_over_quota
+from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.hints import ReadKey, name_key
-from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, grouped, listed, size
+from etcdtui.text import format_number, format_size, join_with_and, sanitize
 
-ASK = 15.0  # seconds for one command
-QUIET = 3.0  # A compaction counts as finished once no member has freed a page for this long.
+COMMAND_TIMEOUT = 15.0  # seconds for one command
+COMPACTION_SETTLE_SECONDS = (
+    3.0  # A compaction counts as finished once no member has freed a page for this long.
+)
 
 
-def _alarms(world: StepContext) -> dict[str, tuple[str, ...]]:
+def _read_alarms_by_member(context: StepContext) -> dict[str, tuple[str, ...]]:
     """Return each member's alarms. Members that do not respond are left out."""
-    rows = judge(world.view()).members
-    return {row.member.label: row.status.alarms for row in rows if row.current and row.status}
+    members = assess_cluster_health(context.view()).members
+    return {
+        member_health.member.label: member_health.status.alarms
+        for member_health in members
+        if member_health.is_current and member_health.status
+    }
 
 
-def only_nospace(world: StepContext) -> CheckResult:
+def check_only_nospace_raised(context: StepContext) -> CheckResult:
     """Check that NOSPACE is the only raised alarm."""
-    raised = {alarm for alarms in _alarms(world).values() for alarm in alarms}
+    raised = {alarm for alarms in _read_alarms_by_member(context).values() for alarm in alarms}
     if raised == {NOSPACE}:
         return CheckResult(True, f"The {NOSPACE} alarm is raised.")
     if raised:
         return CheckResult(
             False,
-            f"Raised: {listed(sorted(raised))}. etcd clears all alarms at once, so compare the data first: "
+            f"Raised: {join_with_and(sorted(raised))}. etcd clears all alarms at once, "
+            "so compare the data first: "
             f"{ReadKey.HASHES}",
             code=Refusal.ALARM,
         )
@@ -48,108 +55,129 @@ def only_nospace(world: StepContext) -> CheckResult:
     )
 
 
-def no_alarm(world: StepContext) -> CheckResult:
-    told = _alarms(world)
-    having = [name for name, alarms in told.items() if alarms]
-    if having:
-        return CheckResult(False, f"An alarm is still raised on {listed(having)}.")
-    if not told:
+def check_no_alarms(context: StepContext) -> CheckResult:
+    alarms_by_member = _read_alarms_by_member(context)
+    alarmed_members = [name for name, alarms in alarms_by_member.items() if alarms]
+    if alarmed_members:
+        return CheckResult(False, f"An alarm is still raised on {join_with_and(alarmed_members)}.")
+    if not alarms_by_member:
         return CheckResult(False, "No member is reporting its alarms.")
     return CheckResult(True, "No alarm is raised.")
 
 
-def below_quota(world: StepContext) -> CheckResult:
+def check_below_quota(context: StepContext) -> CheckResult:
     """Check that every database file is below its quota, which is when etcd accepts writes."""
-    rows = judge(world.view()).members
-    for row in rows:
-        if database_of(row) is None:
-            silent = f"{row.member.label} is not reporting its database size. Try again when it responds."
-            return CheckResult(False, silent, code=Refusal.STALE_DATA)
-    if not (full := _list_fuller(rows, 1.0)):
+    members = assess_cluster_health(context.view()).members
+    for member_health in members:
+        if get_database_size(member_health) is None:
+            message = (
+                f"{member_health.member.label} is not reporting its database size. "
+                "Try again when it responds."
+            )
+            return CheckResult(False, message, code=Refusal.STALE_DATA)
+    if not (full_members := _describe_members_over_quota_share(members, 1.0)):
         return CheckResult(True, "Every member is below its quota.")
-    if all(deletes_over_quota(row.status.version) for row in rows if row.status):
-        how = "oc delete events -A --all"
+    if all(
+        can_delete_over_quota(member_health.status.version)
+        for member_health in members
+        if member_health.status
+    ):
+        delete_command = "oc delete events -A --all"
     else:
-        how = "etcdctl del --prefix /kubernetes.io/events/ (before 3.5.7 etcd refuses oc delete)"
+        delete_command = "etcdctl del --prefix /kubernetes.io/events/ (before 3.5.7 etcd refuses oc delete)"
     return CheckResult(
         False,
-        f"Not enough space was freed: {full}. Delete objects that you do not need, such as events: {how}. "
-        f"{ReadKey.SPACE} shows what is largest. Then repair again ({name_key('F', 'fix NODE')}), because "
+        f"Not enough space was freed: {full_members}. Delete objects that you do not need, such as events: "
+        f"{delete_command}. "
+        f"{ReadKey.SPACE} shows what is largest. Then repair again ({format_key_hint('F', 'fix NODE')}), "
+        "because "
         "only a new compaction frees the deleted keys.",
         code=Refusal.DATABASE_FULL,
     )
 
 
-def ask_if_tight(world: StepContext) -> Gate:
+def make_near_quota_gate(context: StepContext) -> Gate:
     """Return a gate that warns before the alarm is disarmed, if the alarm may soon return."""
-    if not (tight := _list_fuller(judge(world.view()).members, MARGIN)):
+    if not (
+        nearly_full_members := _describe_members_over_quota_share(
+            assess_cluster_health(context.view()).members, TARGET_QUOTA_RATIO
+        )
+    ):
         return Gate()
     return Gate(
         GateKind.CONFIRM,
         prompt="Disarm the alarm? Little space is left, so it may soon return.",
         facts=(
-            ("Database", tight),
+            ("Database", nearly_full_members),
             ("Then", f"delete unneeded objects ({ReadKey.SPACE}), and {WriteKey.DEFRAGMENTATION}"),
         ),
         action="Disarm",
     )
 
 
-def _list_fuller(rows: Sequence[MemberHealth], share: float) -> str:
+def _describe_members_over_quota_share(members: Sequence[MemberHealth], share: float) -> str:
     """Describe the members whose database takes at least this share of the quota, with both sizes."""
     return ", ".join(
-        f"{row.member.label} {size(database.file)} of {size(quota)}"
-        for row in rows
-        if (database := database_of(row)) and (quota := row.quota) and database.file >= share * quota
+        f"{member_health.member.label} {format_size(database.file)} of {format_size(quota)}"
+        for member_health in members
+        if (database := get_database_size(member_health))
+        and (quota := member_health.quota)
+        and database.file >= share * quota
     )
 
 
 @deferred
-def compacted(world: StepContext, host: str, argv: tuple[str, ...], revision: int) -> CheckResult:
+def check_compacted(context: StepContext, host: str, argv: tuple[str, ...], revision: int) -> CheckResult:
     """Check that earlier revisions can no longer be read."""
-    done = world.runner(host).run(argv, timeout=ASK)
-    if "has been compacted" in done.err() + done.out():
-        return CheckResult(True, f"Compacted to revision {grouped(revision)}.")
-    return CheckResult(False, f"Revisions below {grouped(revision)} can still be read.")
+    result = context.runner(host).run(argv, timeout=COMMAND_TIMEOUT)
+    if "has been compacted" in result.stderr_text() + result.stdout_text():
+        return CheckResult(True, f"Compacted to revision {format_number(revision)}.")
+    return CheckResult(False, f"Revisions below {format_number(revision)} can still be read.")
 
 
 @dataclass(slots=True)
-class Settled:
+class CompactionSettledCheck:
     """Passes once no member is freeing pages any more. Each member compacts at its own pace."""
 
     revision: int
-    used: dict[int, int] = field(default_factory=dict)
-    since: float = 0.0
+    used_bytes: dict[int, int] = field(default_factory=dict)
+    unchanged_since: float = 0.0
 
-    def __call__(self, world: StepContext) -> CheckResult:
-        view = world.view()
-        rows = judge(view).members
-        used = {row.member.id: database.used for row in rows if (database := database_of(row))}
-        if used != self.used or len(used) < len(rows):
-            self.used, self.since = used, view.now
-        if view.now - self.since < QUIET:
+    def __call__(self, context: StepContext) -> CheckResult:
+        view = context.view()
+        members = assess_cluster_health(view).members
+        used_bytes = {
+            member_health.member.id: database.used
+            for member_health in members
+            if (database := get_database_size(member_health))
+        }
+        if used_bytes != self.used_bytes or len(used_bytes) < len(members):
+            self.used_bytes, self.unchanged_since = used_bytes, view.now
+        if view.now - self.unchanged_since < COMPACTION_SETTLE_SECONDS:
             return CheckResult(False, "The members are still freeing pages.")
-        return CheckResult(True, f"Compacted to revision {grouped(self.revision)}.")
+        return CheckResult(True, f"Compacted to revision {format_number(self.revision)}.")
 
 
 @deferred_work
-def write_and_delete(
-    world: StepContext, report: Reporter, host: str, put: tuple[str, ...], delete: tuple[str, ...]
+def write_and_delete_test_key(
+    context: StepContext, report: Reporter, host: str, put_argv: tuple[str, ...], delete_argv: tuple[str, ...]
 ) -> CheckResult:
-    for argv in (put, delete):
-        done = world.runner(host).run(argv, timeout=ASK)
-        if not done.ok:
-            said = clean(causes.last_words(done.err()), 200)
-            return CheckResult(False, f"etcd rejected the test write: {said or 'no reason given'}.")
+    for argv in (put_argv, delete_argv):
+        result = context.runner(host).run(argv, timeout=COMMAND_TIMEOUT)
+        if not result.ok:
+            error_text = sanitize(stderr_causes.find_last_error_line(result.stderr_text()), 200)
+            return CheckResult(False, f"etcd rejected the test write: {error_text or 'no reason given'}.")
     return CheckResult(True, "The cluster is accepting writes.")
 
 
-def explain(host: str, what: str) -> Callable[[int, str], str]:
+def make_failure_explainer(host: str, consequence: str) -> Callable[[int, str], str]:
     """Return a function that turns a command's failure into a message starting with ``consequence``."""
 
-    def words(status: int, said: str) -> str:
-        problem = causes.explain(said)
-        why = problem.message if problem else clean(causes.last_words(said), 200)
-        return f"{what}. etcdctl on {host} exited with code {status}: {why or 'no reason given'}."
+    def explain_failure(exit_code: int, output: str) -> str:
+        problem = stderr_causes.find_cause(output)
+        reason = problem.message if problem else sanitize(stderr_causes.find_last_error_line(output), 200)
+        return (
+            f"{consequence}. etcdctl on {host} exited with code {exit_code}: {reason or 'no reason given'}."
+        )
 
-    return words
+    return explain_failure

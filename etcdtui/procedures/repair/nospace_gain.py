@@ -10,126 +10,145 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import Cancelled, EtcdTuiError
-from etcdtui.local_files import Meter
-from etcdtui.model.advice.defragmentation import database_of
-from etcdtui.model.advice.space import advise_deletions, describe_gain, find_lowest_quota
-from etcdtui.model.cluster.health import MemberHealth, judge
+from etcdtui.guidance.hints import ReadKey
+from etcdtui.local_files import ProgressMeter
+from etcdtui.model.advice.defragmentation import get_database_size
+from etcdtui.model.advice.space_advice import advise_deletions, describe_reclaimable_space, find_lowest_quota
+from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.hints import ReadKey
-from etcdtui.model.space import Space
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import (
     Gate,
-    Labelled,
+    LabelledLines,
     LocalWork,
     Reporter,
     Step,
     StepContext,
-    pass_with,
+    pass_with_warnings,
 )
 from etcdtui.procedures.space import Measurable
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import clean, listed, size
+from etcdtui.text import format_size, join_with_and, sanitize
 
-START = 8.0  # seconds for the snapshot to start arriving
-LONGEST = 30.0  # seconds in total; short, because the cluster is rejecting writes meanwhile
-RATE = 30 << 20
-GAIN, DELETE = "Gain", "Too large"
-MEASURE = "measure"
+SNAPSHOT_START_TIMEOUT = 8.0  # seconds for the snapshot to start arriving
+MEASURE_TIMEOUT = 30.0  # seconds in total; short, because the cluster is rejecting writes meanwhile
+ESTIMATED_BYTES_PER_SECOND = 30 << 20
+GAIN_LABEL, TOO_LARGE_LABEL = "Gain", "Too large"
+MEASURE_STEP_KEY = "measure"
 
 
 @dataclass(frozen=True, slots=True)
-class Prediction:
+class GainPrediction:
     """The space that the repair is expected to free.
 
     If it is too little, ``gain`` also has rows on what to delete. ``error`` says why it was not measured.
     ``postponed`` means that measuring only ran out of time.
     """
 
-    gain: Labelled
-    trouble: str = ""
+    gain: LabelledLines
+    error: str = ""
     postponed: bool = False
 
 
 def predict_gain(
     cluster: Measurable, view: ClusterView, clock: Callable[[], float] = time.monotonic
-) -> Prediction:
-    rows = judge(view).members
-    began = clock()
-    share = 0.0
+) -> GainPrediction:
+    members = assess_cluster_health(view).members
+    started = clock()
+    fraction_done = 0.0
 
-    def note(_: str, done: int, total: int) -> None:
-        nonlocal share
-        share = max(share, min(1.0, done / max(total, 1)))
+    def record_progress(_: str, done: int, total: int) -> None:
+        nonlocal fraction_done
+        fraction_done = max(fraction_done, min(1.0, done / max(total, 1)))
 
     try:
         # Give up early on a transfer that is too slow to finish in time.
-        space = cluster.measure_space(note, lambda: clock() - began > START + (LONGEST - START) * share)
+        space = cluster.measure_space(
+            record_progress,
+            lambda: (
+                clock() - started
+                > SNAPSHOT_START_TIMEOUT + (MEASURE_TIMEOUT - SNAPSHOT_START_TIMEOUT) * fraction_done
+            ),
+        )
     except EtcdTuiError as error:
-        free = min((database.gain for row in rows if (database := database_of(row))), default=0)
+        reclaimable_bytes = min(
+            (database.gain for member_health in members if (database := get_database_size(member_health))),
+            default=0,
+        )
         if isinstance(error, Cancelled):
-            return Prediction(((GAIN, f"at least {size(free)}; not measured yet"),), postponed=True)
-        gain = f"at least {size(free)}; {ReadKey.SPACE} measures it"
-        return Prediction(((GAIN, gain),), f"The history was not measured: {error.message}")
-    return Prediction(_describe(space, rows))
+            return GainPrediction(
+                ((GAIN_LABEL, f"at least {format_size(reclaimable_bytes)}; not measured yet"),),
+                postponed=True,
+            )
+        gain = f"at least {format_size(reclaimable_bytes)}; {ReadKey.SPACE} measures it"
+        return GainPrediction(((GAIN_LABEL, gain),), f"The history was not measured: {error.message}")
+    return GainPrediction(_format_gain_rows(space, members))
 
 
-def build_measuring(file: int) -> Step:
+def make_measure_step(database_bytes: int) -> Step:
     """Return the step that measures a database which is too large to measure during planning."""
     return Step(
-        key=MEASURE,
+        key=MEASURE_STEP_KEY,
         title="Measure what can be freed",
-        why="If live objects fill the database, this shows what to delete before any member is blocked.",
-        action=LocalWork(_measure(file)),
+        explanation="If live objects fill the database, "
+        "this shows what to delete before any member is blocked.",
+        action=LocalWork(_measure_gain(database_bytes)),
         gate=Gate(
             GateKind.CONFIRM,
             prompt="Measure first? The alarm stays raised in the meantime.",
             optional=True,
-            facts=(("Reads", f"a snapshot of {size(file)}; no member is blocked"),),
+            facts=(("Reads", f"a snapshot of {format_size(database_bytes)}; no member is blocked"),),
             action="Measure",
         ),
-        cancel="Nothing was changed.",
-        estimate=max(LONGEST, file / RATE),
+        cancel_note="Nothing was changed.",
+        estimate=max(MEASURE_TIMEOUT, database_bytes / ESTIMATED_BYTES_PER_SECOND),
         changes=(),
     )
 
 
 @deferred
-def add_gain(world: StepContext, gate: Gate, least: Labelled) -> Gate:
+def add_gain_to_gate(context: StepContext, gate: Gate, minimum_gain: LabelledLines) -> Gate:
     """Return the gate with the gain that the step measured, or else with ``minimum_gain``."""
-    measured = tuple((label, words) for label, words in world.fact(MEASURE, "gain") or ())
+    measured = tuple((label, text) for label, text in context.get_fact(MEASURE_STEP_KEY, "gain") or ())
     prompt = f"This will not free enough space. {gate.prompt}" if len(measured) > 1 else gate.prompt
-    return replace(gate, prompt=prompt, facts=(*(measured or least), *gate.facts))
+    return replace(gate, prompt=prompt, facts=(*(measured or minimum_gain), *gate.facts))
 
 
 @deferred_work
-def _measure(world: StepContext, report: Reporter, file: int) -> CheckResult:
-    meters: dict[str, Meter] = {}
+def _measure_gain(context: StepContext, report: Reporter, database_bytes: int) -> CheckResult:
+    meters: dict[str, ProgressMeter] = {}
 
-    def note(what: str, done: int, total: int) -> None:
-        meter = meters.get(what) or meters.setdefault(what, Meter(what, file, report.moved))
-        meter.at(min(file, file * done // max(total, 1)))
+    def record_progress(label: str, done: int, total: int) -> None:
+        meter = meters.get(label) or meters.setdefault(
+            label, ProgressMeter(label, database_bytes, report.report_progress)
+        )
+        meter.update(min(database_bytes, database_bytes * done // max(total, 1)))
 
     try:
-        space = world.measure_space(note, report.cancelled.is_set)
+        space = context.measure_space(record_progress, report.cancelled.is_set)
     except Cancelled:
         raise
     except EtcdTuiError as error:  # the repair does not depend on it
-        return pass_with("", f"Not measured: {error}")
-    gain = _describe(space, judge(world.view()).members)
-    return CheckResult(True, f"{GAIN}: {gain[0][1]}.", {"gain": [list(line) for line in gain]})
+        return pass_with_warnings("", f"Not measured: {error}")
+    gain = _format_gain_rows(space, assess_cluster_health(context.view()).members)
+    return CheckResult(True, f"{GAIN_LABEL}: {gain[0][1]}.", {"gain": [list(line) for line in gain]})
 
 
-def _describe(space: Space, rows: Sequence[MemberHealth]) -> Labelled:
-    facts = [(GAIN, describe_gain(space, find_lowest_quota(rows)))]
-    if deletions := advise_deletions(space, rows):
+def _format_gain_rows(space: SpaceUsage, members: Sequence[MemberHealth]) -> LabelledLines:
+    facts = [(GAIN_LABEL, describe_reclaimable_space(space, find_lowest_quota(members)))]
+    if deletions := advise_deletions(space, members):
         first, *others = deletions
-        facts.append((DELETE, first.sentence))
+        facts.append((TOO_LARGE_LABEL, first.description))
         if first.command:
             facts.append(("By hand", first.command))
         if others:
             facts.append(
-                ("Also", f"{listed([clean(one.group.name) for one in others])}: see {ReadKey.SPACE}")
+                (
+                    "Also",
+                    f"{join_with_and([sanitize(deletion.group.name) for deletion in others])}: "
+                    f"see {ReadKey.SPACE}",
+                )
             )
     return tuple(facts)

@@ -13,53 +13,57 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.etcd.commands import alarm_disarm, compact, get_at, put
-from etcdtui.etcd.commands import delete as delete_key
-from etcdtui.model.advice.defragmentation import NOSPACE, defects, may_defragment
-from etcdtui.model.advice.risks import describe_defect, list_disturbances
-from etcdtui.model.cluster.backup_inventory import last_proven
-from etcdtui.model.cluster.health import MemberHealth, judge
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.etcd.commands import (
+    make_alarm_disarm_command,
+    make_compact_command,
+    make_delete_command,
+    make_get_at_revision_command,
+    make_put_command,
+)
+from etcdtui.guidance.hints import ReadKey, format_help_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.defragmentation import NOSPACE, check_defragmentation, describe_known_defects
+from etcdtui.model.advice.risks import list_restart_risks, make_version_defect_risk
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.hints import ReadKey, name_page
-from etcdtui.procedures.accept_steps import ask_to_accept, summarise
-from etcdtui.procedures.backup import plan as backup
+from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
+from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.debug_pods import reached
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
     Gate,
     Goal,
     HostCommand,
     HostJob,
-    Labelled,
+    LabelledLines,
     LocalWork,
     Procedure,
     Step,
 )
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.repair import defragment_steps as defragment
-from etcdtui.procedures.repair import nospace_checks as checks
-from etcdtui.procedures.repair.backup_first import backup_first
-from etcdtui.procedures.repair.nospace_gain import add_gain, build_measuring, predict_gain
-from etcdtui.procedures.repair.refusals import refuse_everywhere
+from etcdtui.procedures.repair import defragment_steps, nospace_checks
+from etcdtui.procedures.repair.backup_first import make_pre_repair_backup_steps
+from etcdtui.procedures.repair.nospace_gain import add_gain_to_gate, make_measure_step, predict_gain
+from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
 from etcdtui.procedures.replace.backup_steps import describe_reused_backup
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import age, grouped, listed, size
+from etcdtui.text import format_duration, format_number, format_size, join_with_and
 
 if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
 
 KIND = "nospace"
 TEST_KEY = "etcdtui/test-write"
-TOO_LITTLE = "This will not free enough space. Delete what you do not need, then plan again."
-NO_POD = "it needs SSH, because this alarm prevents creating a debug pod"
+INSUFFICIENT_GAIN_WARNING = "This will not free enough space. Delete what you do not need, then plan again."
+NEEDS_SSH_REASON = "it needs SSH, because this alarm prevents creating a debug pod"
 
 
 @dataclass(frozen=True, slots=True)
-class SpaceDecision:
+class NospaceDecision:
     """The commands of a plan and their host; ``revision`` is the newest that every member has."""
 
     host: str
@@ -72,9 +76,9 @@ class SpaceDecision:
     delete: tuple[str, ...]
     defect: str = ""  # known defect of this etcd version that makes a defragmentation risk data
     locks: bool = True  # False if no host is reachable over SSH
-    turns: tuple[defragment.Turn, ...] = ()
+    turns: tuple[defragment_steps.DefragmentTarget, ...] = ()
     backup: BackupDecision | None = None  # offered first
-    gain: Labelled = ()  # the prediction, followed by what to delete if it is too little
+    gain: LabelledLines = ()  # the prediction, followed by what to delete if it is too little
     measures: bool = False  # a step measures the gain, because planning ran out of time
     reused_backup: str = ""  # describes a recent backup that makes ``backup`` unnecessary
 
@@ -86,114 +90,137 @@ class NospaceRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        return plan(context.view, context.cluster, procedure_id=context.new_id(KIND), now=context.now)
+        return plan_nospace_repair(
+            context.view, context.cluster, procedure_id=context.make_run_id(KIND), now=context.now
+        )
 
 
-def plan(view: ClusterView, world: Cluster, *, procedure_id: str, now: float) -> Procedure:
+def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: str, now: float) -> Procedure:
     """Plan to clear the NOSPACE alarm. Raises NotAllowed if it is not raised, or if a member is unhealthy."""
-    refuse_everywhere(view, f"the {NOSPACE} alarm cannot be cleared")
-    health = judge(view)
-    rows = [row for row in health.members if row.current and row.status]
-    alarms = {alarm for row in rows if row.status for alarm in row.status.alarms}
+    refuse_if_externally_managed(view, f"the {NOSPACE} alarm cannot be cleared")
+    health = assess_cluster_health(view)
+    responding_members = [
+        member_health for member_health in health.members if member_health.is_current and member_health.status
+    ]
+    alarms = {
+        alarm
+        for member_health in responding_members
+        if member_health.status
+        for alarm in member_health.status.alarms
+    }
     if NOSPACE not in alarms:
         raise NotAllowed(f"The {NOSPACE} alarm is not raised in {view.name}.", code=Refusal.NOTHING_TO_DO)
     if alarms != {NOSPACE}:
         raise NotAllowed(
-            f"{listed(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
+            f"{join_with_and(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
             f"Compare the members' data ({ReadKey.HASHES}), then clear the CORRUPT alarm first: "
-            f"{name_page('replace')}",
+            f"{format_help_command('replace')}",
             code=Refusal.ALARM,
         )
-    voters = [row for row in health.members if not row.member.learner]
-    verdict = may_defragment(view, voters[0].member.id, out_of_space=True, leads=True)
+    voters = [member_health for member_health in health.members if not member_health.member.learner]
+    verdict = check_defragmentation(view, voters[0].member.id, out_of_space=True, leadership_moves=True)
     if not verdict.allowed:
         raise NotAllowed(verdict.reason, code=verdict.code)
     try:
-        decided = _decide(view, world, rows)
-        turns = defragment.turns_of(view, world, [row.member.id for row in voters])
+        decision = _decide_commands(view, cluster, responding_members)
+        targets = defragment_steps.list_defragment_targets(
+            view, cluster, [member_health.member.id for member_health in voters]
+        )
     except EtcdTuiError as exc:
         raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint, code=Refusal.NO_HOST) from exc
-    decided = replace(decided, turns=turns, reused_backup=describe_reused_backup(view))
+    decision = replace(decision, turns=targets, reused_backup=describe_reused_backup(view))
     reasons = [
-        f"Revisions below {grouped(decided.revision)} are discarded. Every key keeps its current value."
+        f"Revisions below {format_number(decision.revision)} are discarded. "
+        "Every key keeps its current value."
     ]
     try:
-        decided = replace(decided, backup=_plan_backup(view, world, procedure_id, now).decided)
+        decision = replace(decision, backup=_plan_backup(view, cluster, procedure_id, now).decision)
     except NotAllowed as exc:
-        reasons += [f"No backup can be taken first: {exc.message}", _tell_last_backup(view)]
-    predicted = predict_gain(world, view)
-    decided = replace(decided, gain=predicted.gain, measures=predicted.postponed)
-    if predicted.trouble:
-        reasons.append(predicted.trouble)
-    made = build(procedure_id, view.name, decided, tuple(reasons))
+        reasons += [f"No backup can be taken first: {exc.message}", _describe_last_backup(view)]
+    prediction = predict_gain(cluster, view)
+    decision = replace(decision, gain=prediction.gain, measures=prediction.postponed)
+    if prediction.error:
+        reasons.append(prediction.error)
+    procedure = build(procedure_id, view.name, decision, tuple(reasons))
     # These operations cannot store their progress, so they are waiting for this repair.
-    if frozen := list_disturbances(view):
-        return replace(made, summary=(*made.summary, ("Caution", frozen[0].sentence)))
-    return made
+    if disturbances := list_restart_risks(view):
+        return replace(procedure, summary=(*procedure.summary, ("Caution", disturbances[0].sentence)))
+    return procedure
 
 
 def _find_ssh_hosts(view: ClusterView) -> tuple[HostView, ...]:
-    return tuple(host for host in view.hosts if host.reach is Reach.SSH and host.name in reached(view))
+    return tuple(
+        host
+        for host in view.hosts
+        if host.access_method is AccessMethod.SSH and host.name in list_reachable_hosts(view)
+    )
 
 
-def _plan_backup(view: ClusterView, world: ClusterAccess, procedure_id: str, now: float) -> Procedure:
+def _plan_backup(view: ClusterView, cluster: ClusterAccess, procedure_id: str, now: float) -> Procedure:
     """Plan a backup on the hosts that are reachable over SSH. Raises NotAllowed."""
     over_ssh = replace(view, hosts=_find_ssh_hosts(view))
     if not over_ssh.hosts:
-        raise NotAllowed(f"{NO_POD}.", code=Refusal.NEEDS_SSH)
-    return backup.plan(over_ssh, world.layout_of, world.backup_locations, procedure_id=procedure_id, now=now)
+        raise NotAllowed(f"{NEEDS_SSH_REASON}.", code=Refusal.NEEDS_SSH)
+    return backup_plan.plan_backup(
+        over_ssh, cluster.get_layout, cluster.backup_locations, procedure_id=procedure_id, now=now
+    )
 
 
-def _tell_last_backup(view: ClusterView) -> str:
-    last = last_proven(view, off_cluster=True)
-    if last is None or last.taken is None:
+def _describe_last_backup(view: ClusterView) -> str:
+    last = find_latest_verified_backup(view, off_cluster=True)
+    if last is None or last.taken_at is None:
         return "There is no known recent, verified backup off the cluster."
-    return f"The last verified backup off the cluster is {age(view.now - last.taken)} old."
+    return f"The last verified backup off the cluster is {format_duration(view.now - last.taken_at)} old."
 
 
-def _decide(view: ClusterView, world: ClusterAccess, rows: list[MemberHealth]) -> SpaceDecision:
-    host, access = world.etcdctl()
-    layout = world.layout_of(host)
-    urls = [row.endpoint.url for row in rows if row.endpoint]
-    revision = min(row.status.revision for row in rows if row.status)
-    return SpaceDecision(
+def _decide_commands(
+    view: ClusterView, cluster: ClusterAccess, members: list[MemberHealth]
+) -> NospaceDecision:
+    host, access = cluster.find_etcdctl()
+    layout = cluster.get_layout(host)
+    urls = [member_health.endpoint.url for member_health in members if member_health.endpoint]
+    revision = min(member_health.status.revision for member_health in members if member_health.status)
+    return NospaceDecision(
         host=host,
-        directory=layout.at(layout.jobs),
+        directory=layout.resolve(layout.jobs),
         revision=revision,
-        compact=compact(access, revision, urls),
-        compacted=get_at(access, revision - 1, urls),
-        disarm=alarm_disarm(access, urls),
-        put=put(access, TEST_KEY, "written after the alarm NOSPACE", urls),
-        delete=delete_key(access, TEST_KEY, urls),
-        defect=" ".join(defects(judge(view))),
+        compact=make_compact_command(access, revision, urls),
+        compacted=make_get_at_revision_command(access, revision - 1, urls),
+        disarm=make_alarm_disarm_command(access, urls),
+        put=make_put_command(access, TEST_KEY, "written after the alarm NOSPACE", urls),
+        delete=make_delete_command(access, TEST_KEY, urls),
+        defect=" ".join(describe_known_defects(assess_cluster_health(view))),
         locks=bool(_find_ssh_hosts(view)),
     )
 
 
 def build(
-    procedure_id: str, cluster: str, decided: SpaceDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: NospaceDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    turns = decided.turns
-    lacking = _list_lacking(decided)
-    risks = (describe_defect(cluster, decided.defect),) if decided.defect else ()
-    largest = max((turn.file for turn in turns), default=0)
+    targets = decision.turns
+    missing_safeguards = _list_missing_safeguards(decision)
+    risks = (make_version_defect_risk(cluster, decision.defect),) if decision.defect else ()
+    largest_database_bytes = max((target.file for target in targets), default=0)
     steps = (
-        *((build_measuring(largest),) if decided.measures else ()),
-        *backup_first(procedure_id, cluster, decided.backup),
-        *_compact(decided, turns, lacking),
+        *((make_measure_step(largest_database_bytes),) if decision.measures else ()),
+        *make_pre_repair_backup_steps(procedure_id, cluster, decision.backup),
+        *_make_compaction_steps(decision, targets, missing_safeguards),
         # Released versions recorded this step under the key "risk".
-        *(replace(ask_to_accept(risk), key="risk") for risk in risks),
-        *defragment.steps(turns, out_of_space=True),
-        _disarm(decided),
-        _write(decided),
-        defragment.summary_step(turns),
+        *(replace(make_accept_risk_step(risk), key="risk") for risk in risks),
+        *defragment_steps.make_defragment_steps(targets, out_of_space=True),
+        _make_disarm_step(decision),
+        _make_test_write_step(decision),
+        defragment_steps.make_final_check_step(targets),
     )
     summary = (
-        *decided.gain,
+        *decision.gain,
         ("Alarm", f"{NOSPACE}: nothing can be written"),
-        ("Database", f"{size(largest)} on {listed([turn.name for turn in turns])}"),
-        *(lacking or (("Backup", decided.reused_backup or "taken first"),)),
-        *summarise(risks),
+        (
+            "Database",
+            f"{format_size(largest_database_bytes)} on {join_with_and([target.name for target in targets])}",
+        ),
+        *(missing_safeguards or (("Backup", decision.reused_backup or "taken first"),)),
+        *summarise_risks(risks),
     )
     title = f"Clear the {NOSPACE} alarm on {cluster}"
     return Procedure(
@@ -201,106 +228,116 @@ def build(
         procedure_id,
         cluster,
         title,
-        decided,
+        decision,
         steps,
         reasons,
         summary,
-        lockless=not decided.locks,
-        warning=TOO_LITTLE if len(decided.gain) > 1 else "",
-        changed=lambda _, history: defragment.tell_progress(turns, history),
+        lockless=not decision.locks,
+        warning=INSUFFICIENT_GAIN_WARNING if len(decision.gain) > 1 else "",
+        describe_changes=lambda _, history: defragment_steps.describe_progress(targets, history),
     )
 
 
-def _list_lacking(decided: SpaceDecision) -> Labelled:
+def _list_missing_safeguards(decision: NospaceDecision) -> LabelledLines:
     """Return a summary row for each safeguard that this run has to do without."""
-    if not decided.locks:
+    if not decision.locks:
         return (
-            ("Backup", f"none: {NO_POD}"),
+            ("Backup", f"none: {NEEDS_SSH_REASON}"),
             ("Lock", "none: make sure that nobody else is working on the cluster"),
         )
-    return () if decided.backup else (("Backup", "none can be taken now"),)
+    return () if decision.backup else (("Backup", "none can be taken now"),)
 
 
-def _compact(
-    decided: SpaceDecision, turns: tuple[defragment.Turn, ...], lacking: Labelled
+def _make_compaction_steps(
+    decision: NospaceDecision,
+    targets: tuple[defragment_steps.DefragmentTarget, ...],
+    missing_safeguards: LabelledLines,
 ) -> tuple[Step, ...]:
-    revision = grouped(decided.revision)
+    revision = format_number(decision.revision)
     gate = Gate(
         GateKind.CONFIRM,
         prompt=f"Compact to revision {revision}?",
         facts=(
             ("Keys", "keep their current values"),
             ("Older values", "can no longer be read"),
-            *lacking,
+            *missing_safeguards,
         ),
-        command=f"etcdctl compaction --physical {decided.revision}",
+        command=f"etcdctl compaction --physical {decision.revision}",
         action="Compact",
     )
-    job = Step(
+    compact_step = Step(
         key="compact",
         title="Compact old revisions",
-        why="Kubernetes compacts every five minutes, but that needs a write, which the alarm blocks. This is "
+        explanation="Kubernetes compacts every five minutes, but that needs a write, "
+        "which the alarm blocks. This is "
         "the newest revision that every member has, so up-to-date watches are not affected.",
         action=HostJob(
-            decided.compact,
-            directory=decided.directory,
-            explain=checks.explain(decided.host, "It is unknown whether the compaction ran"),
+            decision.compact,
+            directory=decision.directory,
+            explain=nospace_checks.make_failure_explainer(
+                decision.host, "It is unknown whether the compaction ran"
+            ),
         ),
-        host=decided.host,
-        gate=replace(gate, facts=(*decided.gain, *gate.facts)),
-        ask=add_gain(gate, decided.gain) if decided.measures else None,
+        host=decision.host,
+        gate=replace(gate, facts=(*decision.gain, *gate.facts)),
+        make_gate=add_gain_to_gate(gate, decision.gain) if decision.measures else None,
         prechecks=(
-            defragment.may_begin([turn.member for turn in turns], out_of_space=True, leads=True),
-            checks.only_nospace,
+            defragment_steps.check_can_defragment(
+                [target.member for target in targets], out_of_space=True, leads=True
+            ),
+            nospace_checks.check_only_nospace_raised,
         ),
-        already_done=checks.compacted(decided.host, decided.compacted, decided.revision),
-        verify=Goal(checks.Settled(decided.revision), 600.0),
-        cancel="etcdctl is stopped, but etcd still finishes the compaction. No key is lost.",
+        already_done=nospace_checks.check_compacted(decision.host, decision.compacted, decision.revision),
+        goal=Goal(nospace_checks.CompactionSettledCheck(decision.revision), 600.0),
+        cancel_note="etcdctl is stopped, but etcd still finishes the compaction. No key is lost.",
         skippable=False,
         estimate=30.0,
-        changes=(Change(f"values older than revision {revision} were discarded"),),
+        changes=(StepChange(f"values older than revision {revision} were discarded"),),
     )
     # A compaction that appears to be done, for example after a lost connection, may still be freeing pages.
-    wait = Step(
+    wait_step = Step(
         key="compacted",
         title="Wait until the pages are free",
-        why="Defragmenting reclaims only the pages that are already free.",
-        verify=job.verify,
+        explanation="Defragmenting reclaims only the pages that are already free.",
+        goal=compact_step.goal,
         skippable=False,
         added_later=True,
     )
-    return defragment.adapt_to_pod(job), wait
+    return defragment_steps.adapt_job_step_to_pod(compact_step), wait_step
 
 
-def _disarm(decided: SpaceDecision) -> Step:
+def _make_disarm_step(decision: NospaceDecision) -> Step:
     return Step(
         key="disarm",
         title=f"Disarm the {NOSPACE} alarm",
-        why="Every member was just found to be below its quota. After this, the cluster accepts writes.",
+        explanation="Every member was just found to be below its quota. After this, "
+        "the cluster accepts writes.",
         action=HostCommand(
-            decided.disarm, explain=checks.explain(decided.host, "The alarm was not disarmed")
+            decision.disarm,
+            explain=nospace_checks.make_failure_explainer(decision.host, "The alarm was not disarmed"),
         ),
-        host=decided.host,
-        ask=checks.ask_if_tight,
-        prechecks=(checks.only_nospace, checks.below_quota),
-        already_done=checks.no_alarm,
-        verify=Goal(checks.no_alarm),
-        cancel="The run stops. The alarm stays raised, and nothing can be written.",
+        host=decision.host,
+        make_gate=nospace_checks.make_near_quota_gate,
+        prechecks=(nospace_checks.check_only_nospace_raised, nospace_checks.check_below_quota),
+        already_done=nospace_checks.check_no_alarms,
+        goal=Goal(nospace_checks.check_no_alarms),
+        cancel_note="The run stops. The alarm stays raised, and nothing can be written.",
         skippable=False,
-        changes=(Change("the alarm was disarmed"),),
+        changes=(StepChange("the alarm was disarmed"),),
     )
 
 
-def _write(decided: SpaceDecision) -> Step:
+def _make_test_write_step(decision: NospaceDecision) -> Step:
     return Step(
         key="write",
         title="Write and delete a test key",
-        why=f"Only a write shows that writes succeed. Kubernetes does not use the key {TEST_KEY}.",
+        explanation=f"Only a write shows that writes succeed. Kubernetes does not use the key {TEST_KEY}.",
         action=LocalWork(
-            checks.write_and_delete(decided.host, decided.put, decided.delete), argv=decided.put
+            nospace_checks.write_and_delete_test_key(decision.host, decision.put, decision.delete),
+            argv=decision.put,
         ),
-        host=decided.host,
-        cancel=f"The run stops. The key {TEST_KEY} may be left behind, which is harmless.",
+        host=decision.host,
+        cancel_note=f"The run stops. The key {TEST_KEY} may be left behind, which is harmless.",
         skippable=False,
         changes=(),
     )

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.cluster.topology import keeper
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.refusals import Refusal
 
 
-def refuse_everywhere(view: ClusterView, what: str) -> None:
+def refuse_if_externally_managed(view: ClusterView, consequence: str) -> None:
     """Raise NotAllowed if something else manages this etcd.
 
     ``consequence`` is a clause that says what will not be done. It starts the message.
     """
-    kept = keeper(view)
-    if kept is not None:
+    external_manager = find_external_manager(view)
+    if external_manager is not None:
         raise NotAllowed(
-            f"{what[:1].upper()}{what[1:]}: {kept.why}.", kept.hint, code=Refusal.MANAGED_ELSEWHERE
+            f"{consequence[:1].upper()}{consequence[1:]}: {external_manager.reason}.",
+            external_manager.hint,
+            code=Refusal.MANAGED_ELSEWHERE,
         )

@@ -8,35 +8,35 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-from etcdtui.model.members import Member
+from etcdtui.model.membership.members import Member
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup.decision import BackupDecision
 
 MANIFEST = "etcd-pod.yaml"
 
 
-class Case(StrEnum):
+class ReplacementCase(StrEnum):
     """The applicable case of the official documentation."""
 
-    GONE = "the machine is gone"
+    MACHINE_GONE = "the machine is gone"
     NOT_READY = "the node is not ready"
     CRASHING = "etcd does not stay up on a host that answers"
     SURPLUS = "no control plane node needs it"
     UNSTARTED = "it never started"
-    FORMER = "its host has another member now"
+    SUPERSEDED = "its host has another member now"
 
 
 class MachineReplacement(StrEnum):
     """How the machine is replaced."""
 
-    STAYS = "it stays"
-    MACHINE = "by the Machine API"
+    NONE = "it stays"
+    MACHINE_API = "by the Machine API"
     MACHINE_SET = "by the control plane machine set"
     BY_HAND = "by hand"
 
 
 @dataclass(frozen=True, slots=True)
-class Command:
+class PlannedCommand:
     """A command and the host it runs on."""
 
     host: str
@@ -44,7 +44,7 @@ class Command:
 
 
 @dataclass(frozen=True, slots=True)
-class Platform:
+class PlatformDecision:
     """Facts from the API at planning time.
 
     If ``operator`` is False, no operator adds members, so the procedure does. ``overrides`` is the operator's
@@ -59,7 +59,7 @@ class Platform:
     overrides: Any = None
     secrets: Mapping[str, str] = field(default_factory=dict)
     csrs: str = ""  # API path of certificate requests
-    rebuild: MachineReplacement = MachineReplacement.STAYS
+    rebuild: MachineReplacement = MachineReplacement.NONE
     machine: str = ""  # the old Machine
     machine_uid: str = ""
     successor: Mapping[str, Any] = field(default_factory=dict)
@@ -78,13 +78,13 @@ class ReplaceDecision:
     cluster_id: int
     target: Member
     members: tuple[Member, ...]
-    case: Case
+    case: ReplacementCase
     stamp: str
     host: str
     layout: Layout
-    remove: Command
-    platform: Platform = field(default_factory=Platform)
-    add: Command = Command("", ())
+    remove: PlannedCommand
+    platform: PlatformDecision = field(default_factory=PlatformDecision)
+    add: PlannedCommand = PlannedCommand("", ())
     learner: bool = False  # the new member starts as a learner
     ailing: tuple[int, ...] = ()  # other failed voters, to be replaced later
     together: tuple[Member, ...] = ()
@@ -98,79 +98,84 @@ class ReplaceDecision:
         return self.target.label
 
     @property
-    def phrase(self) -> str:
+    def confirmation_phrase(self) -> str:
         """The text to type for the removal: the member's name, or its ID if the name is ambiguous."""
         if self.target.apart:
             return self.target.hex_id
         return self.target.name or self.target.hex_id
 
     @property
-    def only_removed(self) -> bool:
+    def is_removal_only(self) -> bool:
         """Whether the member is only removed. The quorum guard, secrets and host are then left alone."""
-        return self.case in {Case.SURPLUS, Case.UNSTARTED, Case.FORMER}
+        return self.case in {ReplacementCase.SURPLUS, ReplacementCase.UNSTARTED, ReplacementCase.SUPERSEDED}
 
     @property
     def gets_new_node(self) -> bool:
         """Whether a new host joins OpenShift in its place."""
-        return self.platform.operator and self.platform.rebuild is not MachineReplacement.STAYS
+        return self.platform.operator and self.platform.rebuild is not MachineReplacement.NONE
 
     @property
-    def before(self) -> tuple[Member, ...]:
+    def replaced_earlier(self) -> tuple[Member, ...]:
         """Members of ``together`` that are already replaced when this one is added."""
-        ids = [m.id for m in self.together]
+        ids = [member.id for member in self.together]
         return self.together[: ids.index(self.target.id)] if self.target.id in ids else ()
 
     @property
-    def after(self) -> tuple[Member, ...]:
+    def replaced_later(self) -> tuple[Member, ...]:
         """Members of ``together`` that are removed, but not yet added again, when this one is added."""
-        ids = [m.id for m in self.together]
+        ids = [member.id for member in self.together]
         return self.together[ids.index(self.target.id) + 1 :] if self.target.id in ids else ()
 
     @property
-    def turn(self) -> tuple[int, ...]:
+    def marked_ids(self) -> tuple[int, ...]:
         """The IDs that count as marked when this member's removal is judged: its own, then those replaced
         later.
         """
-        return (self.target.id, *(m.id for m in self.after))
+        return (self.target.id, *(member.id for member in self.replaced_later))
 
     @property
-    def voters(self) -> int:
-        comes = 0 if self.only_removed else 1 + len(self.before)
-        return comes + sum(1 for m in self.remaining if not m.learner)
+    def final_voter_count(self) -> int:
+        added = 0 if self.is_removal_only else 1 + len(self.replaced_earlier)
+        return added + sum(1 for member in self.remaining_members if not member.learner)
 
     @property
-    def tolerance(self) -> int:
-        return max(0, (self.voters - 1) // 2 - len(self.ailing))
+    def final_failure_tolerance(self) -> int:
+        return max(0, (self.final_voter_count - 1) // 2 - len(self.ailing))
 
     @property
-    def remaining(self) -> tuple[Member, ...]:
-        return tuple(m for m in self.members if m.id != self.target.id)
+    def remaining_members(self) -> tuple[Member, ...]:
+        return tuple(member for member in self.members if member.id != self.target.id)
 
     @property
-    def manifest(self) -> str:
-        return f"{self.layout.at(self.layout.manifests)}/{MANIFEST}"
+    def manifest_path(self) -> str:
+        return f"{self.layout.resolve(self.layout.manifests)}/{MANIFEST}"
 
     @property
-    def manifest_aside(self) -> str:
+    def moved_manifest_path(self) -> str:
         """A path next to the directory that the kubelet reads, on the same filesystem."""
-        folder = posixpath.dirname(self.layout.at(self.layout.manifests))
-        return f"{folder}/etcd-pod.replaced-{self.stamp}.yaml"
+        directory = posixpath.dirname(self.layout.resolve(self.layout.manifests))
+        return f"{directory}/etcd-pod.replaced-{self.stamp}.yaml"
 
     @property
-    def data(self) -> str:
-        return f"{self.layout.at(self.layout.data)}/member"
+    def data_path(self) -> str:
+        return f"{self.layout.resolve(self.layout.data)}/member"
 
     @property
-    def data_aside(self) -> str:
-        return self.layout.old_data(f"replaced-{self.stamp}", within=not self.beside)
+    def moved_data_path(self) -> str:
+        return self.layout.build_old_data_path(
+            f"replaced-{self.stamp}", inside_data_directory=not self.beside
+        )
 
     @property
     def initial_cluster(self) -> str:
         """ETCD_INITIAL_CLUSTER for the new member. Like etcdctl, it leaves out members that have no name."""
-        there = (*(m for m in self.remaining if m not in self.after), *self.before)
-        known = [(m.name, url) for m in there if m.name for url in m.peer_urls]
+        present = (
+            *(member for member in self.remaining_members if member not in self.replaced_later),
+            *self.replaced_earlier,
+        )
+        existing = [(member.name, url) for member in present if member.name for url in member.peer_urls]
         new = [(self.target.name, url) for url in self.target.peer_urls]
-        return ",".join(f"{name}={url}" for name, url in (*known, *new))
+        return ",".join(f"{name}={url}" for name, url in (*existing, *new))
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,25 +9,25 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from etcdtui.refusals import Refusal
+from etcdtui.guidance.refusals import Refusal
 
 if TYPE_CHECKING:
     from etcdtui.procedures.engine.procedure import ManualCommand
 
 
-class Standing(StrEnum):
+class RemovalStatus(StrEnum):
     """The outcome of a judgement."""
 
     ALLOWED = "allowed"
     DISCOURAGED = "not recommended"  # allowed, but a smaller repair is enough
-    EXAMINING = "being examined"
-    WAITS = "waits"  # for another marked member
-    NEEDLESS = "healthy"
+    DIAGNOSING = "being examined"
+    WAITING = "waits"  # for another marked member
+    UNNECESSARY = "healthy"
     REFUSED = "refused"
 
 
 @dataclass(frozen=True, slots=True)
-class Judgement:
+class RemovalJudgement:
     """The decision on a removal.
 
     ``message`` gives the decision and its reason, and ``quorum_after`` describes the quorum after the
@@ -35,15 +35,15 @@ class Judgement:
     ``better_command`` is what to run instead. ``is_removal_only`` means that the member is not replaced.
     """
 
-    standing: Standing
-    sentence: str
-    arithmetic: str = ""
+    status: RemovalStatus
+    message: str
+    quorum_after: str = ""
     hint: str = ""
-    only_removed: bool = False
+    is_removal_only: bool = False
     warning: str = ""
-    instead: ManualCommand | None = None
+    better_command: ManualCommand | None = None
     code: Refusal = Refusal.STALE_DATA  # if it is not allowed
 
     @property
     def allowed(self) -> bool:
-        return self.standing in {Standing.ALLOWED, Standing.DISCOURAGED}
+        return self.status in {RemovalStatus.ALLOWED, RemovalStatus.DISCOURAGED}

@@ -6,13 +6,13 @@ import shlex
 from dataclasses import replace
 
 from etcdtui.errors import NotFound
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.openshift import oc_command as oc
-from etcdtui.openshift.machines import MACHINES, as_yaml, path
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.openshift import oc_command
+from etcdtui.openshift.machine_api import MACHINES_PATH, build_machine_path, format_yaml
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
@@ -24,101 +24,122 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.replace import csr_steps, node_steps
-from etcdtui.procedures.replace.checks import advise_abandoning, only_watched, removed
+from etcdtui.procedures.replace.checks import advise_abandoning, check_member_removed, do_nothing
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
-from etcdtui.procedures.replace.operator_steps import MEMBER, delete_exactly, uid_of, unless
+from etcdtui.procedures.replace.operator_steps import (
+    NEW_MEMBER_PHASE,
+    confirm_unless_done,
+    delete_by_uid,
+    fetch_uid,
+)
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
-BUILD = 1800.0  # seconds for a machine to be created and to boot
-JOIN = 600.0
+MACHINE_BOOT_TIMEOUT = 1800.0  # seconds for a machine to be created and to boot
+NODE_JOIN_TIMEOUT = 600.0
 
 
-def steps(decided: ReplaceDecision) -> tuple[Step, ...]:
+def make_machine_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build the steps that delete the machine, create a new one and wait for its node.
 
     There are no steps if the machine stays.
     """
-    how = decided.platform.rebuild
-    if how is MachineReplacement.STAYS:
+    rebuild = decision.platform.rebuild
+    if rebuild is MachineReplacement.NONE:
         return ()
-    made: list[Step] = []
-    if how in {MachineReplacement.MACHINE, MachineReplacement.MACHINE_SET} and decided.platform.machine:
-        made.append(_delete(decided))
-    if how is MachineReplacement.MACHINE:
-        made += [_show(decided), _create(decided)]
-    if not decided.platform.operator:
-        return (*made, _comes(decided))
-    joining = (
-        _comes(decided),
-        csr_steps.step(decided, "csr client", "Approve the host's client certificate"),
-        _registers(decided),
-        csr_steps.step(decided, "csr serving", "Approve the host's serving certificate"),
-        _joined(decided),
-        *(node_steps.build_late_deletion(decided) if how is MachineReplacement.BY_HAND else ()),
+    machine_steps: list[Step] = []
+    if (
+        rebuild in {MachineReplacement.MACHINE_API, MachineReplacement.MACHINE_SET}
+        and decision.platform.machine
+    ):
+        machine_steps.append(_make_delete_machine_step(decision))
+    if rebuild is MachineReplacement.MACHINE_API:
+        machine_steps += [_make_show_machine_step(decision), _make_create_machine_step(decision)]
+    if not decision.platform.operator:
+        return (*machine_steps, _make_new_host_step(decision))
+    join_steps = (
+        _make_new_host_step(decision),
+        csr_steps.make_approval_step(decision, "csr client", "Approve the host's client certificate"),
+        _make_node_registration_step(decision),
+        csr_steps.make_approval_step(decision, "csr serving", "Approve the host's serving certificate"),
+        _make_node_ready_step(decision),
+        *(
+            node_steps.make_late_node_deletion_steps(decision)
+            if rebuild is MachineReplacement.BY_HAND
+            else ()
+        ),
     )
-    phase = "Rebuild the host, let it join" if how is MachineReplacement.BY_HAND else "Let the new host join"
-    return (*made, *(replace(step, phase=phase) for step in joining))
+    phase = (
+        "Rebuild the host, let it join" if rebuild is MachineReplacement.BY_HAND else "Let the new host join"
+    )
+    return (*machine_steps, *(replace(step, phase=phase) for step in join_steps))
 
 
-def late_requests(decided: ReplaceDecision) -> tuple[Step, ...]:
+def make_late_approval_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build a second approval step, because a kubelet may be Ready before it requests its serving
     certificate.
     """
-    if not decided.gets_new_node:
+    if not decision.gets_new_node:
         return ()
-    return (replace(csr_steps.step(decided, "csr late", "Approve late certificate requests"), phase=MEMBER),)
+    return (
+        replace(
+            csr_steps.make_approval_step(decision, "csr late", "Approve late certificate requests"),
+            phase=NEW_MEMBER_PHASE,
+        ),
+    )
 
 
-def _delete(decided: ReplaceDecision) -> Step:
-    name, uid = decided.platform.machine, decided.platform.machine_uid
-    then = (
+def _make_delete_machine_step(decision: ReplaceDecision) -> Step:
+    name, uid = decision.platform.machine, decision.platform.machine_uid
+    what_follows = (
         "The control plane machine set creates a new one."
-        if decided.platform.rebuild is MachineReplacement.MACHINE_SET
+        if decision.platform.rebuild is MachineReplacement.MACHINE_SET
         else "The next step creates a new one."
     )
 
-    def going(world: StepContext) -> CheckResult:
-        return _going(world.objects(), name, uid)
+    def check_deleted(context: StepContext) -> CheckResult:
+        return _check_machine_deleted(context.get_api_client(), name, uid)
 
-    still_its = _still_its_machine(decided)
+    check_deletable = _check_machine_still_deletable(decision)
 
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        api = patiently(report, lambda: world.objects())
-        if not patiently(report, lambda: _going(api, name, uid)).allowed:
+    def delete_machine(context: StepContext, report: Reporter) -> CheckResult:
+        api = retry_while_unreachable(report, lambda: context.get_api_client())
+        if not retry_while_unreachable(report, lambda: _check_machine_deleted(api, name, uid)).allowed:
             # The API may have been down for a long time, and the member may have returned in the meantime.
-            fit = patiently(report, lambda: still_its(world))
-            if not fit.allowed:
-                return fit
-            delete_exactly(api, path(name), uid, report)
-        return patiently(report, lambda: _going(api, name, uid))
+            deletable = retry_while_unreachable(report, lambda: check_deletable(context))
+            if not deletable.allowed:
+                return deletable
+            delete_by_uid(api, build_machine_path(name), uid, report)
+        return retry_while_unreachable(report, lambda: _check_machine_deleted(api, name, uid))
 
     gate = Gate(
         GateKind.PHRASE,
         name,
         f"Delete the machine {name}? Its host and disk will be lost.",
-        facts=(("Member", decided.name), ("Then", then)),
+        facts=(("Member", decision.name), ("Then", what_follows)),
         action="Delete",
     )
     return Step(
         key="machine old",
         title=f"Delete the machine {name}",
-        why=f"{decided.name} ran on it. Its host and disk are deleted with it. {then}",
-        action=LocalWork(work, argv=oc.command("delete", path(name))),
+        explanation=f"{decision.name} ran on it. Its host and disk are deleted with it. {what_follows}",
+        action=LocalWork(
+            delete_machine, argv=oc_command.build_oc_command("delete", build_machine_path(name))
+        ),
         gate=gate,
-        ask=unless(going, gate),
-        prechecks=(removed(decided), still_its),
-        already_done=going,
-        cancel="A deletion that has started continues.",
-        changes=(Change(f"the machine {name} is deleted, with its host and disk", "cannot be undone"),),
+        make_gate=confirm_unless_done(check_deleted, gate),
+        prechecks=(check_member_removed(decision), check_deletable),
+        already_done=check_deleted,
+        cancel_note="A deletion that has started continues.",
+        changes=(StepChange(f"the machine {name} is deleted, with its host and disk", "cannot be undone"),),
     )
 
 
-def _going(api: KubernetesApi, name: str, uid: str) -> CheckResult:
+def _check_machine_deleted(api: KubernetesApi, name: str, uid: str) -> CheckResult:
     try:
-        meta = api.get(path(name)).get("metadata")
+        meta = api.get(build_machine_path(name)).get("metadata")
     except NotFound:
         return CheckResult(True, f"The machine {name} is gone.")
     meta = meta if isinstance(meta, dict) else {}
@@ -130,136 +151,143 @@ def _going(api: KubernetesApi, name: str, uid: str) -> CheckResult:
 
 
 @precheck(Refusal.STATE_CHANGED)
-def _still_its_machine(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+def _check_machine_still_deletable(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that the host has not returned, and that the machine still belongs to the node."""
-    name = decided.platform.machine
-    api = world.objects()
-    going = _going(api, name, decided.platform.machine_uid)
-    if going.allowed:
-        return going
-    machine = api.get(path(name))
+    name = decision.platform.machine
+    api = context.get_api_client()
+    deleted = _check_machine_deleted(api, name, decision.platform.machine_uid)
+    if deleted.allowed:
+        return deleted
+    machine = api.get(build_machine_path(name))
     status = machine.get("status")
-    ref = status.get("nodeRef") if isinstance(status, dict) else None
-    node = str(ref.get("name") or "") if isinstance(ref, dict) else ""
-    if node and node != decided.target.name:
+    node_ref = status.get("nodeRef") if isinstance(status, dict) else None
+    node = str(node_ref.get("name") or "") if isinstance(node_ref, dict) else ""
+    if node and node != decision.target.name:
         return CheckResult(
             False,
-            f"The machine {name} now belongs to {node}, not to {decided.name}. {advise_abandoning()}",
+            f"The machine {name} now belongs to {node}, not to {decision.name}. {advise_abandoning()}",
             code=Refusal.OTHER_HOST,
         )
-    listing = world.view().members.value
-    if listing and any(m.name == decided.target.name for m in listing.members):
+    member_list = context.view().members.value
+    if member_list and any(member.name == decision.target.name for member in member_list.members):
         return CheckResult(
             False,
-            f"{decided.name} is a member again, so its machine will not be deleted. {advise_abandoning()}",
+            f"{decision.name} is a member again, so its machine will not be deleted. {advise_abandoning()}",
             code=Refusal.NOTHING_TO_DO,
         )
-    return CheckResult(True, f"{name} is the machine of {decided.name}.")
+    return CheckResult(True, f"{name} is the machine of {decision.name}.")
 
 
-def _show(decided: ReplaceDecision) -> Step:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        for line in as_yaml(decided.platform.successor).splitlines():
-            report.say(line)
+def _make_show_machine_step(decision: ReplaceDecision) -> Step:
+    def print_manifest(context: StepContext, report: Reporter) -> CheckResult:
+        for line in format_yaml(decision.platform.successor).splitlines():
+            report.log(line)
         return CheckResult(True, "The output shows the new machine.")
 
     return Step(
         key="machine shown",
         title="Show the new machine",
-        why=f"It is a copy of {decided.platform.machine} with a new name.",
-        action=LocalWork(work),
+        explanation=f"It is a copy of {decision.platform.machine} with a new name.",
+        action=LocalWork(print_manifest),
         phase="Create the new machine",
         changes=(),
     )
 
 
-def _create(decided: ReplaceDecision) -> Step:
-    body = decided.platform.successor
+def _make_create_machine_step(decision: ReplaceDecision) -> Step:
+    body = decision.platform.successor
     name = str(body["metadata"]["name"])
 
-    def there(world: StepContext) -> CheckResult:
-        if uid_of(world.objects(), path(name)):
+    def check_exists(context: StepContext) -> CheckResult:
+        if fetch_uid(context.get_api_client(), build_machine_path(name)):
             return CheckResult(True, f"The machine {name} exists.")
         return CheckResult(False, f"There is no machine {name} yet.")
 
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        api = patiently(report, lambda: world.objects())
+    def create_machine(context: StepContext, report: Reporter) -> CheckResult:
+        api = retry_while_unreachable(report, lambda: context.get_api_client())
 
-        def make() -> None:
-            if not there(world).allowed:
-                report.before_change()
-                api.create(MACHINES, body)
+        def create_if_missing() -> None:
+            if not check_exists(context).allowed:
+                report.check_before_change()
+                api.create(MACHINES_PATH, body)
 
-        patiently(report, make)
-        return patiently(report, lambda: there(world))
+        retry_while_unreachable(report, create_if_missing)
+        return retry_while_unreachable(report, lambda: check_exists(context))
 
     gate = Gate(
         GateKind.CONFIRM,
         prompt=f"Create the machine {name}?",
-        facts=(("Copy of", f"{decided.platform.machine} (press d to see it in full)"),),
+        facts=(("Copy of", f"{decision.platform.machine} (press d to see it in full)"),),
         action="Create",
     )
     return Step(
         key="machine new",
         title=f"Create the machine {name}",
-        why=f"It is a copy of {decided.platform.machine} with a new name.",
-        action=LocalWork(work, argv=oc.command("create", MACHINES, body)),
+        explanation=f"It is a copy of {decision.platform.machine} with a new name.",
+        action=LocalWork(create_machine, argv=oc_command.build_oc_command("create", MACHINES_PATH, body)),
         phase="Create the new machine",
         gate=gate,
-        ask=unless(there, gate),
-        already_done=there,
-        cancel="A machine that has been requested is still created.",
-        changes=(Change(f"the machine {name} is created", shlex.join(oc.command("delete", path(name)))),),
+        make_gate=confirm_unless_done(check_exists, gate),
+        already_done=check_exists,
+        cancel_note="A machine that has been requested is still created.",
+        changes=(
+            StepChange(
+                f"the machine {name} is created",
+                shlex.join(oc_command.build_oc_command("delete", build_machine_path(name))),
+            ),
+        ),
     )
 
 
-def _comes(decided: ReplaceDecision) -> Step:
-    how = decided.platform.rebuild
-    by_hand = how is MachineReplacement.BY_HAND
+def _make_new_host_step(decision: ReplaceDecision) -> Step:
+    rebuild = decision.platform.rebuild
+    by_hand = rebuild is MachineReplacement.BY_HAND
     if by_hand:
         title = "Rebuild the host"
-        explanation = _instructions(decided)
+        explanation = _describe_manual_rebuild(decision)
     else:
         title = "Wait for the new host"
         explanation = "It boots and asks to join the cluster, which takes minutes."
     return Step(
         key="host",
         title=title,
-        why=explanation,
-        action=ManualTask() if by_hand else LocalWork(only_watched),
-        verify=Goal(_asks_or_ready(decided), BUILD),
+        explanation=explanation,
+        action=ManualTask() if by_hand else LocalWork(do_nothing),
+        goal=Goal(_check_csr_pending_or_node_ready(decision), MACHINE_BOOT_TIMEOUT),
         changes=(),
     )
 
 
-def _registers(decided: ReplaceDecision) -> Step:
-    why = "Its kubelet registers the node, then asks for a second certificate."
-    return _awaited("registers", "Wait for the new node", why, _asks_or_ready(decided))
+def _make_node_registration_step(decision: ReplaceDecision) -> Step:
+    explanation = "Its kubelet registers the node, then asks for a second certificate."
+    return _make_wait_step(
+        "registers", "Wait for the new node", explanation, _check_csr_pending_or_node_ready(decision)
+    )
 
 
-def _joined(decided: ReplaceDecision) -> Step:
-    why = "etcd starts only on a Ready node."
-    return _awaited("node", "Wait until the node is Ready", why, _node_ready(decided))
+def _make_node_ready_step(decision: ReplaceDecision) -> Step:
+    explanation = "etcd starts only on a Ready node."
+    return _make_wait_step("node", "Wait until the node is Ready", explanation, _check_node_ready(decision))
 
 
-def _awaited(key: str, title: str, why: str, verify: Check) -> Step:
+def _make_wait_step(key: str, title: str, explanation: str, verify: Check) -> Step:
     """Build a step that changes nothing and waits until ``verify`` passes."""
     return Step(
         key=key,
         title=title,
-        why=why,
-        action=LocalWork(only_watched),
-        verify=Goal(verify, JOIN),
+        explanation=explanation,
+        action=LocalWork(do_nothing),
+        goal=Goal(verify, NODE_JOIN_TIMEOUT),
         changes=(),
     )
 
 
-def _instructions(decided: ReplaceDecision) -> str:
-    node = decided.target.name
-    if not decided.platform.operator:
+def _describe_manual_rebuild(decision: ReplaceDecision) -> str:
+    node = decision.target.name
+    if not decision.platform.operator:
         return (
             f"Install a new host in place of {node}, the same way as the old one. Give it the same name "
-            f"and address, and leave {decided.layout.at(decided.layout.data)} empty."
+            f"and address, and leave {decision.layout.resolve(decision.layout.data)} empty."
         )
     return (
         f"Boot a new host with empty disks and the control plane's Ignition config, the way {node} was built "
@@ -268,50 +296,57 @@ def _instructions(decided: ReplaceDecision) -> str:
 
 
 @deferred
-def _asks_or_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+def _check_csr_pending_or_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that a certificate request is pending or that the node is Ready."""
-    ready = node_state(decided, world.view())
-    if ready.allowed or not decided.platform.operator:
+    ready = check_new_node(decision, context.view())
+    if ready.allowed or not decision.platform.operator:
         return ready
-    asks = csr_steps.waits(decided)(world)
-    return asks if asks.allowed else ready
+    pending = csr_steps.make_pending_request_check(decision)(context)
+    return pending if pending.allowed else ready
 
 
 @deferred
-def _node_ready(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    view = world.view()
-    state = node_state(decided, view)
-    facts = view.api.current(view.now, FRESH_API)
-    if not state.allowed or facts is None or decided.platform.node_uid is None:
+def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    view = context.view()
+    state = check_new_node(decision, view)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if not state.allowed or facts is None or decision.platform.node_uid is None:
         return state
     # The old host may have registered its node again before it was powered off.
-    other_names = [node.name for node in facts.nodes if node.name != decided.target.name]
-    obstacle = node_steps.describe_dead_nodes(view, other_names)
+    other_names = [node.name for node in facts.nodes if node.name != decision.target.name]
+    obstacle = node_steps.describe_unready_nodes(view, other_names)
     return CheckResult(False, f"{state.reason} {obstacle}") if obstacle else state
 
 
-def node_state(decided: ReplaceDecision, view: ClusterView) -> CheckResult:
+def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
     """Check that there is a Ready control plane node that does not belong to a remaining member."""
-    if not decided.platform.operator:
-        host = next((h for h in view.hosts if h.name == decided.host), None)
-        if host is not None and host.link.problem is None and host.link.at is not None:
-            return CheckResult(True, f"{decided.host} answers {host.reach.by}.")
-        return CheckResult(False, f"{decided.host or decided.name} does not answer yet.")
-    facts = view.api.current(view.now, FRESH_API)
+    if not decision.platform.operator:
+        host = next((candidate for candidate in view.hosts if candidate.name == decision.host), None)
+        if host is not None and host.link.problem is None and host.link.read_at is not None:
+            return CheckResult(True, f"{decision.host} answers {host.access_method.via_phrase}.")
+        return CheckResult(False, f"{decision.host or decision.name} does not answer yet.")
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return CheckResult(False, "The API does not answer; waiting for it.")
-    taken = {m.name for m in decided.remaining}
-    new = [n for n in facts.nodes if n.name not in taken]
+    remaining_names = {member.name for member in decision.remaining_members}
+    new_nodes = [node for node in facts.nodes if node.name not in remaining_names]
     # Members replaced earlier in the same procedure have new nodes, too.
-    ready = [n.name for n in new if n.ready][len(decided.before) :]
-    if ready:
-        return CheckResult(True, f"The node {ready[-1]} is Ready.")
-    late = next((n for n in sorted(new, key=lambda n: n.name == decided.target.name) if not n.ready), None)
-    if late is not None:
-        why = f" ({clean(late.reason, 80)})" if late.reason else ""
-        advice = _advise_on_unready_node(decided, late.name)
-        return CheckResult(False, f"The node {late.name} is not Ready yet{why}.{advice}")
-    if decided.platform.rebuild is MachineReplacement.BY_HAND:
+    ready_names = [node.name for node in new_nodes if node.ready][len(decision.replaced_earlier) :]
+    if ready_names:
+        return CheckResult(True, f"The node {ready_names[-1]} is Ready.")
+    unready = next(
+        (
+            node
+            for node in sorted(new_nodes, key=lambda node: node.name == decision.target.name)
+            if not node.ready
+        ),
+        None,
+    )
+    if unready is not None:
+        reason = f" ({sanitize(unready.reason, 80)})" if unready.reason else ""
+        advice = _advise_on_unready_node(decision, unready.name)
+        return CheckResult(False, f"The node {unready.name} is not Ready yet{reason}.{advice}")
+    if decision.platform.rebuild is MachineReplacement.BY_HAND:
         return CheckResult(
             False,
             "There is no new node yet. If the new host was already running when the old node was deleted, "

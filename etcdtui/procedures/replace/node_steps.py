@@ -9,15 +9,15 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Sequence
 
-from etcdtui.model.advice.unsettled import advise_on_unready_node
-from etcdtui.model.cluster.platform import OPERATORS, OperatorFacts
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.open_items import advise_on_unready_node
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.openshift import oc_command as oc
-from etcdtui.openshift.api_objects import NODES, parse_nodes
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.openshift import oc_command
+from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
@@ -26,75 +26,88 @@ from etcdtui.procedures.engine.procedure import (
     Reporter,
     Step,
     StepContext,
-    pass_with,
+    pass_with_warnings,
 )
-from etcdtui.procedures.replace.checks import advise_abandoning, only_watched, removed
+from etcdtui.procedures.engine.retry import retry_while_unreachable
+from etcdtui.procedures.replace.checks import advise_abandoning, check_member_removed, do_nothing
 from etcdtui.procedures.replace.decision import ReplaceDecision
-from etcdtui.procedures.replace.operator_steps import LAST, delete_exactly, uid_of, unless
+from etcdtui.procedures.replace.operator_steps import (
+    FINAL_PHASE,
+    confirm_unless_done,
+    delete_by_uid,
+    fetch_uid,
+)
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, listed
+from etcdtui.text import join_with_and, sanitize
 
 STATIC_PODS_TIMEOUT_SECONDS = 1800.0  # the API servers restart one after another
-_OTHER_OPERATORS = tuple(name for name in OPERATORS if name != "etcd")
+_OTHER_OPERATORS = tuple(name for name in CONTROL_PLANE_OPERATORS if name != "etcd")
 
 
-def build_early_deletion(decision: ReplaceDecision) -> tuple[Step, ...]:
+def make_early_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build the node's deletion at its documented position: after the removal, before secrets and rebuild."""
     if not decision.platform.node_uid:
         return ()
-    why = (
+    explanation = (
         "Every rollout waits for it, and a new host cannot take it over. The operator may then restart the "
         "other members one by one, which can interrupt the API for a short time."
     )
-    return (_build_deletion(decision, why, (removed(decision), _check_no_namesake(decision))),)
+    return (
+        _make_node_deletion_step(
+            decision, explanation, (check_member_removed(decision), _check_name_not_reused(decision))
+        ),
+    )
 
 
-def build_late_deletion(decision: ReplaceDecision) -> tuple[Step, ...]:
+def make_late_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build the node's deletion for older records, which have it after the new host has joined."""
     if decision.platform.node_uid is not None:
         return ()
-    why = "If the new host has another name, every rollout waits for the old node."
-    return (_build_deletion(decision, why, ()),)
+    explanation = "If the new host has another name, every rollout waits for the old node."
+    return (_make_node_deletion_step(decision, explanation, ()),)
 
 
-def _build_deletion(decision: ReplaceDecision, why: str, prechecks: tuple[Check, ...]) -> Step:
+def _make_node_deletion_step(
+    decision: ReplaceDecision, explanation: str, prechecks: tuple[Check, ...]
+) -> Step:
     name = decision.target.name
-    path = f"{NODES}/{name}"
-    is_gone = _check_old_node_gone(decision)
+    path = f"{NODES_PATH}/{name}"
+    check_gone = _check_old_node_gone(decision)
 
     def delete(context: StepContext, report: Reporter) -> CheckResult:
-        api = patiently(report, context.objects)
-        uid = patiently(report, lambda: uid_of(api, path))
-        if not patiently(report, lambda: is_gone(context)).allowed:
-            delete_exactly(api, path, uid, report)
-        return patiently(report, lambda: is_gone(context))
+        api = retry_while_unreachable(report, context.get_api_client)
+        uid = retry_while_unreachable(report, lambda: fetch_uid(api, path))
+        if not retry_while_unreachable(report, lambda: check_gone(context)).allowed:
+            delete_by_uid(api, path, uid, report)
+        return retry_while_unreachable(report, lambda: check_gone(context))
 
     gate = Gate(GateKind.CONFIRM, prompt=f"Delete the old node {name} from the cluster?", action="Delete")
     return Step(
         key="old node",
         title=f"Delete the old node {name}",
-        why=why,
-        action=LocalWork(delete, argv=oc.command("delete", path)),
+        explanation=explanation,
+        action=LocalWork(delete, argv=oc_command.build_oc_command("delete", path)),
         gate=gate,
-        ask=unless(is_gone, gate),
+        make_gate=confirm_unless_done(check_gone, gate),
         prechecks=prechecks,
-        already_done=is_gone,
-        changes=(Change(f"the node {name} is deleted from the cluster"),),
+        already_done=check_gone,
+        changes=(StepChange(f"the node {name} is deleted from the cluster"),),
     )
 
 
 @deferred
 def _check_old_node_gone(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     name, planned_uid = decision.target.name, decision.platform.node_uid
-    api = context.objects()
-    node = next((node for node in parse_nodes(api.get_list(NODES)) if node.name == name), None)
+    api = context.get_api_client()
+    node = next((node for node in parse_nodes(api.get_list(NODES_PATH)) if node.name == name), None)
     if node is None:
         return CheckResult(True, f"There is no node {name} any more.")
-    if planned_uid and uid_of(api, f"{NODES}/{name}") != planned_uid:
+    if planned_uid and fetch_uid(api, f"{NODES_PATH}/{name}") != planned_uid:
         return CheckResult(True, f"The old node {name} is gone; a new one has its name.")
     if node.ready:
-        return pass_with(f"The node {name} is Ready, so it is kept.", _advise_on_ready_node(decision))
+        return pass_with_warnings(
+            f"The node {name} is Ready, so it is kept.", _advise_on_ready_node(decision)
+        )
     return CheckResult(False, f"The node {name} still exists and is not Ready.")
 
 
@@ -105,7 +118,7 @@ def _advise_on_ready_node(decision: ReplaceDecision) -> str:
 
 
 @precheck(Refusal.NOTHING_TO_DO)
-def _check_no_namesake(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+def _check_name_not_reused(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     member_list = context.view().members.value
     members = member_list.members if member_list else ()
     if any(member.name == decision.target.name and member.id != decision.target.id for member in members):
@@ -116,7 +129,7 @@ def _check_no_namesake(context: StepContext, decision: ReplaceDecision) -> Check
     return CheckResult(True, f"No new member is called {decision.name}.")
 
 
-def describe_dead_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str:
+def describe_unready_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str:
     """Describe the control plane nodes that hold up every rollout, and what to do about them.
 
     Returns "" if there are none.
@@ -125,14 +138,14 @@ def describe_dead_nodes(view: ClusterView, ignored: Collection[str] = ()) -> str
     names = [node.name for node in nodes if not node.ready and node.name not in ignored]
     if not names:
         return ""
-    shown = listed([clean(name) for name in names])
+    name_list = join_with_and([sanitize(name) for name in names])
     return (
-        f"The etcd operator's rollout waits for every node that is not Ready: {shown}. "
+        f"The etcd operator's rollout waits for every node that is not Ready: {name_list}. "
         f"{advise_on_unready_node(view, names[0])}"
     )
 
 
-def build_static_pods_check(decisions: Sequence[ReplaceDecision]) -> tuple[Step, ...]:
+def make_static_pods_steps(decisions: Sequence[ReplaceDecision]) -> tuple[Step, ...]:
     """Build the step that waits for the rest of the control plane on the new hosts, if there are any."""
     if not any(decision.gets_new_node for decision in decisions):
         return ()
@@ -141,12 +154,12 @@ def build_static_pods_check(decisions: Sequence[ReplaceDecision]) -> tuple[Step,
     step = Step(
         key="static pods",
         title="Wait for the other static pods",
-        why="Their operators install the API server, controller manager and scheduler on a new host.",
-        phase=LAST,
-        action=LocalWork(only_watched),
-        verify=Goal(_check_static_pods(kept_names), STATIC_PODS_TIMEOUT_SECONDS),
+        explanation="Their operators install the API server, controller manager and scheduler on a new host.",
+        phase=FINAL_PHASE,
+        action=LocalWork(do_nothing),
+        goal=Goal(_check_static_pods(kept_names), STATIC_PODS_TIMEOUT_SECONDS),
         changes=(),
-        cancel="The operators continue.",
+        cancel_note="The operators continue.",
         added_later=True,
     )
     return (step,)
@@ -155,21 +168,23 @@ def build_static_pods_check(decisions: Sequence[ReplaceDecision]) -> tuple[Step,
 @deferred
 def _check_static_pods(context: StepContext, kept_names: Collection[str]) -> CheckResult:
     view = context.view()
-    facts = view.api.current(view.now, FRESH_API)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return CheckResult(False, "The API does not answer; waiting for it.")
     new_names = [node.name for node in facts.nodes if node.name not in kept_names]
     operators = [operator for operator in facts.operators if operator.name in _OTHER_OPERATORS]
     for operator in operators:
         if not operator.available or operator.progressing or _is_degraded_on(operator, new_names):
-            return CheckResult(False, f"Waiting for {operator.name}: {clean(operator.message, 200)}")
+            return CheckResult(False, f"Waiting for {operator.name}: {sanitize(operator.message, 200)}")
     # A fault elsewhere may be older than the replacement, and waiting would never clear it.
     settled = [operator.name for operator in operators if not operator.degraded]
-    doubtful = [name for name in _OTHER_OPERATORS if name not in settled]
-    sentence = f"The operators of {listed(settled)} report no rollout and no fault." if settled else ""
-    if not doubtful:
-        return CheckResult(True, sentence)
-    return pass_with(sentence, f"Degraded or unreadable: {listed(doubtful)}. Run: oc get clusteroperators")
+    unconfirmed = [name for name in _OTHER_OPERATORS if name not in settled]
+    message = f"The operators of {join_with_and(settled)} report no rollout and no fault." if settled else ""
+    if not unconfirmed:
+        return CheckResult(True, message)
+    return pass_with_warnings(
+        message, f"Degraded or unreadable: {join_with_and(unconfirmed)}. Run: oc get clusteroperators"
+    )
 
 
 def _is_degraded_on(operator: OperatorFacts, node_names: Sequence[str]) -> bool:

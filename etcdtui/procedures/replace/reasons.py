@@ -5,84 +5,90 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdtui.model.advice.member_removal import mark_verdict
+from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import MemberList
-from etcdtui.procedures.engine.procedure import Labelled
+from etcdtui.model.membership.members import MemberList
+from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.backup_steps import describe_reused_backup
-from etcdtui.procedures.replace.death_evidence import in_one, signs_of
-from etcdtui.procedures.replace.decision import Case, MachineReplacement, ReplaceDecision
-from etcdtui.text import listed
+from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.failure_evidence import collect_view_evidence, describe_evidence
+from etcdtui.text import join_with_and
 
-_CAUSES = {
-    Case.GONE: "its machine is gone",
-    Case.NOT_READY: "its node is not Ready",
-    Case.CRASHING: "etcd is down, its host is up",
-    Case.SURPLUS: "no control plane node needs it",
-    Case.UNSTARTED: "it never started",
-    Case.FORMER: "its host has another member",
+_CAUSE_SUMMARIES = {
+    ReplacementCase.MACHINE_GONE: "its machine is gone",
+    ReplacementCase.NOT_READY: "its node is not Ready",
+    ReplacementCase.CRASHING: "etcd is down, its host is up",
+    ReplacementCase.SURPLUS: "no control plane node needs it",
+    ReplacementCase.UNSTARTED: "it never started",
+    ReplacementCase.SUPERSEDED: "its host has another member",
 }
-_HOSTS = {
-    MachineReplacement.STAYS: "stays, old data is kept",
-    MachineReplacement.MACHINE: "deleted, a new machine is created",
+_HOST_SUMMARIES = {
+    MachineReplacement.NONE: "stays, old data is kept",
+    MachineReplacement.MACHINE_API: "deleted, a new machine is created",
     MachineReplacement.MACHINE_SET: "deleted, the machine set creates a new one",
     MachineReplacement.BY_HAND: "rebuilt by you",
 }
 
 
-def summary(view: ClusterView, all_of_them: Sequence[ReplaceDecision], offered: bool) -> Labelled:
-    first = all_of_them[0]
-    new_backup = "taken first" if offered else "not possible from here (press d on step 2)"
+def build_summary(
+    view: ClusterView, decisions: Sequence[ReplaceDecision], offers_backup: bool
+) -> LabelledLines:
+    first = decisions[0]
+    new_backup = "taken first" if offers_backup else "not possible from here (press d on step 2)"
     return (
-        *(("Member", f"{decided.name}: {_CAUSES[decided.case]}") for decided in all_of_them),
-        ("Quorum", checks.quorum_after(view, first.target.id)),
-        ("Host", "not touched" if first.only_removed else _HOSTS[first.platform.rebuild]),
+        *(("Member", f"{decision.name}: {_CAUSE_SUMMARIES[decision.case]}") for decision in decisions),
+        ("Quorum", checks.describe_quorum_after_removal(view, first.target.id)),
+        ("Host", "not touched" if first.is_removal_only else _HOST_SUMMARIES[first.platform.rebuild]),
         ("Backup", describe_reused_backup(view) or new_backup),
     )
 
 
-def why(view: ClusterView, decided: ReplaceDecision, now: float) -> tuple[str, ...]:
-    told = in_one(signs_of(view, decided.target))
+def list_reasons(view: ClusterView, decision: ReplaceDecision, now: float) -> tuple[str, ...]:
+    evidence = describe_evidence(collect_view_evidence(view, decision.target))
     # Members earlier in the order are already removed at that point.
-    then = replace(view, members=replace(view.members, value=_still_there(view, decided)))
-    verdict = mark_verdict(then, decided.target.id, decided.turn, now=now)
-    target = decided.target
+    view_at_removal = replace(
+        view, members=replace(view.members, value=_build_member_list_at_removal(view, decision))
+    )
+    verdict = assess_member_removal(view_at_removal, decision.target.id, decision.marked_ids, now=now)
+    target = decision.target
     return (
-        f"{decided.name}, ID {target.hex_id}, {listed(target.peer_urls)}: {decided.case.value}. "
-        f"{told[:1].upper()}{told[1:]}.",
+        f"{decision.name}, ID {target.hex_id}, {join_with_and(target.peer_urls)}: {decision.case.value}. "
+        f"{evidence[:1].upper()}{evidence[1:]}.",
         verdict.reason,
-        _how(decided),
+        _describe_method(decision),
     )
 
 
-def _still_there(view: ClusterView, decided: ReplaceDecision) -> MemberList | None:
-    return replace(view.members.value, members=decided.members) if view.members.value else None
+def _build_member_list_at_removal(view: ClusterView, decision: ReplaceDecision) -> MemberList | None:
+    return replace(view.members.value, members=decision.members) if view.members.value else None
 
 
-def why_together(all_of_them: Sequence[ReplaceDecision]) -> tuple[str, ...]:
-    if len(all_of_them) < 2:
+def explain_joint_replacement(decisions: Sequence[ReplaceDecision]) -> tuple[str, ...]:
+    if len(decisions) < 2:
         return ()
-    names = listed([decided.name for decided in all_of_them])
+    names = join_with_and([decision.name for decision in decisions])
     return (
         f"{names} are removed one after the other, because no member can be added while one is unhealthy. "
         "Then they are added back one after the other.",
     )
 
 
-def _how(decided: ReplaceDecision) -> str:
-    if decided.only_removed:
+def _describe_method(decision: ReplaceDecision) -> str:
+    if decision.is_removal_only:
         return "It is only removed from the member list, and nothing replaces it."
-    platform = decided.platform
-    machine = {
-        MachineReplacement.STAYS: "Its host stays. The old etcd there is stopped, and its data is kept under "
+    platform = decision.platform
+    machine_text = {
+        MachineReplacement.NONE: "Its host stays. The old etcd there is stopped, and its data is kept under "
         "a dated name.",
-        MachineReplacement.MACHINE: f"Its machine {platform.machine} is deleted, and the Machine API "
+        MachineReplacement.MACHINE_API: f"Its machine {platform.machine} is deleted, and the Machine API "
         "creates a new one.",
         MachineReplacement.MACHINE_SET: f"Its machine {platform.machine} is deleted, and the machine set "
         "creates a new one.",
         MachineReplacement.BY_HAND: "You rebuild its host while etcdtui waits for it.",
     }[platform.rebuild]
-    adds = "The etcd operator adds the new member." if platform.operator else "etcdtui adds the new member."
+    who_adds = (
+        "The etcd operator adds the new member." if platform.operator else "etcdtui adds the new member."
+    )
     version = f" OpenShift {platform.version}." if platform.version else ""
-    return f"{machine} {adds}{version}"
+    return f"{machine_text} {who_adds}{version}"

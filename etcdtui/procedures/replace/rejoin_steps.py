@@ -6,16 +6,22 @@ from collections.abc import Callable, Collection
 from functools import partial
 
 from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.etcd import stderr_causes as causes
-from etcdtui.etcd.commands import member_promote
-from etcdtui.model.advice.member_removal import may_add
-from etcdtui.model.advice.member_return import pod_ready
-from etcdtui.model.cluster.health import MemberHealth, MemberState, in_words, judge
-from etcdtui.model.cluster.key_hashes import Sameness
-from etcdtui.model.cluster.member_state import LAGGING
+from etcdtui.etcd import stderr_causes
+from etcdtui.etcd.commands import make_member_promote_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.member_removal import check_member_addition
+from etcdtui.model.advice.member_return import is_pod_ready
+from etcdtui.model.cluster.health import (
+    MemberHealth,
+    MemberState,
+    assess_cluster_health,
+    describe_member_state,
+)
+from etcdtui.model.cluster.key_hashes import HashVerdict
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
     Gate,
@@ -28,350 +34,398 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.member.compare_hashes import compare_hashes
-from etcdtui.procedures.operator.goals import check_settled
+from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace import checks
-from etcdtui.procedures.replace.decision import Case, MachineReplacement, ReplaceDecision
-from etcdtui.procedures.replace.operator_steps import LAST, MEMBER
+from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.operator_steps import FINAL_PHASE, NEW_MEMBER_PHASE
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, counted, listed
+from etcdtui.text import format_count, join_with_and, sanitize
 
-SCALE_UP = 900.0  # seconds for an image pull, a snapshot over the network, and a rollout on every host
-WHOLE = 900.0
-PAUSE = 1.0  # seconds between two attempts
+SCALE_UP_TIMEOUT = (
+    900.0  # seconds for an image pull, a snapshot over the network, and a rollout on every host
+)
+CLUSTER_HEALTH_TIMEOUT = 900.0
+RETRY_INTERVAL = 1.0  # seconds between two attempts
 
 
-def newcomers(decided: ReplaceDecision, view: ClusterView) -> list[MemberHealth]:
+def list_new_members(decision: ReplaceDecision, view: ClusterView) -> list[MemberHealth]:
     """Return the members added since the plan was made, except those that replaced earlier members of this
     run.
     """
-    known = {m.id for m in (*decided.members, *decided.together)}
-    rows = [row for row in judge(view).members if row.member.listed and row.member.id not in known]
-    return sorted(rows, key=lambda row: not row.votes or row.member.learner)[len(decided.before) :]
+    known_ids = {member.id for member in (*decision.members, *decision.together)}
+    rows = [
+        row
+        for row in assess_cluster_health(view).members
+        if row.member.listed and row.member.id not in known_ids
+    ]
+    return sorted(rows, key=lambda row: not row.is_voting or row.member.learner)[
+        len(decision.replaced_earlier) :
+    ]
 
 
-def scale_up(decided: ReplaceDecision) -> Step:
+def make_scale_up_step(decision: ReplaceDecision) -> Step:
     """Build the step that waits for the operator to add the member."""
     return Step(
         key="scale",
-        title=MEMBER,
-        phase=MEMBER,
-        why="The etcd operator adds it and rolls out to every host. Do not change anything in the meantime.",
-        action=LocalWork(checks.only_watched),
-        verify=Goal(OperatorWait(members=new_voter(decided)), SCALE_UP),
+        title=NEW_MEMBER_PHASE,
+        phase=NEW_MEMBER_PHASE,
+        explanation="The etcd operator adds it and rolls out to every host. "
+        "Do not change anything in the meantime.",
+        action=LocalWork(checks.do_nothing),
+        goal=Goal(OperatorWait(members=check_new_voter(decision)), SCALE_UP_TIMEOUT),
         changes=(),
-        cancel="The operator continues.",
+        cancel_note="The operator continues.",
     )
 
 
-def by_hand(decided: ReplaceDecision) -> tuple[Step, ...]:
+def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build the steps for a cluster without an operator.
 
     They add the member, let the user start it, wait until it has caught up, and promote it.
     """
-    kind = " and starts as a learner, without a vote" if decided.learner else ""
-    there = _in_list(decided)
+    learner_note = " and starts as a learner, without a vote" if decision.learner else ""
+    check_added = _check_member_added(decision)
     steps = [
         Step(
             key="add",
-            title=f"Add {decided.name} as a member",
-            why=f"It gets a new ID{kind}. Do not start it before it has been added.",
-            action=HostCommand(decided.add.argv, explain=_explain_add(decided)),
-            host=decided.add.host,
+            title=f"Add {decision.name} as a member",
+            explanation=f"It gets a new ID{learner_note}. Do not start it before it has been added.",
+            action=HostCommand(decision.add.argv, explain=_make_add_error_explainer(decision)),
+            host=decision.add.host,
             gate=Gate(
                 GateKind.CONFIRM,
-                prompt=f"Add {decided.name} as a new member?",
-                facts=(("Address", listed(decided.target.peer_urls)),),
+                prompt=f"Add {decision.name} as a new member?",
+                facts=(("Address", join_with_and(decision.target.peer_urls)),),
                 action="Add",
             ),
-            prechecks=(checks.removed(decided), checks.others_well(decided), _may_add(decided)),
-            already_done=there,
-            verify=Goal(there),
-            cancel=f"Once added, {decided.name} must be started, or removed again.",
+            prechecks=(
+                checks.check_member_removed(decision),
+                checks.check_others_healthy(decision),
+                _check_addition_allowed(decision),
+            ),
+            already_done=check_added,
+            goal=Goal(check_added),
+            cancel_note=f"Once added, {decision.name} must be started, or removed again.",
             changes=(
-                Change(f"{decided.name} is added as a new member", "etcdctl member remove, with its new ID"),
+                StepChange(
+                    f"{decision.name} is added as a new member", "etcdctl member remove, with its new ID"
+                ),
             ),
             skippable=False,
         ),
         Step(
             key="start",
-            title=f"Start etcd on {decided.name}",
-            why=f"Start it with an empty {decided.layout.at(decided.layout.data)} and with "
-            f"ETCD_INITIAL_CLUSTER={decided.initial_cluster} ETCD_INITIAL_CLUSTER_STATE=existing "
-            f"ETCD_NAME={decided.target.name} (or the flags --initial-cluster, --initial-cluster-state and "
-            f"--name in its static pod).{_manifest_back(decided)}",
+            title=f"Start etcd on {decision.name}",
+            explanation=f"Start it with an empty {decision.layout.resolve(decision.layout.data)} and with "
+            f"ETCD_INITIAL_CLUSTER={decision.initial_cluster} ETCD_INITIAL_CLUSTER_STATE=existing "
+            f"ETCD_NAME={decision.target.name} (or the flags --initial-cluster, --initial-cluster-state and "
+            f"--name in its static pod).{_describe_manifest_reuse(decision)}",
             action=ManualTask(),
-            host=decided.host,
-            verify=Goal(_joined(decided), 300.0),
-            cancel=f"{decided.name} is a member but is not running. Start it or remove it soon.",
+            host=decision.host,
+            goal=Goal(_check_member_caught_up(decision), 300.0),
+            cancel_note=f"{decision.name} is a member but is not running. Start it or remove it soon.",
         ),
     ]
-    if decided.learner:
+    if decision.learner:
         steps.append(
             Step(
                 key="promote",
-                title=f"Promote {decided.name} to voting member",
-                why="A learner has no vote. It is promoted once it has caught up with the leader.",
-                action=LocalWork(_promote(decided)),
-                prechecks=(checks.others_well(decided),),
-                already_done=new_voter(decided),
-                verify=Goal(new_voter(decided), 120.0),
-                cancel="It stays a learner.",
-                changes=(Change(f"{decided.name} becomes a voting member"),),
+                title=f"Promote {decision.name} to voting member",
+                explanation="A learner has no vote. It is promoted once it has caught up with the leader.",
+                action=LocalWork(_promote_learner(decision)),
+                prechecks=(checks.check_others_healthy(decision),),
+                already_done=check_new_voter(decision),
+                goal=Goal(check_new_voter(decision), 120.0),
+                cancel_note="It stays a learner.",
+                changes=(StepChange(f"{decision.name} becomes a voting member"),),
                 skippable=False,
             )
         )
     return tuple(steps)
 
 
-def _manifest_back(decided: ReplaceDecision) -> str:
-    if decided.case is not Case.CRASHING:
+def _describe_manifest_reuse(decision: ReplaceDecision) -> str:
+    if decision.case is not ReplacementCase.CRASHING:
         return ""
     return (
-        f" Its manifest was kept as {decided.manifest_aside}. "
-        f"Add these settings and move it back to {decided.manifest}."
+        f" Its manifest was kept as {decision.moved_manifest_path}. "
+        f"Add these settings and move it back to {decision.manifest_path}."
     )
 
 
-def health_steps(decided: ReplaceDecision, deleted_secrets: Collection[str] = ()) -> tuple[Step, ...]:
+def make_health_steps(decision: ReplaceDecision, deleted_secrets: Collection[str] = ()) -> tuple[Step, ...]:
     """Build the final health checks. The operator cannot finish a rollout while another member is down."""
-    whole = Goal(_whole(decided), WHOLE)
-    if decided.platform.operator and not decided.ailing:
-        settled = partial(check_settled, deleted_secrets=deleted_secrets)
-        whole = OperatorWait(settled, members=_whole(decided), steady=True).as_goal()
+    health_goal = Goal(_check_cluster_healthy(decision), CLUSTER_HEALTH_TIMEOUT)
+    if decision.platform.operator and not decision.ailing:
+        settled = partial(check_control_plane_settled, deleted_secrets=deleted_secrets)
+        health_goal = OperatorWait(settled, members=_check_cluster_healthy(decision), steady=True).as_goal()
     return (
         Step(
             key="whole",
             title="Verify cluster health",
-            why=f"All members healthy, no rollout pending, no alarm, failure tolerance {decided.tolerance}.",
-            phase=LAST,
-            action=LocalWork(checks.only_watched),
-            verify=whole,
+            explanation="All members healthy, no rollout pending, no alarm, "
+            f"failure tolerance {decision.final_failure_tolerance}.",
+            phase=FINAL_PHASE,
+            action=LocalWork(checks.do_nothing),
+            goal=health_goal,
             changes=(),
         ),
         Step(
             key="hash",
             title="Compare the keys of all members",
-            why="Every member must have the same hash at one revision.",
-            phase=LAST,
-            action=LocalWork(_same_keys(decided)),
+            explanation="Every member must have the same hash at one revision.",
+            phase=FINAL_PHASE,
+            action=LocalWork(_verify_key_hashes(decision)),
             changes=(),
         ),
     )
 
 
 @deferred
-def new_voter(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that a new voter exists, is healthy and has caught up.
 
     Until then, the reason shows its progress.
     """
-    view = world.view()
-    rows = newcomers(decided, view)
+    view = context.view()
+    rows = list_new_members(decision, view)
     if not rows:
-        obstacles = (_hinders(decided, view), _around(decided, view), _old_disk(decided))
-        return CheckResult(False, " ".join(("No new member yet.", *(words for words in obstacles if words))))
-    if len(rows) > 1 + len(decided.after):
-        names = listed([f"{r.member.label} ({r.member.hex_id})" for r in rows])
+        obstacles = (
+            _describe_blocking_members(decision, view),
+            _describe_api_progress(decision, view),
+            _advise_on_old_disk(decision),
+        )
+        return CheckResult(
+            False, " ".join(("No new member yet.", *(obstacle for obstacle in obstacles if obstacle)))
+        )
+    if len(rows) > 1 + len(decision.replaced_later):
+        names = join_with_and([f"{new_row.member.label} ({new_row.member.hex_id})" for new_row in rows])
         return CheckResult(False, f"{names} are new, but only one was expected. Find out who added them.")
     row = rows[0]
     name = f"{row.member.label} ({row.member.hex_id})"
     if not row.member.started:
-        message = f"{name} was added but has not started. {_around(decided, view)}"
+        message = f"{name} was added but has not started. {_describe_api_progress(decision, view)}"
         return CheckResult(False, message.strip())
     if row.member.learner or row.state is MemberState.LEARNER:
-        return CheckResult(False, f"{name} is a learner{_behind(row)}. {_around(decided, view)}".strip())
-    if not row.votes:
-        return CheckResult(False, f"{name} {in_words(row.state)}. {_around(decided, view)}".strip())
-    if row.lag is None or row.lag > LAGGING:
-        return CheckResult(False, f"{name} is voting{_behind(row)}.")
-    return CheckResult(True, f"{name} is voting, {counted(row.lag, 'entry', 'entries')} behind the leader.")
-
-
-def _hinders(decided: ReplaceDecision, view: ClusterView) -> str:
-    """Describe the unhealthy members that keep the operator from adding a new one."""
-    rows = [row for row in judge(view).members if not row.member.learner and not row.votes]
-    names = [f"{row.member.label} {in_words(row.state)}" for row in rows if row.member.listed]
-    if not names or not decided.platform.operator:
-        return ""
-    return f"The etcd operator adds no member while one is unhealthy: {listed(names)}."
-
-
-def _old_disk(decided: ReplaceDecision) -> str:
-    """Return advice for a rebuilt host whose old data may prevent the operator from adding it."""
-    if not decided.platform.operator or decided.platform.rebuild is not MachineReplacement.BY_HAND:
-        return ""
-    return (
-        f"If {decided.name} came back with its old disk, the old data keeps it from joining. "
-        "On that host, run: "
-        f"sudo mv -T {decided.data} {decided.data_aside}"
+        return CheckResult(
+            False, f"{name} is a learner{_format_lag(row)}. {_describe_api_progress(decision, view)}".strip()
+        )
+    if not row.is_voting:
+        return CheckResult(
+            False,
+            f"{name} {describe_member_state(row.state)}. {_describe_api_progress(decision, view)}".strip(),
+        )
+    if row.lag is None or row.lag > MAX_LAG_ENTRIES:
+        return CheckResult(False, f"{name} is voting{_format_lag(row)}.")
+    return CheckResult(
+        True, f"{name} is voting, {format_count(row.lag, 'entry', 'entries')} behind the leader."
     )
 
 
-def _behind(row: MemberHealth) -> str:
-    return "" if row.lag is None else f", {counted(row.lag, 'entry', 'entries')} behind the leader"
+def _describe_blocking_members(decision: ReplaceDecision, view: ClusterView) -> str:
+    """Describe the unhealthy members that keep the operator from adding a new one."""
+    rows = [
+        row for row in assess_cluster_health(view).members if not row.member.learner and not row.is_voting
+    ]
+    names = [f"{row.member.label} {describe_member_state(row.state)}" for row in rows if row.member.listed]
+    if not names or not decision.platform.operator:
+        return ""
+    return f"The etcd operator adds no member while one is unhealthy: {join_with_and(names)}."
 
 
-def _around(decided: ReplaceDecision, view: ClusterView) -> str:
+def _advise_on_old_disk(decision: ReplaceDecision) -> str:
+    """Return advice for a rebuilt host whose old data may prevent the operator from adding it."""
+    if not decision.platform.operator or decision.platform.rebuild is not MachineReplacement.BY_HAND:
+        return ""
+    return (
+        f"If {decision.name} came back with its old disk, the old data keeps it from joining. "
+        "On that host, run: "
+        f"sudo mv -T {decision.data_path} {decision.moved_data_path}"
+    )
+
+
+def _format_lag(row: MemberHealth) -> str:
+    return "" if row.lag is None else f", {format_count(row.lag, 'entry', 'entries')} behind the leader"
+
+
+def _describe_api_progress(decision: ReplaceDecision, view: ClusterView) -> str:
     """Describe the new member's progress according to the API: its pod and the rollout."""
-    facts = view.api.current(view.now, FRESH_API)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
-        silent = decided.platform.operator and view.api_configured
-        return "The API does not answer; waiting for it." if silent else ""
-    sentences = []
-    known = {m.name for m in decided.remaining}
+        expects_api = decision.platform.operator and view.api_configured
+        return "The API does not answer; waiting for it." if expects_api else ""
+    messages = []
+    remaining_names = {member.name for member in decision.remaining_members}
     for pod in facts.pods:
-        if pod.node not in known:
+        if pod.node not in remaining_names:
             waiting = f", {pod.waiting}" if pod.waiting else ""
-            sentences.append(f"Pod {pod.name} {pod.ready}/{pod.containers}{waiting}.")
-    rollout = facts.condition("NodeInstallerProgressing")
+            messages.append(f"Pod {pod.name} {pod.ready}/{pod.containers}{waiting}.")
+    rollout = facts.find_condition("NodeInstallerProgressing")
     if rollout is not None and rollout.status == "True":
-        sentences.append(f"Rollout: {clean(rollout.message, 120)}.")
-    return " ".join(sentences)
+        messages.append(f"Rollout: {sanitize(rollout.message, 120)}.")
+    return " ".join(messages)
 
 
 @precheck(Refusal.QUORUM_AT_RISK)
-def _may_add(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    return may_add(world.view(), learner=decided.learner, now=world.now())
+def _check_addition_allowed(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    return check_member_addition(context.view(), learner=decision.learner, now=context.now())
 
 
 @deferred
-def _in_list(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    rows = newcomers(decided, world.view())
-    mine = [r for r in rows if set(r.member.peer_urls) & set(decided.target.peer_urls)]
-    if not mine:
-        return CheckResult(False, f"{decided.name} is not in the member list yet.")
-    return CheckResult(True, f"{decided.name} is in the member list again, as {mine[0].member.hex_id}.")
+def _check_member_added(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    rows = list_new_members(decision, context.view())
+    same_address = [row for row in rows if set(row.member.peer_urls) & set(decision.target.peer_urls)]
+    if not same_address:
+        return CheckResult(False, f"{decision.name} is not in the member list yet.")
+    return CheckResult(
+        True, f"{decision.name} is in the member list again, as {same_address[0].member.hex_id}."
+    )
 
 
-def _explain_add(decided: ReplaceDecision) -> Callable[[int, str], str]:
-    def words(status: int, said: str) -> str:
-        if "unhealthy cluster" in said:
+def _make_add_error_explainer(decision: ReplaceDecision) -> Callable[[int, str], str]:
+    def explain_error(status: int, output: str) -> str:
+        if "unhealthy cluster" in output:
             return (
                 "etcd refused the new member: another has been connected for less than 5 s. "
                 "Nothing was changed."
             )
-        if "Peer URLs already exists" in said:
-            urls = listed(decided.target.peer_urls)
+        if "Peer URLs already exists" in output:
+            urls = join_with_and(decision.target.peer_urls)
             return f"{urls} is already in the member list. Try again; the retry checks the list first."
-        problem = causes.explain(said)
-        return f"{decided.name} was not added: {problem.message}." if problem else ""
+        problem = stderr_causes.find_cause(output)
+        return f"{decision.name} was not added: {problem.message}." if problem else ""
 
-    return words
+    return explain_error
 
 
 @deferred
-def _joined(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+def _check_member_caught_up(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that the new member has started and caught up. Whether it votes is checked later."""
-    verdict = new_voter(decided)(world)
-    rows = newcomers(decided, world.view())
-    if rows and rows[0].member.started and rows[0].current:
+    verdict = check_new_voter(decision)(context)
+    rows = list_new_members(decision, context.view())
+    if rows and rows[0].member.started and rows[0].is_current:
         return CheckResult(True, verdict.reason)
     return verdict
 
 
 @deferred_work
-def _promote(world: StepContext, report: Reporter, decided: ReplaceDecision) -> CheckResult:
-    last = ""
-    while not report.cancelled.wait(PAUSE):
-        rows = newcomers(decided, world.view())
+def _promote_learner(context: StepContext, report: Reporter, decision: ReplaceDecision) -> CheckResult:
+    last_message = ""
+    while not report.cancelled.wait(RETRY_INTERVAL):
+        rows = list_new_members(decision, context.view())
         if not rows:
-            return CheckResult(False, f"{decided.name} is not in the member list any more.")
+            return CheckResult(False, f"{decision.name} is not in the member list any more.")
         member = rows[0].member
         if not member.learner:
             return CheckResult(True, f"{member.label} is voting.")
         try:
-            host, access = world.etcdctl(decided.host)
-            argv = member_promote(access, member.id)
-            done = world.runner(host).run(argv, timeout=checks.ASK)
+            host, access = context.find_etcdctl(decision.host)
+            argv = make_member_promote_command(access, member.id)
+            result = context.runner(host).run(argv, timeout=checks.QUERY_TIMEOUT)
         except Unreachable as exc:
-            last = _once(report, last, f"{exc.message} Waiting for a host that can run etcdctl.")
+            last_message = _report_if_changed(
+                report, last_message, f"{exc.message} Waiting for a host that can run etcdctl."
+            )
             continue
-        if done.ok:
+        if result.ok:
             return CheckResult(True, f"{member.label} ({member.hex_id}) was promoted via {host}.")
-        problem = causes.explain(done.err())
-        why = clean(causes.last_words(done.err())) or (problem.message if problem else "no output")
-        if "in sync" not in why and problem is None:
-            return CheckResult(False, f"{member.label} was not promoted: {why}.")
-        last = _once(report, last, f"Not yet: {why}{_behind(rows[0])}.")
-    return CheckResult(False, f"{decided.name} is still a learner.")
+        problem = stderr_causes.find_cause(result.stderr_text())
+        reason = sanitize(stderr_causes.find_last_error_line(result.stderr_text())) or (
+            problem.message if problem else "no output"
+        )
+        if "in sync" not in reason and problem is None:
+            return CheckResult(False, f"{member.label} was not promoted: {reason}.")
+        last_message = _report_if_changed(report, last_message, f"Not yet: {reason}{_format_lag(rows[0])}.")
+    return CheckResult(False, f"{decision.name} is still a learner.")
 
 
-def _once(report: Reporter, before: str, now: str) -> str:
-    if now != before:
-        report.say(now)
-    return now
+def _report_if_changed(report: Reporter, previous: str, message: str) -> str:
+    if message != previous:
+        report.log(message)
+    return message
 
 
 @deferred
-def _whole(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    view = world.view()
-    health = judge(view)
-    voters = [r for r in health.members if not r.member.learner]
-    looked = [r for r in health.members if r.member.id not in decided.ailing]
-    lacking = [f"{r.member.label} {in_words(r.state)}" for r in looked if not r.well]
-    if lacking:
-        return CheckResult(False, f"Not yet: {listed(lacking)}.")
+def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    view = context.view()
+    health = assess_cluster_health(view)
+    voters = [row for row in health.members if not row.member.learner]
+    checked = [row for row in health.members if row.member.id not in decision.ailing]
+    unhealthy = [
+        f"{row.member.label} {describe_member_state(row.state)}" for row in checked if not row.is_healthy
+    ]
+    if unhealthy:
+        return CheckResult(False, f"Not yet: {join_with_and(unhealthy)}.")
     # After a removal without a replacement, the operator may add a member again.
-    surplus = len(voters) > decided.voters and not decided.only_removed
-    if len(voters) < decided.voters or surplus:
-        return CheckResult(False, f"{counted(len(voters), 'voting member')}, {decided.voters} are needed.")
-    alarms = [f"{r.member.label} {' '.join(r.status.alarms)}" for r in voters if r.status]
+    too_many = len(voters) > decision.final_voter_count and not decision.is_removal_only
+    if len(voters) < decision.final_voter_count or too_many:
+        return CheckResult(
+            False, f"{format_count(len(voters), 'voting member')}, {decision.final_voter_count} are needed."
+        )
+    alarms = [f"{row.member.label} {' '.join(row.status.alarms)}" for row in voters if row.status]
     alarms = [alarm for alarm in alarms if not alarm.endswith(" ")]
     if alarms:
-        return CheckResult(False, f"Alarms: {listed(alarms)}.")
-    tolerance = decided.tolerance
-    if health.quorum.tolerance < tolerance:
-        return CheckResult(False, f"Failure tolerance is {health.quorum.tolerance}, {tolerance} is needed.")
-    unready = _unready(decided, view, [r.member.name for r in looked if not r.member.learner])
+        return CheckResult(False, f"Alarms: {join_with_and(alarms)}.")
+    tolerance = decision.final_failure_tolerance
+    if health.quorum.fault_tolerance < tolerance:
+        return CheckResult(
+            False, f"Failure tolerance is {health.quorum.fault_tolerance}, {tolerance} is needed."
+        )
+    unready = _describe_unready_pods(
+        decision, view, [row.member.name for row in checked if not row.member.learner]
+    )
     if unready:
         return CheckResult(False, unready)
-    can = f"tolerates {counted(health.quorum.tolerance, 'failure')}"
-    if decided.ailing:
-        before = f"{counted(len(decided.ailing), 'other member')} had already failed"
-        return CheckResult(True, f"The new member is healthy, no alarm, {can}; {before}.")
-    return CheckResult(True, f"{len(voters)}/{len(voters)} members healthy, no alarm, {can}.")
+    tolerance_text = f"tolerates {format_count(health.quorum.fault_tolerance, 'failure')}"
+    if decision.ailing:
+        earlier_failures = f"{format_count(len(decision.ailing), 'other member')} had already failed"
+        return CheckResult(
+            True, f"The new member is healthy, no alarm, {tolerance_text}; {earlier_failures}."
+        )
+    return CheckResult(True, f"{len(voters)}/{len(voters)} members healthy, no alarm, {tolerance_text}.")
 
 
-def _unready(decided: ReplaceDecision, view: ClusterView, names: list[str]) -> str:
+def _describe_unready_pods(decision: ReplaceDecision, view: ClusterView, names: list[str]) -> str:
     """Describe the etcd pods that the API reports as not ready.
 
     Returns "" if all are ready, or if there is no operator.
     """
-    if not decided.platform.operator:
+    if not decision.platform.operator:
         return ""
-    facts = view.api.current(view.now, FRESH_API)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return "The members are healthy; the API does not answer, so the pods are unknown."
-    pods = {name: facts.pod_on(name) for name in names}
-    short = [
+    pods = {name: facts.find_pod_on_node(name) for name in names}
+    unready = [
         f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none"
         for name, pod in pods.items()
-        if not pod_ready(facts, name)
+        if not is_pod_ready(facts, name)
     ]
-    return f"etcd pods not ready: {listed(short)}." if short else ""
+    return f"etcd pods not ready: {join_with_and(unready)}." if unready else ""
 
 
 @deferred_work
-def _same_keys(world: StepContext, report: Reporter, decided: ReplaceDecision) -> CheckResult:
-    return _compared(decided, world, report)
+def _verify_key_hashes(context: StepContext, report: Reporter, decision: ReplaceDecision) -> CheckResult:
+    return _compare_hashes_with_retries(decision, context, report)
 
 
-def _compared(decided: ReplaceDecision, world: StepContext, report: Reporter) -> CheckResult:
-    sentence = "The keys were not compared."
+def _compare_hashes_with_retries(
+    decision: ReplaceDecision, context: StepContext, report: Reporter
+) -> CheckResult:
+    message = "The keys were not compared."
     for _ in range(3):
         try:
-            comparison = compare_hashes(world, decided.ailing)
+            comparison = compare_hashes(context, decision.ailing)
         except EtcdTuiError as exc:
-            sentence = str(exc)
+            message = str(exc)
         else:
-            for answer in comparison.answers:
-                result = answer.trouble if answer.hash is None else f"{answer.hash:08x}"
-                report.say(f"{answer.name}: {result}")
-            if comparison.sameness is not Sameness.UNKNOWN:
-                return CheckResult(comparison.sameness is Sameness.IDENTICAL, comparison.sentence)
-            sentence = comparison.sentence
-        if report.cancelled.wait(PAUSE):
+            for member_hash in comparison.responses:
+                result = member_hash.error if member_hash.hash is None else f"{member_hash.hash:08x}"
+                report.log(f"{member_hash.name}: {result}")
+            if comparison.verdict is not HashVerdict.UNKNOWN:
+                return CheckResult(comparison.verdict is HashVerdict.IDENTICAL, comparison.message)
+            message = comparison.message
+        if report.cancelled.wait(RETRY_INTERVAL):
             break
-    return CheckResult(False, sentence)
+    return CheckResult(False, message)

@@ -4,76 +4,79 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from etcdtui.model.cluster.health import judge
+from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.hints import ReadKey
-from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.move_aside import stays_within
-from etcdtui.procedures.operator.goals import report_open_items
-from etcdtui.procedures.replace.decision import Case, ReplaceDecision
-from etcdtui.procedures.replace.operator_steps import LAST
-from etcdtui.procedures.replace.rejoin_steps import newcomers
-from etcdtui.text import counted, listed
+from etcdtui.procedures.move_aside import describe_mounted_data
+from etcdtui.procedures.operator.goals import build_open_item_facts
+from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.operator_steps import FINAL_PHASE
+from etcdtui.procedures.replace.rejoin_steps import list_new_members
+from etcdtui.text import format_count, join_with_and
 
-LOOK = 20.0  # seconds for querying the final state from every source
+REFRESH_TIMEOUT = 20.0  # seconds for querying the final state from every source
 
 
-def report_step(all_of_them: Sequence[ReplaceDecision]) -> Step:
+def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
     """Build the last step, which reports the old and new members, the kept files, and what to do next."""
 
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        world.look_again(LOOK)  # after a resume the view may still be empty
-        for line in _lines(all_of_them, world):
-            report.say(line)
-        old = [f"{decided.name} ({decided.target.hex_id})" for decided in all_of_them]
-        if all_of_them[0].only_removed:
+    def write_report(context: StepContext, report: Reporter) -> CheckResult:
+        context.refresh_view(REFRESH_TIMEOUT)  # after a resume the view may still be empty
+        for line in _format_report_lines(decisions, context):
+            report.log(line)
+        old_labels = [f"{decision.name} ({decision.target.hex_id})" for decision in decisions]
+        if decisions[0].is_removal_only:
             return CheckResult(
-                True, f"{old[0]} was removed. {_standing(world)}", report_open_items(world.view())
+                True,
+                f"{old_labels[0]} was removed. {_describe_cluster_health(context)}",
+                build_open_item_facts(context.view()),
             )
-        new = [row.member for row in newcomers(all_of_them[0], world.view())]
-        came = [f"{member.label} ({member.hex_id})" for member in new]
-        verb = "was" if len(old) == 1 else "were"
+        new_members = [row.member for row in list_new_members(decisions[0], context.view())]
+        new_labels = [f"{member.label} ({member.hex_id})" for member in new_members]
+        verb = "was" if len(old_labels) == 1 else "were"
         return CheckResult(
             True,
-            f"{listed(old)} {verb} replaced by {listed(came) or 'no member yet'}. {_standing(world)}",
-            report_open_items(
-                world.view(), f"Older backups have the old member list. Take a new one: {WriteKey.BACKUP}"
+            f"{join_with_and(old_labels)} {verb} replaced by "
+            f"{join_with_and(new_labels) or 'no member yet'}. {_describe_cluster_health(context)}",
+            build_open_item_facts(
+                context.view(), f"Older backups have the old member list. Take a new one: {WriteKey.BACKUP}"
             ),
         )
 
     return Step(
         key="report",
         title="Report what was done",
-        why=f"Every command and its output is in the journal ({ReadKey.JOURNAL}).",
-        phase=LAST,
-        action=LocalWork(work),
+        explanation=f"Every command and its output is in the journal ({ReadKey.JOURNAL}).",
+        phase=FINAL_PHASE,
+        action=LocalWork(write_report),
         skippable=False,
         changes=(),
     )
 
 
-def _lines(all_of_them: Sequence[ReplaceDecision], world: StepContext) -> Iterator[str]:
-    for decided in all_of_them:
-        target = decided.target
-        verb = "removed" if decided.only_removed else "replaced"
-        yield f"# {decided.name} was {verb}: {decided.case.value}"
-        yield f"- removed: {decided.name}, ID {target.hex_id}, {listed(target.peer_urls)}"
-        if decided.case is Case.CRASHING:
-            yield f"- kept on {decided.host}: {decided.manifest_aside}"
-            yield f"- kept on {decided.host}: {decided.data_aside}; delete it after a few healthy days"
-            if not decided.beside:
-                yield f"- {stays_within(decided.host, decided.layout)}"
-        if decided.platform.machine:
-            yield f"- machine deleted: {decided.platform.machine}"
-        if decided.platform.successor:
-            yield f"- machine created: {decided.platform.successor['metadata']['name']}"
-    for row in newcomers(all_of_them[0], world.view()):
-        yield f"- new: {row.member.label}, ID {row.member.hex_id}, {listed(row.member.peer_urls)}"
-    yield f"- {_standing(world)}"
+def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepContext) -> Iterator[str]:
+    for decision in decisions:
+        target = decision.target
+        verb = "removed" if decision.is_removal_only else "replaced"
+        yield f"# {decision.name} was {verb}: {decision.case.value}"
+        yield f"- removed: {decision.name}, ID {target.hex_id}, {join_with_and(target.peer_urls)}"
+        if decision.case is ReplacementCase.CRASHING:
+            yield f"- kept on {decision.host}: {decision.moved_manifest_path}"
+            yield f"- kept on {decision.host}: {decision.moved_data_path}; delete it after a few healthy days"
+            if not decision.beside:
+                yield f"- {describe_mounted_data(decision.host, decision.layout)}"
+        if decision.platform.machine:
+            yield f"- machine deleted: {decision.platform.machine}"
+        if decision.platform.successor:
+            yield f"- machine created: {decision.platform.successor['metadata']['name']}"
+    for row in list_new_members(decisions[0], context.view()):
+        yield f"- new: {row.member.label}, ID {row.member.hex_id}, {join_with_and(row.member.peer_urls)}"
+    yield f"- {_describe_cluster_health(context)}"
 
 
-def _standing(world: StepContext) -> str:
-    quorum = judge(world.view()).quorum
-    failures = counted(quorum.tolerance, "failure")
+def _describe_cluster_health(context: StepContext) -> str:
+    quorum = assess_cluster_health(context.view()).quorum
+    failures = format_count(quorum.fault_tolerance, "failure")
     return f"{quorum.healthy}/{quorum.voters} members healthy, tolerates {failures}."

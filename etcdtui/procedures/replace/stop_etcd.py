@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.hostnames import same_machine
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
-from etcdtui.procedures.host_query import is_machine, look, unknown
-from etcdtui.procedures.move_aside import check_rename, move, stays_within
+from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
+from etcdtui.procedures.move_aside import build_move_command, check_move_is_rename, describe_mounted_data
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 
-STOPPED_WITHIN = 90.0  # seconds for the kubelet to end the containers
+STOP_TIMEOUT = 90.0  # seconds for the kubelet to end the containers
 
-_STATE = script("replace/etcd_state")
+_STATE_SCRIPT = load_script("replace/etcd_state")
 
 
 def find_alias(view: ClusterView, host: str, node: str) -> str:
@@ -26,130 +26,150 @@ def find_alias(view: ClusterView, host: str, node: str) -> str:
 
     Not every cluster names its nodes after their host names.
     """
-    facts = next((h.facts.value for h in view.hosts if h.name == host and same_machine(h.node, node)), None)
+    facts = next(
+        (
+            candidate.facts.value
+            for candidate in view.hosts
+            if candidate.name == host and is_same_host(candidate.node, node)
+        ),
+        None,
+    )
     return facts.hostname if facts else ""
 
 
 @deferred
-def _right_host(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    host, node = decided.host, decided.target.name
-    alias = find_alias(world.view(), host, node) if decided.hostname is None else decided.hostname
-    return is_machine(host, node, alias)(world)
+def _check_host_identity(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    host, node = decision.host, decision.target.name
+    alias = find_alias(context.view(), host, node) if decision.hostname is None else decision.hostname
+    return check_host_identity(host, node, alias)(context)
 
 
-def stop_steps(decided: ReplaceDecision) -> tuple[Step, ...]:
+def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
     """Build the steps that move away first the manifest, so that the kubelet stops etcd, and then the data.
 
     The data is moved only once nothing writes to it.
     """
-    host, sudo = decided.host, decided.layout.sudo
-    within = "" if decided.beside else f" {stays_within(host, decided.layout)}"
-    right_host = _right_host(decided)
-    before = (checks.same_member(decided), checks.dead(decided), right_host)
+    host, sudo = decision.host, decision.layout.sudo
+    mount_note = "" if decision.beside else f" {describe_mounted_data(host, decision.layout)}"
+    check_host = _check_host_identity(decision)
+    prechecks = (checks.check_same_member(decision), checks.check_member_down(decision), check_host)
     return (
         Step(
             key="stop",
             title=f"Stop etcd on {host}",
-            why="Its manifest is moved away and kept, so that the kubelet does not start it again.",
+            explanation="Its manifest is moved away and kept, so that the kubelet does not start it again.",
             phase="Stop etcd, keep its data",
             changes=(
-                Change(
+                StepChange(
                     "the manifest of etcd",
-                    f"sudo mv {decided.manifest_aside} {decided.manifest}",
+                    f"sudo mv {decision.moved_manifest_path} {decision.manifest_path}",
                     host,
-                    kept=decided.manifest_aside,
+                    moved_to=decision.moved_manifest_path,
                 ),
             ),
-            action=HostCommand(move(sudo, decided.manifest, decided.manifest_aside)),
+            action=HostCommand(
+                build_move_command(sudo, decision.manifest_path, decision.moved_manifest_path)
+            ),
             host=host,
             gate=Gate(
                 GateKind.CONFIRM,
                 prompt=f"Stop etcd on {host}? Its data is kept.",
-                command=f"mv {decided.manifest} {decided.manifest_aside}",
+                command=f"mv {decision.manifest_path} {decision.moved_manifest_path}",
                 action="Stop etcd",
             ),
-            prechecks=(*before, checks.may_go(decided)),
-            already_done=_stopped(decided),
-            verify=Goal(_stopped(decided), STOPPED_WITHIN),
+            prechecks=(*prechecks, checks.check_removal_allowed(decision)),
+            already_done=_check_etcd_stopped(decision),
+            goal=Goal(_check_etcd_stopped(decision), STOP_TIMEOUT),
             skippable=False,
         ),
         Step(
             key="aside",
             title="Move its old data away",
-            why=f"A new member must start with an empty directory. The old data is kept.{within}",
+            explanation=f"A new member must start with an empty directory. The old data is kept.{mount_note}",
             phase="Stop etcd, keep its data",
             changes=(
-                Change(
+                StepChange(
                     "the data of etcd",
-                    f"sudo mv -T {decided.data_aside} {decided.data}",
+                    f"sudo mv -T {decision.moved_data_path} {decision.data_path}",
                     host,
-                    kept=decided.data_aside,
+                    moved_to=decision.moved_data_path,
                 ),
             ),
-            action=HostCommand((*sudo, "mv", "-n", "-T", "--", decided.data, decided.data_aside)),
+            action=HostCommand((*sudo, "mv", "-n", "-T", "--", decision.data_path, decision.moved_data_path)),
             host=host,
-            prechecks=(right_host, _stopped(decided), _one_mount(decided)),
-            already_done=_put_aside(decided),
-            verify=Goal(_put_aside(decided)),
+            prechecks=(check_host, _check_etcd_stopped(decision), _check_same_filesystem(decision)),
+            already_done=_check_data_moved(decision),
+            goal=Goal(_check_data_moved(decision)),
             skippable=False,
         ),
     )
 
 
-def state_of(decided: ReplaceDecision, world: StepContext) -> frozenset[str] | None:
+def read_host_state(decision: ReplaceDecision, context: StepContext) -> frozenset[str] | None:
     """Return keywords for the files and containers that are on the host now, or None if that is unknown.
 
     Raises Unreachable and its subclasses.
     """
-    paths = (decided.manifest, decided.manifest_aside, decided.data, decided.data_aside)
-    argv = (*decided.layout.sudo, "sh", "-c", _STATE, "etcdtui-state", *paths)
-    words = look(world, decided.host, argv, timeout=checks.ASK)
-    return None if words is None else frozenset(words)
+    paths = (
+        decision.manifest_path,
+        decision.moved_manifest_path,
+        decision.data_path,
+        decision.moved_data_path,
+    )
+    argv = (*decision.layout.sudo, "sh", "-c", _STATE_SCRIPT, "etcdtui-state", *paths)
+    keywords = query_host_state(context, decision.host, argv, timeout=checks.QUERY_TIMEOUT)
+    return None if keywords is None else frozenset(keywords)
 
 
 @precheck(Refusal.MEMBER_ALIVE)
-def _stopped(world: StepContext, decided: ReplaceDecision) -> CheckResult:
+def _check_etcd_stopped(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that the manifest has been moved away and that no container is running."""
-    state = state_of(decided, world)
+    state = read_host_state(decision, context)
     if state is None:
-        return CheckResult(False, unknown(decided.host))
+        return CheckResult(False, describe_unreadable_host(decision.host))
     if "manifest" in state:
         return CheckResult(
             False,
-            f"{decided.manifest} is still on {decided.host}, so the kubelet will start etcd. Move it away.",
+            f"{decision.manifest_path} is still on {decision.host}, so the kubelet will start etcd. "
+            "Move it away.",
         )
     if "no-runtime" in state:
         return CheckResult(
             False,
-            f"crictl on {decided.host} cannot tell whether etcd is still running. "
+            f"crictl on {decision.host} cannot tell whether etcd is still running. "
             "Start CRI-O there: sudo systemctl start crio",
         )
     if "running" in state:
-        return CheckResult(False, f"etcd's container on {decided.host} is still running.")
-    kept = "" if "manifest-kept" in state else " There was no manifest to move."
-    return CheckResult(True, f"etcd on {decided.host} is stopped and has no running container.{kept}")
+        return CheckResult(False, f"etcd's container on {decision.host} is still running.")
+    manifest_note = "" if "manifest-kept" in state else " There was no manifest to move."
+    return CheckResult(
+        True, f"etcd on {decision.host} is stopped and has no running container.{manifest_note}"
+    )
 
 
 @precheck(Refusal.OWN_MOUNT)
-def _one_mount(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    state = state_of(decided, world)
-    apart = None if state is None else {"data", "apart"} <= state
-    return check_rename(decided.host, decided.data, decided.data_aside, apart=apart)
+def _check_same_filesystem(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    state = read_host_state(decision, context)
+    different_filesystems = None if state is None else {"data", "apart"} <= state
+    return check_move_is_rename(
+        decision.host, decision.data_path, decision.moved_data_path, crosses_mounts=different_filesystems
+    )
 
 
 @deferred
-def _put_aside(world: StepContext, decided: ReplaceDecision) -> CheckResult:
-    state = state_of(decided, world)
+def _check_data_moved(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    state = read_host_state(decision, context)
     if state is None:
-        return CheckResult(False, unknown(decided.host))
+        return CheckResult(False, describe_unreadable_host(decision.host))
     if "data" in state:
         if "data-kept" in state:
             return CheckResult(
                 False,
-                f"Both {decided.data_aside} and {decided.data} exist, so etcd was started again on "
-                f"{decided.host}. Move the second directory elsewhere, then try again.",
+                f"Both {decision.moved_data_path} and {decision.data_path} exist, "
+                "so etcd was started again on "
+                f"{decision.host}. Move the second directory elsewhere, then try again.",
             )
-        return CheckResult(False, f"{decided.data} is still on {decided.host}.")
+        return CheckResult(False, f"{decision.data_path} is still on {decision.host}.")
     if "data-kept" in state:
-        return CheckResult(True, f"The old data is kept as {decided.data_aside} on {decided.host}.")
-    return CheckResult(True, f"There is no etcd data on {decided.host}.")
+        return CheckResult(True, f"The old data is kept as {decision.moved_data_path} on {decision.host}.")
+    return CheckResult(True, f"There is no etcd data on {decision.host}.")

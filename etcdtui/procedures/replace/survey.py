@@ -6,44 +6,61 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.errors import EtcdTuiError, Forbidden, Invalid, NotAllowed, NotFound
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.view import FRESH, FRESH_API, ClusterView
-from etcdtui.model.diagnosis.replaced_machine import stranger
-from etcdtui.model.members import Member
-from etcdtui.openshift import machines as machine_api
-from etcdtui.openshift import quorum_guard as guard
-from etcdtui.openshift.api_objects import ETCD, NODES, VERSION, parse_version
-from etcdtui.openshift.csrs import V1
-from etcdtui.openshift.machines import MACHINE_SETS, MACHINES, is_bare_metal, of_node, set_active, successor
-from etcdtui.openshift.operators import secret_names, secret_path
-from etcdtui.openshift.releases import recognise
+from etcdtui.errors import EtcdTuiError, Forbidden, InvalidObject, NotAllowed, NotFound
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.diagnosis.replaced_machine import find_unexpected_hostname
+from etcdtui.model.membership.members import Member
+from etcdtui.openshift import machine_api, quorum_guard
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, NODES_PATH, parse_version
+from etcdtui.openshift.csrs import V1_PATH
+from etcdtui.openshift.machine_api import (
+    MACHINE_SETS_PATH,
+    MACHINES_PATH,
+    build_replacement_manifest,
+    find_machine_of_node,
+    has_active_machine_set,
+    is_bare_metal,
+)
+from etcdtui.openshift.operators import build_secret_path, list_node_secret_names
+from etcdtui.openshift.releases import get_release_features
 from etcdtui.procedures.engine.procedure import KubernetesApi
-from etcdtui.procedures.replace.decision import Case, MachineReplacement, Platform
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean
+from etcdtui.procedures.replace.decision import MachineReplacement, PlatformDecision, ReplacementCase
+from etcdtui.text import sanitize
 
 
-def case_of(view: ClusterView, target: Member) -> Case:
+def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
     """Return the case of the official documentation that applies. Raises NotAllowed if none does."""
-    row = judge(view).member(target.id)
+    row = assess_cluster_health(view).find_member(target.id)
     host = row.host if row else None
-    facts = view.api.current(view.now, FRESH_API)
-    node = next((n for n in facts.nodes if n.name == target.name), None) if facts else None
-    there = host.facts.value.hostname if host is not None and host.facts.value is not None else ""
-    other = stranger(judge(view), row, there) if row is not None else ""
-    if host is not None and not other and host.link.current(view.now, FRESH) is not None:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    node = (
+        next((candidate for candidate in facts.nodes if candidate.name == target.name), None)
+        if facts
+        else None
+    )
+    hostname = host.facts.value.hostname if host is not None and host.facts.value is not None else ""
+    foreign_hostname = (
+        find_unexpected_hostname(assess_cluster_health(view), row, hostname) if row is not None else ""
+    )
+    if (
+        host is not None
+        and not foreign_hostname
+        and host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
+    ):
         if node is not None and not node.ready:
-            return Case.NOT_READY
-        return Case.CRASHING
+            return ReplacementCase.NOT_READY
+        return ReplacementCase.CRASHING
     if facts is None or node is None:
-        return Case.GONE
+        return ReplacementCase.MACHINE_GONE
     if not node.ready:
-        return Case.NOT_READY
-    if other:
+        return ReplacementCase.NOT_READY
+    if foreign_hostname:
         raise NotAllowed(
             f"The node {target.name} is Ready, so its etcd must be stopped first. But the host that answers "
-            f"SSH at its address calls itself {clean(other, 100)}, so it may be another machine.",
+            f"SSH at its address calls itself {sanitize(foreign_hostname, 100)}, "
+            "so it may be another machine.",
             f"Find out which of them is {target.name}, then start again.",
             code=Refusal.NO_HOST,
         )
@@ -56,7 +73,7 @@ def case_of(view: ClusterView, target: Member) -> Case:
     )
 
 
-def bare_metal(target: Member, machine: str) -> NotAllowed:
+def make_bare_metal_refusal(target: Member, machine: str) -> NotAllowed:
     """Return the refusal for bare metal, where a new Machine gets no host until one is registered.
 
     It is raised before anything is deleted.
@@ -72,23 +89,29 @@ def bare_metal(target: Member, machine: str) -> NotAllowed:
     )
 
 
-def look(
-    api: KubernetesApi | None, view: ClusterView, target: Member, case: Case, taken: Sequence[str] = ()
-) -> Platform:
+def survey_platform(
+    api: KubernetesApi | None,
+    view: ClusterView,
+    target: Member,
+    case: ReplacementCase,
+    reserved_machine_names: Sequence[str] = (),
+) -> PlatformDecision:
     """Query the API for the facts about the platform that the plan needs.
 
     ``api`` is None if none is configured. ``reserved_machine_names`` belong to machines that this procedure
     creates earlier. Raises NotAllowed if the API does not answer, or would refuse a later step.
     """
     if api is None:
-        return Platform(
-            rebuild=MachineReplacement.STAYS if case is Case.CRASHING else MachineReplacement.BY_HAND
+        return PlatformDecision(
+            rebuild=MachineReplacement.NONE
+            if case is ReplacementCase.CRASHING
+            else MachineReplacement.BY_HAND
         )
     try:
-        return _look(api, target, case, taken)
+        return _query_platform(api, target, case, reserved_machine_names)
     except NotAllowed:
         raise
-    except (Forbidden, Invalid) as exc:
+    except (Forbidden, InvalidObject) as exc:
         advice = exc.hint if isinstance(exc, Forbidden) else ""
         raise NotAllowed(
             f"Cannot replace {target.label} with this login. {exc.message} Nothing was changed.",
@@ -104,88 +127,106 @@ def look(
         ) from exc
 
 
-def _look(api: KubernetesApi, target: Member, case: Case, taken: Sequence[str]) -> Platform:
-    etcd = _object(api, ETCD)
+def _query_platform(
+    api: KubernetesApi, target: Member, case: ReplacementCase, reserved_machine_names: Sequence[str]
+) -> PlatformDecision:
+    etcd = _get_if_exists(api, ETCD_PATH)
     if etcd is None:  # Kubernetes without OpenShift's operator
-        return Platform(
-            rebuild=MachineReplacement.STAYS if case is Case.CRASHING else MachineReplacement.BY_HAND
+        return PlatformDecision(
+            rebuild=MachineReplacement.NONE
+            if case is ReplacementCase.CRASHING
+            else MachineReplacement.BY_HAND
         )
-    version = _object(api, VERSION)
+    version = _get_if_exists(api, CLUSTER_VERSION_PATH)
     release = parse_version(version)[0] if version is not None else ""
-    era = recognise(release)  # an unknown release is treated as new: an unnecessary step does no harm
+    features = get_release_features(
+        release
+    )  # an unknown release is treated as new: an unnecessary step does no harm
     spec = etcd.get("spec")
-    secrets = _secrets(api, target.name) if era.secrets is not False and target.name else {}
-    base = Platform(
+    secrets = (
+        _fetch_secret_uids(api, target.name)
+        if features.needs_secret_deletion is not False and target.name
+        else {}
+    )
+    base = PlatformDecision(
         operator=True,
         version=release,
-        guard=era.guard is not False and not guard.is_off(etcd),
+        guard=features.has_quorum_guard is not False and not quorum_guard.is_disabled(etcd),
         overrides=spec.get("unsupportedConfigOverrides") if isinstance(spec, dict) else None,
         secrets=secrets,
-        csrs=era.csrs or V1,
+        csrs=features.csr_path or V1_PATH,
     )
-    if case is Case.CRASHING:
+    if case is ReplacementCase.CRASHING:
         return base
-    node_path = f"{NODES}/{target.name}"
-    node = _object(api, node_path)
-    platform = _machine(api, replace(base, node_uid=_uid(node) if node else ""), target, taken)
+    node_path = f"{NODES_PATH}/{target.name}"
+    node = _get_if_exists(api, node_path)
+    platform = _add_machine_decision(
+        api, replace(base, node_uid=_get_uid(node) if node else ""), target, reserved_machine_names
+    )
     if platform.machine:
-        _try_deletion(api, machine_api.path(platform.machine))
+        _dry_run_deletion(api, machine_api.build_machine_path(platform.machine))
     if node:
-        _try_deletion(api, node_path)
+        _dry_run_deletion(api, node_path)
     return platform
 
 
-def _try_deletion(api: KubernetesApi, path: str) -> None:
+def _dry_run_deletion(api: KubernetesApi, path: str) -> None:
     """Delete in a dry run, because an access review does not see admission webhooks, such as those of ROSA.
     Raises Forbidden or Invalid."""
     try:
-        api.delete(path, dry=True)
+        api.delete(path, dry_run=True)
     except NotFound:
         return
-    except Invalid as exc:
+    except InvalidObject as exc:
         # An old webhook may reject the dry run itself, which says nothing about the deletion.
         if "does not support dry run" not in exc.message:
             raise
 
 
-def _secrets(api: KubernetesApi, node: str) -> dict[str, str]:
-    found = {}
-    for name in secret_names(node):
-        made = _object(api, secret_path(name))
-        if made is not None:
-            found[name] = _uid(made)
-    return found
+def _fetch_secret_uids(api: KubernetesApi, node: str) -> dict[str, str]:
+    uids = {}
+    for name in list_node_secret_names(node):
+        secret = _get_if_exists(api, build_secret_path(name))
+        if secret is not None:
+            uids[name] = _get_uid(secret)
+    return uids
 
 
-def _machine(api: KubernetesApi, base: Platform, target: Member, taken: Sequence[str]) -> Platform:
-    machines = _list(api, MACHINES)
-    mine = of_node(machines, target.name)
-    if mine is None:
+def _add_machine_decision(
+    api: KubernetesApi, base: PlatformDecision, target: Member, reserved_machine_names: Sequence[str]
+) -> PlatformDecision:
+    machines = _list_if_supported(api, MACHINES_PATH)
+    old_machine = find_machine_of_node(machines, target.name)
+    if old_machine is None:
         return replace(base, rebuild=MachineReplacement.BY_HAND)
-    name = str(mine["metadata"]["name"])
-    if is_bare_metal(mine):
-        raise bare_metal(target, name)
-    held = replace(base, machine=name, machine_uid=_uid(mine))
-    if set_active(_list(api, MACHINE_SETS)):
-        return replace(held, rebuild=MachineReplacement.MACHINE_SET)
-    names = [*taken, *(str(m["metadata"]["name"]) for m in machines)]
-    return replace(held, rebuild=MachineReplacement.MACHINE, successor=successor(mine, names))
+    name = str(old_machine["metadata"]["name"])
+    if is_bare_metal(old_machine):
+        raise make_bare_metal_refusal(target, name)
+    with_machine = replace(base, machine=name, machine_uid=_get_uid(old_machine))
+    if has_active_machine_set(_list_if_supported(api, MACHINE_SETS_PATH)):
+        return replace(with_machine, rebuild=MachineReplacement.MACHINE_SET)
+    names = [*reserved_machine_names, *(str(machine["metadata"]["name"]) for machine in machines)]
+    return replace(
+        with_machine,
+        rebuild=MachineReplacement.MACHINE_API,
+        successor=build_replacement_manifest(old_machine, names),
+    )
 
 
-def _object(api: KubernetesApi, path: str) -> dict[str, Any] | None:
+def _get_if_exists(api: KubernetesApi, path: str) -> dict[str, Any] | None:
     try:
         return api.get(path)
     except NotFound:
         return None
 
 
-def _list(api: KubernetesApi, path: str) -> Sequence[dict[str, Any]]:
+def _list_if_supported(api: KubernetesApi, path: str) -> Sequence[dict[str, Any]]:
     try:
         return api.get_list(path)
     except NotFound:
         return ()
 
 
-def _uid(document: Mapping[str, Any]) -> str:
+def _get_uid(document: Mapping[str, Any]) -> str:
     meta = document.get("metadata")
     return str(meta.get("uid") or "") if isinstance(meta, dict) else ""

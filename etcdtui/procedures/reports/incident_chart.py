@@ -8,71 +8,84 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.procedures.journal.reader import RunRecord
 
-LABEL = 40  # cells
-BAR = 35  # cells
-SHORT = 600.0  # the axis of a shorter chart shows seconds
-ROWS = 12  # the list below the chart is complete
-TOLD = (Severity.CRITICAL, Severity.WARNING)
+LABEL_WIDTH = 40  # cells
+BAR_WIDTH = 35  # cells
+SHORT_SPAN_SECONDS = 600.0  # the axis of a shorter chart shows seconds
+MAX_CHART_ROWS = 12  # the list below the chart is complete
+CHARTED_SEVERITIES = (Severity.CRITICAL, Severity.WARNING)
 
 
 @dataclass(frozen=True, slots=True)
-class Happening:
+class FindingEvent:
     """A finding appeared or cleared. ``at`` is in epoch seconds."""
 
     at: float
-    came: bool
+    appeared: bool
     finding: Finding
 
 
-def chart(happenings: Sequence[Happening], runs: Sequence[RunRecord], since: float, now: float) -> list[str]:
+def draw_chart(
+    events: Sequence[FindingEvent], runs: Sequence[RunRecord], since: float, now: float
+) -> list[str]:
     """Draw the chart from the first finding until now. Return no lines if there was no finding."""
-    troubles = list(_troubles(happenings, now))[:ROWS]
-    if not troubles:
+    spans = list(_list_finding_spans(events, now))[:MAX_CHART_ROWS]
+    if not spans:
         return []
-    began = min([since, *(begin for _, begin, _ in troubles)])
-    work = [(f"▸ {run.title}", run.began, run.last) for run in runs if run.last >= began]
-    rows = [(label, max(begin, began), end, "━") for label, begin, end in troubles]
-    rows += [(label, max(begin, began), end, "▬") for label, begin, end in reversed(work[:ROWS])]
-    span = max(now - began, 1.0)
+    chart_start = min([since, *(start for _, start, _ in spans)])
+    run_spans = [
+        (f"▸ {run.title}", run.started_at, run.updated_at) for run in runs if run.updated_at >= chart_start
+    ]
+    rows = [(label, max(start, chart_start), end, "━") for label, start, end in spans]
+    rows += [
+        (label, max(start, chart_start), end, "▬")
+        for label, start, end in reversed(run_spans[:MAX_CHART_ROWS])
+    ]
+    span = max(now - chart_start, 1.0)
     return [
-        _axis(began, now),
-        *(_row(label, mark, begin - began, end - began, span) for label, begin, end, mark in rows),
+        _draw_axis(chart_start, now),
+        *(
+            _draw_row(label, mark, start - chart_start, end - chart_start, span)
+            for label, start, end, mark in rows
+        ),
     ]
 
 
-def _troubles(happenings: Sequence[Happening], now: float) -> Iterator[tuple[str, float, float]]:
+def _list_finding_spans(events: Sequence[FindingEvent], now: float) -> Iterator[tuple[str, float, float]]:
     """Yield each finding with its start and end, in order of appearance.
 
     A finding that has dropped to mere advice counts as ended.
     """
-    there: dict[str, int] = {}
-    troubles: list[tuple[str, float, float]] = []
-    for one in happenings:
-        key = one.finding.key
-        told = one.came and one.finding.severity in TOLD
-        if told and key not in there:
-            there[key] = len(troubles)
-            troubles.append((one.finding.sentence, one.at, now))
-        elif not told and (place := there.pop(key, None)) is not None:
-            label, started_at, _ = troubles[place]
-            troubles[place] = (label, started_at, one.at)
-    yield from troubles
+    open_spans: dict[str, int] = {}
+    spans: list[tuple[str, float, float]] = []
+    for event in events:
+        key = event.finding.key
+        is_charted = event.appeared and event.finding.severity in CHARTED_SEVERITIES
+        if is_charted and key not in open_spans:
+            open_spans[key] = len(spans)
+            spans.append((event.finding.summary, event.at, now))
+        elif not is_charted and (index := open_spans.pop(key, None)) is not None:
+            label, started_at, _ = spans[index]
+            spans[index] = (label, started_at, event.at)
+    yield from spans
 
 
-def _axis(began: float, now: float) -> str:
+def _draw_axis(chart_start: float, now: float) -> str:
     """Draw the axis, with the time at both ends and in the middle."""
-    clock = "%H:%M:%S" if now - began < SHORT else "%H:%M"
-    first, middle, last = (time.strftime(clock, time.localtime(at)) for at in (began, (began + now) / 2, now))
-    return " " * (LABEL + 1) + first + middle.center(BAR - len(first) - len(last)) + last
+    time_format = "%H:%M:%S" if now - chart_start < SHORT_SPAN_SECONDS else "%H:%M"
+    first, middle, last = (
+        time.strftime(time_format, time.localtime(timestamp))
+        for timestamp in (chart_start, (chart_start + now) / 2, now)
+    )
+    return " " * (LABEL_WIDTH + 1) + first + middle.center(BAR_WIDTH - len(first) - len(last)) + last
 
 
-def _row(label: str, mark: str, begin: float, end: float, span: float) -> str:
-    first = min(BAR - 1, int(begin / span * BAR))
-    last = min(BAR, max(first + 1, round(end / span * BAR)))
-    name = clean(label, LABEL)
-    return f"{name:<{LABEL}} {' ' * first}{mark * (last - first)}".rstrip()
+def _draw_row(label: str, mark: str, start: float, end: float, span: float) -> str:
+    first = min(BAR_WIDTH - 1, int(start / span * BAR_WIDTH))
+    last = min(BAR_WIDTH, max(first + 1, round(end / span * BAR_WIDTH)))
+    name = sanitize(label, LABEL_WIDTH)
+    return f"{name:<{LABEL_WIDTH}} {' ' * first}{mark * (last - first)}".rstrip()

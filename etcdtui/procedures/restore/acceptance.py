@@ -2,125 +2,148 @@
 
 from __future__ import annotations
 
-from etcdtui.model.advice.risks import Acceptance
-from etcdtui.model.advice.surviving_data import Survivor, best, gap, label
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.advice.surviving_data import (
+    Survivor,
+    find_newest_survivor,
+    format_backup_label,
+    measure_backup_gap,
+)
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.backups.origin import identify
-from etcdtui.model.backups.verification import UNPROVEN
-from etcdtui.model.cluster.backup_inventory import foreign_to, identity_of
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.backups.origin import identify_origin
+from etcdtui.model.backups.revision_bump import format_revision_count
+from etcdtui.model.backups.verification import DATABASE_COPY_CAVEAT
+from etcdtui.model.cluster.backup_inventory import get_cluster_identity, is_from_other_cluster
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.revision_bump import in_revisions
-from etcdtui.procedures.restore.decision import ANSWERS, MAY_ANSWER, ChosenBackup
+from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK, ChosenBackup
 
 
-def to_accept(
-    view: ClusterView, backup: Backup, taken: ChosenBackup, survivors: tuple[Survivor, ...]
-) -> tuple[Acceptance, ...]:
+def list_restore_risks(
+    view: ClusterView, backup: Backup, chosen_backup: ChosenBackup, survivors: tuple[Survivor, ...]
+) -> tuple[AcceptableRisk, ...]:
     """Return all risks of restoring this backup now."""
-    name = label(backup, view.now)
-    said: list[Acceptance] = []
-    health = judge(view)
-    if health.level is not Level.NO_QUORUM:
-        unknown = health.level is Level.UNKNOWN
-        told = "It is unknown whether etcd has quorum" if unknown else "etcd has quorum"
-        said.append(
-            Acceptance(
-                MAY_ANSWER if unknown else ANSWERS,
-                "Accept that quorum is unknown" if unknown else "Accept restoring a working cluster",
-                f"{told}. {health.sentence} A restore reverts everything written since the backup.",
+    backup_label = format_backup_label(backup, view.now)
+    risks: list[AcceptableRisk] = []
+    health = assess_cluster_health(view)
+    if health.level is not HealthLevel.NO_QUORUM:
+        quorum_unknown = health.level is HealthLevel.UNKNOWN
+        quorum_text = "It is unknown whether etcd has quorum" if quorum_unknown else "etcd has quorum"
+        risks.append(
+            AcceptableRisk(
+                QUORUM_UNKNOWN_RISK if quorum_unknown else HAS_QUORUM_RISK,
+                "Accept that quorum is unknown" if quorum_unknown else "Accept restoring a working cluster",
+                f"{quorum_text}. {health.summary} A restore reverts everything written since the backup.",
                 f"take {view.name} back",
             )
         )
-    whose = identify(backup.manifest, identity_of(view))
-    if backup.manifest is not None and whose.foreign is None:
-        said.append(
-            Acceptance(
+    origin = identify_origin(backup.manifest, get_cluster_identity(view))
+    if backup.manifest is not None and origin.is_foreign is None:
+        risks.append(
+            AcceptableRisk(
                 "identity",
                 "Confirm the backup's cluster",
-                f"The {name} may be from another cluster, and would then destroy {view.name}. "
-                f"{whose.sentence}",
+                f"The {backup_label} may be from another cluster, and would then destroy {view.name}. "
+                f"{origin.evidence}",
                 f"{backup.stamp} is of {view.name}",
             )
         )
-    now = view.openshift.version
-    if taken.version and now and _minor(taken.version) != _minor(now):
-        said.append(
-            Acceptance(
+    cluster_version = view.openshift.version
+    if (
+        chosen_backup.version
+        and cluster_version
+        and _parse_minor_release(chosen_backup.version) != _parse_minor_release(cluster_version)
+    ):
+        risks.append(
+            AcceptableRisk(
                 "release",
                 "Accept another minor release",
-                f"The {name} was taken on {taken.version}, but {view.name} runs {now}. OpenShift does not "
+                f"The {backup_label} was taken on {chosen_backup.version}, "
+                f"but {view.name} runs {cluster_version}. OpenShift does not "
                 "support this, and the cluster may not start.",
-                f"accept {taken.version} on {now}",
+                f"accept {chosen_backup.version} on {cluster_version}",
             )
         )
-    elif not taken.version or not now or taken.version != now:
-        was = f"was taken on {taken.version}" if taken.version else "does not record its release"
-        if now:
-            runs = f"{view.name} runs {now}"
-            phrase = f"accept {taken.version or 'unknown'} on {now}"
+    elif not chosen_backup.version or not cluster_version or chosen_backup.version != cluster_version:
+        backup_release_text = (
+            f"was taken on {chosen_backup.version}"
+            if chosen_backup.version
+            else "does not record its release"
+        )
+        if cluster_version:
+            cluster_release_text = f"{view.name} runs {cluster_version}"
+            phrase = f"accept {chosen_backup.version or 'unknown'} on {cluster_version}"
         else:
-            runs = f"the release of {view.name} is unknown"
-            phrase = f"{view.name} runs {taken.version or 'the same release'}"
-        said.append(
-            Acceptance(
+            cluster_release_text = f"the release of {view.name} is unknown"
+            phrase = f"{view.name} runs {chosen_backup.version or 'the same release'}"
+        risks.append(
+            AcceptableRisk(
                 "release",
                 "Accept another release",
-                f"The {name} {was}, and {runs}. OpenShift only supports restoring to the same release, so "
+                f"The {backup_label} {backup_release_text}, and {cluster_release_text}. "
+                "OpenShift only supports restoring to the same release, so "
                 "the cluster may not start.",
                 phrase,
             )
         )
-    if backup.database_copy:
-        said.append(
-            Acceptance(
+    if backup.is_database_copy:
+        risks.append(
+            AcceptableRisk(
                 "database-copy",
                 "Accept unverified data",
-                f"The {name} is a copy of etcd's database file: {UNPROVEN}. Its static pods may not match.",
+                f"The {backup_label} is a copy of etcd's database file: {DATABASE_COPY_CAVEAT}. "
+                "Its static pods may not match.",
                 f"accept unproven {backup.stamp}",
             )
         )
     elif backup.dirty:
         cause = "during a rollout, or assembled from separate files"
-        if backup.pre_restore:
+        if backup.is_pre_restore:
             cause = "by force before a restore"
-        said.append(
-            Acceptance(
+        risks.append(
+            AcceptableRisk(
                 "dirty",
                 "Accept a forced backup",
-                f"The {name} was taken {cause}, so its static pods and its data may not match.",
+                f"The {backup_label} was taken {cause}, so its static pods and its data may not match.",
                 f"accept {backup.stamp}",
             )
         )
     rehearsal = backup.failed_rehearsal
     if rehearsal is not None:
-        said.append(
-            Acceptance(
+        risks.append(
+            AcceptableRisk(
                 "rehearsal",
                 "Accept a failed rehearsal",
-                f"The {name} failed its rehearsal: {rehearsal.sentence}",
+                f"The {backup_label} failed its rehearsal: {rehearsal.message}",
                 f"restore {backup.stamp} anyway",
             )
         )
-    living = best(s for s in survivors if s.running)
-    if living is not None:
-        beside = gap(backup, living, foreign=foreign_to(view, backup), now=view.now)
-        if beside.behind:
-            count = beside.revisions
-            lost = in_revisions(count) if count else "later writes"
-            loss = f"You will lose {lost} that {living.name} has and the {name} does not."
-            if count is None and beside.seconds is None:
-                loss = f"Writes on {living.name} may be lost: the {name} cannot be compared with its data."
-            said.append(
-                Acceptance(
+    newest_survivor = find_newest_survivor(survivor for survivor in survivors if survivor.running)
+    if newest_survivor is not None:
+        data_gap = measure_backup_gap(
+            backup, newest_survivor, foreign=is_from_other_cluster(view, backup), now=view.now
+        )
+        if data_gap.is_behind:
+            lost_revisions = data_gap.revisions
+            lost_text = format_revision_count(lost_revisions) if lost_revisions else "later writes"
+            loss_message = (
+                f"You will lose {lost_text} that {newest_survivor.name} has and the {backup_label} does not."
+            )
+            if lost_revisions is None and data_gap.seconds is None:
+                loss_message = (
+                    f"Writes on {newest_survivor.name} may be lost: "
+                    f"the {backup_label} cannot be compared with its data."
+                )
+            risks.append(
+                AcceptableRisk(
                     "newer",
                     "Accept the loss of newer data",
-                    f"{loss} Kubernetes itself writes new revisions every second.",
-                    f"lose {count} revisions" if count else "lose newer data",
+                    f"{loss_message} Kubernetes itself writes new revisions every second.",
+                    f"lose {lost_revisions} revisions" if lost_revisions else "lose newer data",
                 )
             )
-    return tuple(said)
+    return tuple(risks)
 
 
-def _minor(version: str) -> list[str]:
+def _parse_minor_release(version: str) -> list[str]:
     return version.split(".")[:2]

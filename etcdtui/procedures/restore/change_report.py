@@ -9,102 +9,112 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.procedures.engine.changes import Change
-from etcdtui.procedures.engine.history import RunHistory, history_of
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.kinds import RESTORES
-from etcdtui.procedures.registry import rebuild
-from etcdtui.procedures.restore.decision import UNDOING
+from etcdtui.procedures.kinds import RESTORE_KINDS
+from etcdtui.procedures.registry import rebuild_procedure
+from etcdtui.procedures.restore.decision import UNDO_KIND
 from etcdtui.procedures.states import Ending
-from etcdtui.text import listed
+from etcdtui.text import join_with_and
 
-KINDS = (*RESTORES, UNDOING)
+RESTORE_AND_UNDO_KINDS = (*RESTORE_KINDS, UNDO_KIND)
 
-NOTHING = "It has not changed anything on any host."
-UNREADABLE = "Its record is incomplete, so what it changed is unknown. See the commands that it ran."
-BY_HAND = (
+NO_CHANGES_MESSAGE = "It has not changed anything on any host."
+UNKNOWN_CHANGES_MESSAGE = (
+    "Its record is incomplete, so what it changed is unknown. See the commands that it ran."
+)
+MANUAL_UNDO_ADVICE = (
     "To do it by hand, first stop etcd on every host (move its manifest away and stop its containers), then "
     "follow each list from top to bottom. Do not overwrite anything: rename whatever is in the way."
 )
 
 
-def changes(run: RunRecord) -> tuple[Change, ...]:
+def list_changes(run: RunRecord) -> tuple[StepChange, ...]:
     """Return the run's changes in order. Other kinds of runs, and incomplete records, have none."""
-    return _changes(run) or ()
+    return _read_changes(run) or ()
 
 
-def to_put_back(run: RunRecord) -> bool:
+def has_changes_to_undo(run: RunRecord) -> bool:
     """Return whether any files that the run moved on a host have not been moved back."""
-    return _to_undo(changes(run))
+    return _needs_undo(list_changes(run))
 
 
-def lines(run: RunRecord, *, read_only: bool = False) -> list[str]:
+def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str]:
     """Return the lines of the full report, for the journal or a screen. Other kinds of runs have none."""
-    if run.kind not in KINDS:
+    if run.kind not in RESTORE_AND_UNDO_KINDS:
         return []
-    changes = _changes(run)
+    changes = _read_changes(run)
     if not changes:
-        return [UNREADABLE if changes is None else NOTHING]
+        return [UNKNOWN_CHANGES_MESSAGE if changes is None else NO_CHANGES_MESSAGE]
     # While the restored cluster runs, its files must not be moved by hand.
     by_hand = run.ending is not Ending.DONE
-    undo = WriteKey.UNDO_RESTORE.shown(read_only)
-    out = ["What it changed, and how to undo it:" if by_hand else "What it changed:"]
-    for host, there in _by_host(changes):
-        out.append(f"  {host or 'through the API'}")
-        for change in sorted(there, key=lambda one: one.turn):
-            out.append(f"    {change.sentence}")
+    undo_hint = WriteKey.UNDO_RESTORE.format_hint(read_only)
+    report = ["What it changed, and how to undo it:" if by_hand else "What it changed:"]
+    for host, host_changes in _group_by_host(changes):
+        report.append(f"  {host or 'through the API'}")
+        for change in sorted(host_changes, key=lambda change: change.undo_order):
+            report.append(f"    {change.message}")
             if change.undo and by_hand:
-                out.append(f"      undo: {change.undo}")
-    if by_hand and _to_undo(changes):
-        step_by_step = f"etcdtui can undo all of this step by step: {undo}."
-        out.append(f"  {step_by_step if run.kind in RESTORES else advise_resuming()} {BY_HAND}")
-    elif _to_undo(changes) and run.kind in RESTORES:
-        out.append(f"  To undo the whole restore: {undo}.")
-    return out
+                report.append(f"      undo: {change.undo}")
+    if by_hand and _needs_undo(changes):
+        guided_undo_advice = f"etcdtui can undo all of this step by step: {undo_hint}."
+        report.append(
+            f"  {guided_undo_advice if run.kind in RESTORE_KINDS else advise_resuming()} {MANUAL_UNDO_ADVICE}"
+        )
+    elif _needs_undo(changes) and run.kind in RESTORE_KINDS:
+        report.append(f"  To undo the whole restore: {undo_hint}.")
+    return report
 
 
-def reporting(made: Procedure) -> Procedure:
+def add_change_report(procedure: Procedure) -> Procedure:
     """Return the procedure, set up to report its changes if it ends early."""
-    return replace(made, changed=in_short)
+    return replace(procedure, describe_changes=summarise_changes)
 
 
-def in_short(made: Procedure, history: RunHistory) -> str:
+def summarise_changes(procedure: Procedure, history: RunHistory) -> str:
     """Summarise the changes of a run that ended early. The advice comes first, because the paths are long."""
-    found = made.changes_in(history)
-    said = [_on(host, there) for host, there in _by_host(found)] or [NOTHING]
-    if made.kind not in RESTORES:
-        said.insert(0, advise_resuming())
-    elif found:
-        said.insert(0, advise_undoing() if _to_undo(found) else "Nothing needs to be undone.")
-    return " ".join(said)
+    changes = procedure.list_changes(history)
+    messages = [
+        _describe_host_changes(host, host_changes) for host, host_changes in _group_by_host(changes)
+    ] or [NO_CHANGES_MESSAGE]
+    if procedure.kind not in RESTORE_KINDS:
+        messages.insert(0, advise_resuming())
+    elif changes:
+        messages.insert(0, advise_undoing() if _needs_undo(changes) else "Nothing needs to be undone.")
+    return " ".join(messages)
 
 
-def _on(host: str, found: list[Change]) -> str:
+def _describe_host_changes(host: str, changes: list[StepChange]) -> str:
     """Describe the changes on one host. For moved files, only the new path is given."""
-    sure = [one.kept for one in found if one.kept and one.sure]
-    perhaps = [one.kept for one in found if one.kept and not one.sure]
-    said = [f"moved to {listed(sure)}"] if sure else []
-    said += [f"possibly moved to {listed(perhaps)}"] if perhaps else []
-    said += [one.clause for one in found if not one.kept]
+    certain_paths = [change.moved_to for change in changes if change.moved_to and change.is_certain]
+    uncertain_paths = [change.moved_to for change in changes if change.moved_to and not change.is_certain]
+    clauses = [f"moved to {join_with_and(certain_paths)}"] if certain_paths else []
+    clauses += [f"possibly moved to {join_with_and(uncertain_paths)}"] if uncertain_paths else []
+    clauses += [change.clause for change in changes if not change.moved_to]
     location = f"On {host}" if host else "Through the API"
-    return f"{location}: {'; '.join(said)}."
+    return f"{location}: {'; '.join(clauses)}."
 
 
-def _by_host(found: Iterable[Change]) -> Iterator[tuple[str, list[Change]]]:
-    for host in dict.fromkeys(one.host for one in found):
-        yield host, [one for one in found if one.host == host]
+def _group_by_host(changes: Iterable[StepChange]) -> Iterator[tuple[str, list[StepChange]]]:
+    for host in dict.fromkeys(change.host for change in changes):
+        yield host, [change for change in changes if change.host == host]
 
 
-def _to_undo(found: Iterable[Change]) -> bool:
-    return any(change.to_undo for change in found)
+def _needs_undo(changes: Iterable[StepChange]) -> bool:
+    return any(change.needs_undo for change in changes)
 
 
-def _changes(run: RunRecord) -> tuple[Change, ...] | None:
+def _read_changes(run: RunRecord) -> tuple[StepChange, ...] | None:
     """Return the run's changes, or None if its plan cannot be rebuilt from the record."""
     try:
-        return rebuild(run).changes_in(history_of(run.entries)) if run.kind in KINDS else ()
+        return (
+            rebuild_procedure(run).list_changes(build_history(run.entries))
+            if run.kind in RESTORE_AND_UNDO_KINDS
+            else ()
+        )
     except NotAllowed:
         return None
 

@@ -6,29 +6,29 @@ import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from etcdtui.model.advice.risks import Acceptance
-from etcdtui.model.backups.file_names import folder_name
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.backups.file_names import format_backup_directory_name
 from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX
-from etcdtui.model.backups.manifest import File
+from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.openshift import releases
 from etcdtui.openshift.paths import Layout
 
-QUORUM = "quorum-restore"
+QUORUM_RESTORE_KIND = "quorum-restore"
 """The kind of the procedures that have a QuorumDecision."""
-UNDOING = "restore-undone"
+UNDO_KIND = "restore-undone"
 
-PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+STATIC_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 """Static pods in the documented stop order."""
 
-ANSWERS, MAY_ANSWER = "answers", "may answer"
+HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK = "answers", "may answer"
 """The keys of the risks to accept when the cluster has quorum, and when that is unknown."""
 
-OTHERS = {"others": "as they are in the backup"}
+RESTORED_OVERRIDES_PLACEHOLDER = {"others": "as they are in the backup"}
 """The operator's overrides after a restore cannot be known in advance, so only the guard's is changed."""
 
 
 @dataclass(frozen=True, slots=True)
-class Master:
+class ControlPlaneNode:
     """A control plane host. ``node`` is its name in etcd and Kubernetes.
 
     ``reached`` is False if it did not respond at planning time; it must then be powered off. ``disabled`` is
@@ -43,16 +43,16 @@ class Master:
     disabled: str = ""
 
     @property
-    def data(self) -> str:
-        return f"{self.layout.at(self.layout.data)}/member"
+    def member_directory(self) -> str:
+        return f"{self.layout.resolve(self.layout.data)}/member"
 
     @property
     def disabled_manifest(self) -> str:
         """The path to which disable-etcd.sh moves etcd's manifest, or empty if the host lacks that script."""
         return f"{self.disabled}/etcd-pod.yaml" if self.disabled else ""
 
-    def manifest(self, pod: str) -> str:
-        return f"{self.layout.at(self.layout.manifests)}/{pod}-pod.yaml"
+    def get_manifest_path(self, pod: str) -> str:
+        return f"{self.layout.resolve(self.layout.manifests)}/{pod}-pod.yaml"
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,14 +68,14 @@ class ChosenBackup:
     revision: int
     live_keys: int
     version: str  # OpenShift version; empty if unknown
-    snapshot: File
-    resources: File
+    snapshot: ManifestFile
+    resources: ManifestFile
     host: str
     directory: str
     origin: str  # the host on which it was taken
 
     @property
-    def files(self) -> tuple[File, File]:
+    def files(self) -> tuple[ManifestFile, ManifestFile]:
         return self.snapshot, self.resources
 
     @property
@@ -84,9 +84,9 @@ class ChosenBackup:
         return self.snapshot.size + self.resources.size
 
     @property
-    def home(self) -> str:
+    def local_directory_name(self) -> str:
         """The name of the backup's directory on this machine."""
-        return folder_name(self.stamp, self.origin)
+        return format_backup_directory_name(self.stamp, self.origin)
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,15 +116,15 @@ class RestoreTargets:
 
     cluster: str
     stamp: str
-    recovery: Master
-    others: tuple[Master, ...]
+    recovery: ControlPlaneNode
+    others: tuple[ControlPlaneNode, ...]
     waiting_pods: tuple[str, ...]
     moved_manifests: str
     moved_data: str
     lost: str
     data_size: int
     highest_revision: int = 0
-    accept: tuple[Acceptance, ...] = ()
+    accept: tuple[AcceptableRisk, ...] = ()
     api: bool = True  # whether the API can be used to request and watch rollouts
     guard: bool = False  # the quorum guard has to be turned off
     etcd_only: bool = False
@@ -132,16 +132,16 @@ class RestoreTargets:
 
     @property
     def overrides(self) -> Mapping[str, str]:
-        return OTHERS
+        return RESTORED_OVERRIDES_PLACEHOLDER
 
     @property
-    def reached(self) -> tuple[Master, ...]:
+    def reachable_others(self) -> tuple[ControlPlaneNode, ...]:
         """The other hosts that the restore stops."""
-        return tuple(m for m in self.others if m.reached)
+        return tuple(node for node in self.others if node.reached)
 
     @property
-    def off(self) -> tuple[Master, ...]:
-        return tuple(m for m in self.others if not m.reached)
+    def powered_off_others(self) -> tuple[ControlPlaneNode, ...]:
+        return tuple(node for node in self.others if not node.reached)
 
     @property
     def turns_guard_off(self) -> bool:
@@ -152,9 +152,9 @@ class RestoreTargets:
         return bool(self.others) if self.etcd_only else self.guard
 
     @property
-    def pods(self) -> tuple[str, ...]:
+    def pods_to_stop(self) -> tuple[str, ...]:
         """The static pods that are stopped, in the documented order."""
-        return PODS[:1] if self.etcd_only else PODS
+        return STATIC_PODS[:1] if self.etcd_only else STATIC_PODS
 
     @property
     def file_left_in_data_dir(self) -> str:
@@ -165,7 +165,7 @@ class RestoreTargets:
     def safety_copy(self) -> str:
         """The path on the recovery host of the copy of its current data, next to the data directory."""
         layout = self.recovery.layout
-        return f"{layout.at(layout.data)}-before-{self.stamp}"
+        return f"{layout.resolve(layout.data)}-before-{self.stamp}"
 
     @property
     def copied_data(self) -> str:
@@ -178,49 +178,51 @@ class RestoreTargets:
         return f"{self.moved_data}/member"
 
     @property
-    def script(self) -> str:
-        return self.recovery.layout.at(self.recovery.layout.restore_script)
+    def script_path(self) -> str:
+        return self.recovery.layout.resolve(self.recovery.layout.restore_script)
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         """How messages refer to the procedure."""
         return "the restore"
 
     @property
-    def size(self) -> int:
+    def upload_bytes(self) -> int:
         """Bytes that are copied to the recovery host."""
         return 0
 
     @property
-    def named(self) -> str:
+    def cluster_label(self) -> str:
         """The cluster's name in titles and typed phrases.
 
         With --ssh, the cluster is named after one of its hosts, so the word "cluster" is added.
         """
-        hosts = {master.host for master in (self.recovery, *self.others)}
+        hosts = {node.host for node in (self.recovery, *self.others)}
         return f"cluster {self.cluster}" if self.cluster in hosts else self.cluster
 
     @property
     def phrase(self) -> str:
         """The phrase to type at the gate."""
-        return self.named
+        return self.cluster_label
 
-    def manifest_aside(self, master: Master, pod: str) -> str:
+    def get_moved_manifest_path(self, node: ControlPlaneNode, pod: str) -> str:
         """Return where a pod's manifest is moved: next to the kubelet's directory, on the same filesystem."""
-        folder = posixpath.dirname(master.layout.at(master.layout.manifests))
-        return f"{folder}/{pod}-pod.restore-{self.stamp}.yaml"
+        directory = posixpath.dirname(node.layout.resolve(node.layout.manifests))
+        return f"{directory}/{pod}-pod.restore-{self.stamp}.yaml"
 
-    def file_aside(self, path: str) -> str:
+    def get_moved_file_path(self, path: str) -> str:
         """Return where any other file is moved: next to itself, so that it is renamed and never copied."""
         return f"{path}.restore-{self.stamp}"
 
-    def stopped_manifest(self, pod: str) -> str:
+    def get_script_manifest_path(self, pod: str) -> str:
         """Return where cluster-restore.sh moves a pod's manifest on the recovery host."""
         return f"{self.moved_manifests}/{pod}-pod.yaml"
 
-    def data_aside(self, master: Master) -> str:
+    def get_moved_data_path(self, node: ControlPlaneNode) -> str:
         """Return where the data of one of the other hosts is moved."""
-        return master.layout.old_data(f"restore-{self.stamp}", within=master.host not in self.beside)
+        return node.layout.build_old_data_path(
+            f"restore-{self.stamp}", inside_data_directory=node.host not in self.beside
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -242,30 +244,30 @@ class RestoreDecision(RestoreTargets):
     counted: bool = True  # whether the loss can be counted in revisions
 
     @property
-    def fresh_folder(self) -> str:
+    def fresh_backup_directory(self) -> str:
         """The directory of the fresh backup, on the host that takes it."""
-        masters = (self.recovery, *self.others)
-        layout = next((m for m in masters if m.host == self.fresh.host), self.recovery).layout
-        return f"{layout.at(layout.backups)}/{PRE_RESTORE_PREFIX}{self.stamp}"
+        nodes = (self.recovery, *self.others)
+        layout = next((node for node in nodes if node.host == self.fresh.host), self.recovery).layout
+        return f"{layout.resolve(layout.backups)}/{PRE_RESTORE_PREFIX}{self.stamp}"
 
     @property
-    def folder(self) -> str:
+    def restore_directory(self) -> str:
         """The directory on the recovery host that holds exactly the two files to restore."""
         layout = self.recovery.layout
-        return f"{layout.at(layout.backups)}/restore-{self.stamp}"
+        return f"{layout.resolve(layout.backups)}/restore-{self.stamp}"
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         return f"the restore of {self.backup.when}"
 
     @property
-    def size(self) -> int:
+    def upload_bytes(self) -> int:
         return self.backup.size
 
     @property
     def phrase(self) -> str:
         """The phrase to type at the gate: the cluster, and the backup's time."""
-        return f"{self.named} {self.backup.when}"
+        return f"{self.cluster_label} {self.backup.when}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -275,9 +277,11 @@ class QuorumDecision(RestoreTargets):
     revision: int
 
     @property
-    def script(self) -> str:
+    def script_path(self) -> str:
         layout = self.recovery.layout
-        return posixpath.join(posixpath.dirname(layout.at(layout.restore_script)), releases.QUORUM_RESTORE)
+        return posixpath.join(
+            posixpath.dirname(layout.resolve(layout.restore_script)), releases.QUORUM_RESTORE_SCRIPT_NAME
+        )
 
     @property
     def previous_data(self) -> str:
@@ -285,9 +289,9 @@ class QuorumDecision(RestoreTargets):
         return self.copied_data
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         return f"the quorum restore on {self.recovery.host}"
 
     @property
     def phrase(self) -> str:
-        return f"{self.named} goes on from {self.recovery.host}"
+        return f"{self.cluster_label} goes on from {self.recovery.host}"

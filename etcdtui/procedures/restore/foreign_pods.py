@@ -12,7 +12,7 @@ from etcdtui.openshift.containers import list_foreign_pods
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.text import listed
+from etcdtui.text import join_with_and
 
 MAX_NAMED_PODS = 3
 
@@ -20,24 +20,24 @@ MAX_NAMED_PODS = 3
 def warn_about_foreign_pods(survey: Survey, decision: RestoreTargets) -> str:
     """Return the warning for a plan, or "" if no host that runs one of the scripts has such a pod."""
     pods: list[str] = []
-    for master in (decision.recovery, *(master for master in decision.reached if master.disabled)):
-        report = survey.reports.get(master.host)
+    for node in (decision.recovery, *(node for node in decision.reachable_others if node.disabled)):
+        report = survey.reports.get(node.host)
         if isinstance(report, HostReport):
-            on_host = list_foreign_pods(report.containers, decision.waiting_pods)
-            pods += [f"{pod} on {master.host}" for pod in on_host]
+            host_pods = list_foreign_pods(report.containers, decision.waiting_pods)
+            pods += [f"{pod} on {node.host}" for pod in host_pods]
     if not pods:
         return ""
     return (
-        f"OpenShift's scripts will wait indefinitely for {name_pods(pods)}, whose containers are named "
+        f"OpenShift's scripts will wait indefinitely for {describe_pods(pods)}, whose containers are named "
         "like the control plane's. Move such pods to other nodes first. If the API is down, you will have "
         "to stop those containers yourself while a script waits."
     )
 
 
-def name_pods(pods: Sequence[str]) -> str:
+def describe_pods(pods: Sequence[str]) -> str:
     """Return a phrase such as "the pod a" or "the pods a, b, c and 2 more"."""
     names = list(pods[:MAX_NAMED_PODS])
     if len(pods) > MAX_NAMED_PODS:
         names.append(f"{len(pods) - MAX_NAMED_PODS} more")
     noun = "pod" if len(pods) == 1 else "pods"
-    return f"the {noun} {listed(names)}"
+    return f"the {noun} {join_with_and(names)}"

@@ -6,233 +6,271 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.problems import Fault, Problem
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift.containers import RunningContainer, parse_containers
-from etcdtui.openshift.host.printed_values import by_word
+from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
-from etcdtui.procedures.host_query import is_machine, look, unknown
-from etcdtui.procedures.move_aside import check_rename
-from etcdtui.procedures.restore.decision import PODS, Master, RestoreTargets
-from etcdtui.refusals import Refusal
-from etcdtui.shell import script
-from etcdtui.text import clean, listed
+from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
+from etcdtui.procedures.move_aside import check_move_is_rename
+from etcdtui.procedures.restore.decision import STATIC_PODS, ControlPlaneNode, RestoreTargets
+from etcdtui.shell import load_script
+from etcdtui.text import join_with_and, sanitize
 
-ASK = 20.0  # seconds for one request to a host
-NO_MANIFEST = "there was no manifest to be moved."
-ANSWERS = frozenset({Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.ODD})
+HOST_QUERY_TIMEOUT = 20.0  # seconds for one request to a host
+NO_MANIFEST_CLAUSE = "there was no manifest to be moved."
+RESPONDING_FAULTS = frozenset(
+    {Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.UNEXPECTED_RESPONSE}
+)
 """Faults which show that something is listening: it accepted the connection, or sent data."""
-ELSEWHERE = frozenset({Fault.NOT_ASKED, Fault.NO_TOOLS, Fault.LOGIN, Fault.RIGHTS})
+QUERY_HOST_FAULTS = frozenset({Fault.NOT_QUERIED, Fault.NO_TOOLS, Fault.LOGIN, Fault.PERMISSION})
 """Faults of the querying host, not of the queried one."""
 
-_STATE = script("restore/host_state")
+_HOST_STATE_SCRIPT = load_script("restore/host_state")
 
 
 @dataclass(frozen=True, slots=True)
-class HostState:
+class RestoreHostState:
     """The files and containers on one host.
 
     ``manifests`` and ``moved_manifests`` are the paths that exist. ``running_containers`` names the static
     pods' running containers, and ``crictl_lines`` is crictl's output about them.
     """
 
-    data: bool
-    data_aside: bool
-    safe: bool
-    kept: bool  # the script's destination for old data is occupied
-    strays: tuple[str, ...]
+    has_data: bool
+    has_moved_data: bool
+    has_safety_copy: bool
+    has_earlier_old_data: bool  # the script's destination for old data is occupied
+    stray_files: tuple[str, ...]
     manifests: frozenset[str]
-    aside: frozenset[str]
-    running: tuple[str, ...]
-    runtime: bool
-    seen: tuple[str, ...] = ()
+    moved_manifests: frozenset[str]
+    running_containers: tuple[str, ...]
+    runtime_responded: bool
+    crictl_lines: tuple[str, ...] = ()
     # The data is not on the same filesystem as its destination, so moving it would copy it.
-    apart: bool = False
+    crosses_filesystems: bool = False
     installer_running: bool = False  # the etcd operator's installer, which writes etcd's manifest
     containers: tuple[RunningContainer, ...] = ()  # of all pods
 
 
-def state_of(decided: RestoreTargets, master: Master, world: StepContext) -> HostState:
+def read_restore_host_state(
+    decision: RestoreTargets, node: ControlPlaneNode, context: StepContext
+) -> RestoreHostState:
     """Query the host for its state.
 
     Raises Unreachable and its subclasses, including when the response is incomplete.
     """
-    layout = master.layout
-    pairs = [word for p in PODS for word in (master.manifest(p), decided.manifest_aside(master, p))]
-    if master == decided.recovery:  # pods stopped by its script
-        pairs += [word for p in decided.pods[1:] for word in ("", decided.stopped_manifest(p))]
-    if master.disabled_manifest:
-        pairs += ["", master.disabled_manifest]
+    layout = node.layout
+    manifest_path_pairs = [
+        path
+        for pod in STATIC_PODS
+        for path in (node.get_manifest_path(pod), decision.get_moved_manifest_path(node, pod))
+    ]
+    if node == decision.recovery:  # pods stopped by its script
+        manifest_path_pairs += [
+            path for pod in decision.pods_to_stop[1:] for path in ("", decision.get_script_manifest_path(pod))
+        ]
+    if node.disabled_manifest:
+        manifest_path_pairs += ["", node.disabled_manifest]
     argv = (
-        *(*layout.sudo, "sh", "-c", _STATE, "etcdtui-restore-state"),
+        *(*layout.sudo, "sh", "-c", _HOST_STATE_SCRIPT, "etcdtui-restore-state"),
         *(
-            layout.at(layout.data),
-            decided.data_aside(master),
-            decided.safety_copy,
-            decided.moved_data,
+            layout.resolve(layout.data),
+            decision.get_moved_data_path(node),
+            decision.safety_copy,
+            decision.moved_data,
         ),
-        *(*pairs, "--", *decided.waiting_pods),
+        *(*manifest_path_pairs, "--", *decision.waiting_pods),
     )
-    lines = look(world, master.host, argv, timeout=ASK)
+    lines = query_host_state(context, node.host, argv, timeout=HOST_QUERY_TIMEOUT)
     if lines is None:
-        raise Unreachable(unknown(master.host))
-    sections = by_word(lines)
-    return HostState(
-        data="data" in sections,
-        data_aside="data-aside" in sections,
-        safe="safe" in sections,
-        kept="kept" in sections,
-        strays=tuple(sections.get("stray", [])),
+        raise Unreachable(describe_unreadable_host(node.host))
+    sections = group_by_keyword(lines)
+    return RestoreHostState(
+        has_data="data" in sections,
+        has_moved_data="data-aside" in sections,
+        has_safety_copy="safe" in sections,
+        has_earlier_old_data="kept" in sections,
+        stray_files=tuple(sections.get("stray", [])),
         manifests=frozenset(sections.get("manifest", [])),
-        aside=frozenset(sections.get("aside", [])),
-        running=tuple(sections.get("running", [])),
-        runtime="no-runtime" not in sections,
-        seen=tuple(sections.get("seen", [])),
-        apart="apart" in sections,
+        moved_manifests=frozenset(sections.get("aside", [])),
+        running_containers=tuple(sections.get("running", [])),
+        runtime_responded="no-runtime" not in sections,
+        crictl_lines=tuple(sections.get("seen", [])),
+        crosses_filesystems="apart" in sections,
         installer_running="installer" in sections,
         containers=parse_containers(sections.get("container", [])),
     )
 
 
-def containers_of(decided: RestoreTargets, pod: str) -> tuple[str, ...]:
+def list_pod_containers(decision: RestoreTargets, pod: str) -> tuple[str, ...]:
     """List the pod's containers to wait for, the same ones as in the host's own script."""
     if pod == "etcd":
-        return tuple(name for name in decided.waiting_pods if name.startswith("etcd"))
-    return tuple(name for name in decided.waiting_pods if name == pod)
+        return tuple(name for name in decision.waiting_pods if name.startswith("etcd"))
+    return tuple(name for name in decision.waiting_pods if name == pod)
 
 
-def in_crictl(state: HostState, names: Sequence[str]) -> str:
+def format_crictl_lines(state: RestoreHostState, names: Sequence[str]) -> str:
     """Return crictl's lines about these containers, in parentheses, or "" if there are none."""
-    lines = [" ".join(line.split()) for line in state.seen if set(line.split()) & set(names)]
-    return f" (crictl: {clean('; '.join(lines), 300)})" if lines else ""
+    lines = [" ".join(line.split()) for line in state.crictl_lines if set(line.split()) & set(names)]
+    return f" (crictl: {sanitize('; '.join(lines), 300)})" if lines else ""
 
 
-def right_host(master: Master) -> Check:
-    return is_machine(master.host, master.node, master.host)
+def make_host_identity_check(node: ControlPlaneNode) -> Check:
+    return check_host_identity(node.host, node.node, node.host)
 
 
 @precheck(Refusal.CLUSTER_RUNS)
-def pod_stopped(world: StepContext, decided: RestoreTargets, master: Master, pod: str) -> CheckResult:
+def check_pod_stopped(
+    context: StepContext, decision: RestoreTargets, node: ControlPlaneNode, pod: str
+) -> CheckResult:
     """Check that the pod's manifest has been moved away and that none of its containers is running."""
-    return _stopped(decided, master, pod, state_of(decided, master, world))
+    return _check_pod_stopped_in_state(decision, node, pod, read_restore_host_state(decision, node, context))
 
 
-def _stopped(decided: RestoreTargets, master: Master, pod: str, state: HostState) -> CheckResult:
-    if master.manifest(pod) in state.manifests:
-        aside = decided.manifest_aside(master, pod)
-        again = ""
-        if aside in state.aside:
-            again = f", and so is {aside}: someone put it back. Move it out again"
-        return CheckResult(False, f"{master.manifest(pod)} is still on {master.host}{again}.")
-    if not state.runtime:
+def _check_pod_stopped_in_state(
+    decision: RestoreTargets, node: ControlPlaneNode, pod: str, state: RestoreHostState
+) -> CheckResult:
+    if node.get_manifest_path(pod) in state.manifests:
+        moved_path = decision.get_moved_manifest_path(node, pod)
+        restored_note = ""
+        if moved_path in state.moved_manifests:
+            restored_note = f", and so is {moved_path}: someone put it back. Move it out again"
+        return CheckResult(False, f"{node.get_manifest_path(pod)} is still on {node.host}{restored_note}.")
+    if not state.runtime_responded:
         return CheckResult(
             False,
-            f"crictl on {master.host} is not responding. Run: sudo systemctl start crio",
+            f"crictl on {node.host} is not responding. Run: sudo systemctl start crio",
             code=Refusal.STALE_DATA,
         )
-    still = [name for name in containers_of(decided, pod) if name in state.running]
-    if still:
-        verb = "is" if len(still) == 1 else "are"
-        message = f"{listed(still)} {verb} still running on {master.host}{in_crictl(state, still)}."
+    still_running = [name for name in list_pod_containers(decision, pod) if name in state.running_containers]
+    if still_running:
+        verb = "is" if len(still_running) == 1 else "are"
+        message = (
+            f"{join_with_and(still_running)} {verb} still running on "
+            f"{node.host}{format_crictl_lines(state, still_running)}."
+        )
         return CheckResult(False, message)
-    kept = decided.manifest_aside(master, pod)
-    if pod == "etcd" and kept not in state.aside and master.disabled_manifest in state.aside:
-        kept = master.disabled_manifest
-    there = kept in state.aside
-    where = f"its manifest is {kept}." if there else NO_MANIFEST
+    manifest_path = decision.get_moved_manifest_path(node, pod)
+    if (
+        pod == "etcd"
+        and manifest_path not in state.moved_manifests
+        and node.disabled_manifest in state.moved_manifests
+    ):
+        manifest_path = node.disabled_manifest
+    has_manifest = manifest_path in state.moved_manifests
+    manifest_note = f"its manifest is {manifest_path}." if has_manifest else NO_MANIFEST_CLAUSE
     return CheckResult(
-        True, f"{pod} on {master.host} is stopped; {where}", {"paths": [kept] if there else []}
+        True,
+        f"{pod} on {node.host} is stopped; {manifest_note}",
+        {"paths": [manifest_path] if has_manifest else []},
     )
 
 
 @precheck(Refusal.CLUSTER_RUNS)
-def all_stopped(world: StepContext, decided: RestoreTargets) -> CheckResult:
+def check_other_hosts_stopped(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the old cluster is stopped, and its data moved away, on all other reachable hosts."""
-    for master in decided.reached:
-        state = state_of(decided, master, world)  # one query, so that all facts are from the same moment
-        stopped = [_stopped(decided, master, pod, state) for pod in decided.pods]
-        for verdict in (*stopped, _set_aside(decided, master, state)):
+    for node in decision.reachable_others:
+        state = read_restore_host_state(
+            decision, node, context
+        )  # one query, so that all facts are from the same moment
+        pod_checks = [
+            _check_pod_stopped_in_state(decision, node, pod, state) for pod in decision.pods_to_stop
+        ]
+        for verdict in (*pod_checks, _check_data_moved_in_state(decision, node, state)):
             if not verdict.allowed:
                 return verdict
-    names = listed([m.host for m in decided.reached])
+    names = join_with_and([node.host for node in decision.reachable_others])
     return CheckResult(
         True, f"etcd is no longer running on {names}." if names else "There are no other hosts."
     )
 
 
 @precheck(Refusal.OWN_MOUNT)
-def one_mount(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
-    state = state_of(decided, master, world)
-    kept = decided.data_aside(master)
-    return check_rename(master.host, master.data, kept, apart=state.data and state.apart)
+def check_same_filesystem(
+    context: StepContext, decision: RestoreTargets, node: ControlPlaneNode
+) -> CheckResult:
+    state = read_restore_host_state(decision, node, context)
+    moved_path = decision.get_moved_data_path(node)
+    return check_move_is_rename(
+        node.host,
+        node.member_directory,
+        moved_path,
+        crosses_mounts=state.has_data and state.crosses_filesystems,
+    )
 
 
-def data_is_away(decided: RestoreTargets, master: Master) -> Check:
+def make_data_moved_check(decision: RestoreTargets, node: ControlPlaneNode) -> Check:
     """Return a check that the data is at its new location, or that there is no data."""
-    return lambda world: _set_aside(decided, master, state_of(decided, master, world))
+    return lambda context: _check_data_moved_in_state(
+        decision, node, read_restore_host_state(decision, node, context)
+    )
 
 
-def _set_aside(decided: RestoreTargets, master: Master, state: HostState) -> CheckResult:
-    kept = decided.data_aside(master)
-    if state.data and state.data_aside:
+def _check_data_moved_in_state(
+    decision: RestoreTargets, node: ControlPlaneNode, state: RestoreHostState
+) -> CheckResult:
+    moved_path = decision.get_moved_data_path(node)
+    if state.has_data and state.has_moved_data:
         return CheckResult(
             False,
-            f"Both {kept} and {master.data} exist, so etcd was started again on {master.host}. "
+            f"Both {moved_path} and {node.member_directory} exist, so etcd was started again on {node.host}. "
             "Stop it there, move the new data directory elsewhere, then try again.",
         )
-    if state.data:
-        return CheckResult(False, f"{master.data} is still on {master.host}.")
-    if state.data_aside:
-        return CheckResult(True, f"The data of {master.host} is kept as {kept}.", {"paths": [kept]})
-    return CheckResult(True, f"There is no etcd data on {master.host}.", {"no_data": True})
+    if state.has_data:
+        return CheckResult(False, f"{node.member_directory} is still on {node.host}.")
+    if state.has_moved_data:
+        return CheckResult(True, f"The data of {node.host} is kept as {moved_path}.", {"paths": [moved_path]})
+    return CheckResult(True, f"There is no etcd data on {node.host}.", {"no_data": True})
 
 
 @precheck(Refusal.CLUSTER_RUNS)
-def silent(world: StepContext, decided: RestoreTargets, master: Master) -> CheckResult:
+def check_host_is_off(context: StepContext, decision: RestoreTargets, node: ControlPlaneNode) -> CheckResult:
     """Check that a host that should be off does not respond over SSH.
 
     As far as it can be checked, its etcd must not respond either.
     """
     try:
-        world.runner(master.host).run(("true",), timeout=ASK)
+        context.runner(node.host).run(("true",), timeout=HOST_QUERY_TIMEOUT)
     except Unreachable:
         pass
     except EtcdTuiError as exc:
         return CheckResult(
-            False, f"{master.host} is not off; it responded: {exc.message} Stop its etcd, then plan again."
+            False, f"{node.host} is not off; it responded: {exc.message} Stop its etcd, then plan again."
         )
     else:
-        return CheckResult(False, f"{master.host} responds over SSH again. Plan again to include it.")
-    view = world.view()
-    endpoint = next((e for e in view.endpoints if e.url == master.client_url), None)
-    if endpoint is not None and endpoint.status.current(view.now, endpoint.fresh) is not None:
+        return CheckResult(False, f"{node.host} responds over SSH again. Plan again to include it.")
+    view = context.view()
+    endpoint = next((candidate for candidate in view.endpoints if candidate.url == node.client_url), None)
+    if endpoint is not None and endpoint.status.get_if_fresh(view.now, endpoint.max_age) is not None:
         return CheckResult(
             False,
-            f"etcd on {master.host} is responding, so the host is not off. Power it off first, or it will "
+            f"etcd on {node.host} is responding, so the host is not off. Power it off first, or it will "
             "form a second cluster.",
         )
     problem = endpoint.status.problem if endpoint is not None else None
-    if problem is None or _of_the_asker(problem):
+    if problem is None or _is_query_host_problem(problem):
         return CheckResult(
             True,
-            f"{master.host} does not respond over SSH. Its etcd could not be checked, so only you can "
+            f"{node.host} does not respond over SSH. Its etcd could not be checked, so only you can "
             "confirm that it is off.",
         )
-    if problem.fault in ANSWERS:
+    if problem.fault in RESPONDING_FAULTS:
         return CheckResult(
             False,
-            f"Something is responding at the client URL of {master.host}: {problem.message.rstrip('.')}. "
+            f"Something is responding at the client URL of {node.host}: {problem.message.rstrip('.')}. "
             "Power the host off first, or it will form a second cluster.",
         )
     if problem.fault is Fault.REFUSED:
         return CheckResult(
             True,
-            f"{master.host} does not respond over SSH, and refuses connections to etcd. Only you can confirm "
+            f"{node.host} does not respond over SSH, and refuses connections to etcd. Only you can confirm "
             "that it is off.",
         )
-    return CheckResult(True, f"Nothing on {master.host} responds.")
+    return CheckResult(True, f"Nothing on {node.host} responds.")
 
 
-def _of_the_asker(problem: Problem) -> bool:
-    return problem.fault in ELSEWHERE or problem.of_asker
+def _is_query_host_problem(problem: Problem) -> bool:
+    return problem.fault in QUERY_HOST_FAULTS or problem.caused_by_query_host

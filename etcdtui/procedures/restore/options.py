@@ -6,17 +6,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.restore import Advice, advise
-from etcdtui.model.advice.risks import Acceptance
-from etcdtui.model.advice.surviving_data import Gap, Survivor
+from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.advice.surviving_data import BackupGap, Survivor
 from etcdtui.model.backups.locations import Backup
-from etcdtui.procedures.restore import choose
-from etcdtui.procedures.restore.acceptance import to_accept
+from etcdtui.procedures.restore import selection
+from etcdtui.procedures.restore.acceptance import list_restore_risks
 from etcdtui.procedures.restore.survey import Survey
 
 
 @dataclass(frozen=True, slots=True)
-class BackupOffer:
+class BackupOption:
     """A backup that the user can choose.
 
     ``refusal`` is the reason against it, ``risks`` are the risks to accept, and ``gap`` is how far it is
@@ -24,14 +24,14 @@ class BackupOffer:
     """
 
     backup: Backup
-    gap: Gap
+    gap: BackupGap
     refusal: NotAllowed | None = None
-    accept: tuple[Acceptance, ...] = ()
+    risks: tuple[AcceptableRisk, ...] = ()
     proposed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
-class HostOffer:
+class HostOption:
     """A possible recovery host.
 
     ``refusal`` is empty if it is suitable. ``checks`` lists the checks that it passed and its advantages.
@@ -45,61 +45,65 @@ class HostOffer:
 
 
 @dataclass(frozen=True, slots=True)
-class Offer:
+class RestoreOptions:
     """All options, and the facts behind them.
 
     ``unfinished_message`` describes an earlier restore that has not finished.
     """
 
-    looked: Survey
-    advice: Advice
-    backups: Sequence[BackupOffer]
-    begun: str = ""
+    survey: Survey
+    advice: RestoreAdvice
+    backups: Sequence[BackupOption]
+    unfinished_message: str = ""
 
     @property
-    def proposed(self) -> BackupOffer | None:
-        return next((one for one in self.backups if one.proposed), None)
+    def proposed(self) -> BackupOption | None:
+        return next((option for option in self.backups if option.proposed), None)
 
 
-def offer(looked: Survey, begun: str = "") -> Offer:
+def build_restore_options(survey: Survey, unfinished_message: str = "") -> RestoreOptions:
     """Return the options that a survey allows, with the backups sorted newest first."""
-    view = looked.view
-    advice = advise(view, looked.survivors, view.known_backups, looked.quorum_hosts)
+    view = survey.view
+    advice = advise_restore(view, survey.survivors, view.known_backups, survey.hosts_with_quorum_restore)
     try:
-        best = choose.backup_of(view, None)
+        proposed_backup = selection.find_backup(view, None)
     except NotAllowed:
-        best = None
+        proposed_backup = None
     backups = [
-        _backup(looked, backup, gap, backup == best)
+        _make_backup_option(survey, backup, gap, backup == proposed_backup)
         for backup, gap in zip(view.known_backups, advice.gaps, strict=True)
     ]
-    return Offer(looked, advice, backups, begun)
+    return RestoreOptions(survey, advice, backups, unfinished_message)
 
 
-def _backup(looked: Survey, backup: Backup, gap: Gap, best: bool) -> BackupOffer:
+def _make_backup_option(survey: Survey, backup: Backup, gap: BackupGap, proposed: bool) -> BackupOption:
     try:
-        taken = choose.chosen(looked.view, backup, "")
-        choose.backup_of(looked.view, backup.stamp)  # refuses an ambiguous stamp
+        chosen_backup = selection.choose_backup_files(survey.view, backup, "")
+        selection.find_backup(survey.view, backup.stamp)  # refuses an ambiguous stamp
     except NotAllowed as refusal:
-        return BackupOffer(backup, gap, refusal)
-    return BackupOffer(backup, gap, None, to_accept(looked.view, backup, taken, looked.survivors), best)
+        return BackupOption(backup, gap, refusal)
+    return BackupOption(
+        backup, gap, None, list_restore_risks(survey.view, backup, chosen_backup, survey.survivors), proposed
+    )
 
 
-def hosts(looked: Survey, backup: Backup) -> tuple[HostOffer, ...]:
+def list_host_options(survey: Survey, backup: Backup) -> tuple[HostOption, ...]:
     """Return an option for every known host, the proposed one first."""
-    candidates = choose.candidates(looked, backup, looked.view.hosts)
-    good = [
-        HostOffer(
+    assessment = selection.assess_hosts(survey, backup, survey.view.hosts)
+    suitable = [
+        HostOption(
             candidate.host.name,
             candidate.survivor,
-            checks=choose.checks(candidate, candidates.newest, choose.near(backup)),
-            proposed=number == 0,
+            checks=selection.list_host_advantages(
+                candidate, assessment.newest_survivor, selection.find_hosts_with_copy(backup)
+            ),
+            proposed=index == 0,
         )
-        for number, candidate in enumerate(candidates.good)
+        for index, candidate in enumerate(assessment.suitable)
     ]
-    survivors = {survivor.host: survivor for survivor in looked.survivors}
-    bad = [
-        HostOffer(name, survivors.get(name), refusal=f"{words[:1].upper()}{words[1:]}.")
-        for name, words in candidates.bad.items()
+    survivors = {survivor.host: survivor for survivor in survey.survivors}
+    unsuitable = [
+        HostOption(name, survivors.get(name), refusal=f"{reason[:1].upper()}{reason[1:]}.")
+        for name, reason in assessment.unsuitable.items()
     ]
-    return (*good, *bad)
+    return (*suitable, *unsuitable)

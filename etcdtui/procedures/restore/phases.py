@@ -8,12 +8,12 @@ from typing import Final
 
 from etcdtui.procedures.engine.procedure import Step
 
-CHECK: Final = "Check hosts and scripts"
-STOP: Final = "Stop the control plane"
-BRING_UP: Final = "Bring up the API and the nodes"
-REDEPLOY: Final = "Redeploy until all members have joined"
-VERIFY: Final = "Verify the cluster"
+CHECK_PHASE: Final = "Check hosts and scripts"
+STOP_PHASE: Final = "Stop the control plane"
+BRING_UP_PHASE: Final = "Bring up the API and the nodes"
+REDEPLOY_PHASE: Final = "Redeploy until all members have joined"
+VERIFY_PHASE: Final = "Verify the cluster"
 
 
-def in_phase(title: str, *steps: Step) -> Iterator[Step]:
+def assign_phase(title: str, *steps: Step) -> Iterator[Step]:
     return (replace(step, phase=title) for step in steps)

@@ -7,31 +7,31 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.restore import Advice, advise, needs_ssh
-from etcdtui.model.advice.surviving_data import best, counts_on
-from etcdtui.model.backups.host_files import join
-from etcdtui.model.cluster.topology import PACEMAKER, keeper
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore, describe_missing_ssh
+from etcdtui.model.advice.surviving_data import find_newest_survivor, has_comparable_revisions
+from etcdtui.model.backups.host_files import group_files_into_sets
+from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift import releases
 from etcdtui.openshift.paths import Layout
-from etcdtui.openshift.restore_scripts import HostReport, disabled
+from etcdtui.openshift.restore_scripts import HostReport, find_disabled_manifest_directory
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.engine.run_ids import dated
-from etcdtui.procedures.move_aside import data_leaves
+from etcdtui.procedures.engine.run_ids import format_name_timestamp
+from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.restore import choose, revision_bump
-from etcdtui.procedures.restore.acceptance import to_accept
-from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.earlier_runs import refuse_second
+from etcdtui.procedures.restore import revision_bump, selection
+from etcdtui.procedures.restore.acceptance import list_restore_risks
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.earlier_runs import refuse_if_restore_unfinished
 from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
-from etcdtui.procedures.restore.step_order import restore_steps, restoring
-from etcdtui.procedures.restore.steps.safety_backup import fresh_backup
-from etcdtui.procedures.restore.survey import Survey, client_url_of, node_of
-from etcdtui.refusals import Refusal
-from etcdtui.text import grouped, listed
+from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
+from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
+from etcdtui.procedures.restore.survey import Survey, find_client_url, find_node_name
+from etcdtui.text import format_number, join_with_and
 
 KIND = "restore"
-LayoutOf = Callable[[str], Layout]
+LayoutLookup = Callable[[str], Layout]
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,27 +41,27 @@ class RestoreRequest:
     The defaults are the newest verified backup and the best host.
     """
 
-    looked: Survey
+    survey: Survey
     backup: str | None = None
     host: str | None = None
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        refuse_second(context.runs())
-        return plan(
-            self.looked,
-            context.cluster.layout_of,
-            procedure_id=context.new_id(KIND),
-            stamp=dated(context.now),
+        refuse_if_restore_unfinished(context.list_runs())
+        return plan_restore(
+            self.survey,
+            context.cluster.get_layout,
+            procedure_id=context.make_run_id(KIND),
+            stamp=format_name_timestamp(context.now),
             backup=self.backup,
             host=self.host,
             stores=[store.name for store in context.cluster.backup_locations.stores],
         )
 
 
-def plan(
-    looked: Survey,
-    layout_of: LayoutOf,
+def plan_restore(
+    survey: Survey,
+    layout_of: LayoutLookup,
     *,
     procedure_id: str,
     stamp: str,
@@ -74,129 +74,150 @@ def plan(
     The defaults are the newest verified backup and the best host. ``stamp`` becomes part of the names of
     moved files. The backup taken at the end is uploaded to ``stores``. Changes nothing. Raises NotAllowed.
     """
-    view = looked.view
-    refuse_restoring(view, looked.pacemaker)
-    chosen_backup = choose.backup_of(view, backup)
+    view = survey.view
+    require_restore_possible(view, survey.has_pacemaker)
+    selected_backup = selection.find_backup(view, backup)
     # Refuse an unsuitable backup before hosts are considered; the copy to use depends on the host.
-    choose.chosen(view, chosen_backup, "")
-    first, reasons = choose.recovery_host(looked, chosen_backup, host)
-    taken = choose.as_read(view, chosen_backup, choose.chosen(view, chosen_backup, first.host.name))
-    lost, seen = choose.what_is_lost(chosen_backup, looked)
-    version = view.openshift.version or taken.version
-    refuse_unnamed(looked)
-    refuse_unlisted(looked, first.host)
-    alone = not first.script.does.stops_all
-    etcd = revision_bump.etcd_version_of(
-        view, chosen_backup.manifest.etcd_version if chosen_backup.manifest else ""
+    selection.choose_backup_files(view, selected_backup, "")
+    candidate, reasons = selection.choose_recovery_host(survey, selected_backup, host)
+    backup_files = selection.read_version_from_snapshot(
+        view, selected_backup, selection.choose_backup_files(view, selected_backup, candidate.host.name)
     )
-    amount = revision_bump.amount(first.script.does.bump, first.report.raft_index)
-    bump, raising = revision_bump.raising(
-        first.script.does.bump, first.host.name, etcd, taken.revision + amount, seen
+    lost, highest_revision = selection.describe_data_loss(selected_backup, survey)
+    version = view.openshift.version or backup_files.version
+    require_known_member_hosts(survey)
+    require_client_url(survey, candidate.host)
+    stops_only_etcd = not candidate.script.traits.stops_all_pods
+    etcd_version = revision_bump.find_restore_etcd_version(
+        view, selected_backup.manifest.etcd_version if selected_backup.manifest else ""
     )
-    decided = RestoreDecision(
+    bump_amount = revision_bump.compute_bump_amount(candidate.script.traits.bump, candidate.report.raft_index)
+    bump, bump_message = revision_bump.decide_revision_bump(
+        candidate.script.traits.bump,
+        candidate.host.name,
+        etcd_version,
+        backup_files.revision + bump_amount,
+        highest_revision,
+    )
+    decision = RestoreDecision(
         cluster=view.name,
         stamp=stamp,
-        recovery=master_of(looked, first.host, layout_of),
+        recovery=make_control_plane_node(survey, candidate.host, layout_of),
         others=tuple(
-            master_of(looked, h, layout_of, disables=alone) for h in view.hosts if h.name != first.host.name
+            make_control_plane_node(survey, host_view, layout_of, use_disable_script=stops_only_etcd)
+            for host_view in view.hosts
+            if host_view.name != candidate.host.name
         ),
-        backup=taken,
-        waiting_pods=first.script.does.containers,
-        moved_manifests=first.script.stopped,
-        moved_data=first.script.kept,
+        backup=backup_files,
+        waiting_pods=candidate.script.traits.containers,
+        moved_manifests=candidate.script.stopped_manifests_directory,
+        moved_data=candidate.script.old_data_directory,
         lost=lost,
-        data_size=first.report.data_size or 0,
-        highest_revision=seen,
-        accept=to_accept(view, chosen_backup, taken, looked.survivors),
+        data_size=candidate.report.data_size or 0,
+        highest_revision=highest_revision,
+        accept=list_restore_risks(view, selected_backup, backup_files, survey.survivors),
         api=view.api_configured,
-        guard=len(view.hosts) > 1 and releases.recognise(version).guard is not False,
-        etcd_only=alone,
-        fresh=fresh_backup(looked),
-        newest=_newest(first.host, layout_of(first.host.name)),
+        guard=len(view.hosts) > 1 and releases.get_release_features(version).has_quorum_guard is not False,
+        etcd_only=stops_only_etcd,
+        fresh=choose_fresh_backup_host(survey),
+        newest=_find_newest_backup_stamp(candidate.host, layout_of(candidate.host.name)),
         stores=tuple(stores),
         bump=bump,
-        raising=raising,
-        ovn=releases.ovn(version, first.script.does.way) or "",
-        counted=counts_on(chosen_backup, best(looked.survivors)),
-        beside=tuple(h.name for h in view.hosts if data_leaves(view, h.name)),
+        raising=bump_message,
+        ovn=releases.choose_ovn_cleanup(version, candidate.script.traits.variant) or "",
+        counted=has_comparable_revisions(selected_backup, find_newest_survivor(survey.survivors)),
+        beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
     )
-    advice = advise(view, looked.survivors, (chosen_backup,), looked.quorum_hosts)
-    warning = make_warning(looked, decided, advice)
-    return replace(build(procedure_id, view.name, decided, (*reasons, raising)), warning=warning)
+    advice = advise_restore(view, survey.survivors, (selected_backup,), survey.hosts_with_quorum_restore)
+    warning = format_restore_warning(survey, decision, advice)
+    return replace(build(procedure_id, view.name, decision, (*reasons, bump_message)), warning=warning)
 
 
-def make_warning(survey: Survey, decision: RestoreTargets, advice: Advice) -> str:
+def format_restore_warning(survey: Survey, decision: RestoreTargets, advice: RestoreAdvice) -> str:
     """Return the reasons against a restore. Unrelated pods come first, because only the plan shows them."""
-    return f"{warn_about_foreign_pods(survey, decision)} {not_needed(advice)}".strip()
+    return f"{warn_about_foreign_pods(survey, decision)} {explain_why_not_recommended(advice)}".strip()
 
 
-def not_needed(advice: Advice) -> str:
+def explain_why_not_recommended(advice: RestoreAdvice) -> str:
     """Return why a restore is not recommended and what to do instead, or "" if it is needed."""
     if advice.recommends_restore:
         return ""
-    return " ".join((advice.reason, *(f"{way.title}." for way in advice.ways[:1])))
+    return " ".join((advice.reason, *(f"{alternative.title}." for alternative in advice.alternatives[:1])))
 
 
-def refuse_kept(view: ClusterView, pacemaker: bool) -> None:
+def refuse_if_managed_elsewhere(view: ClusterView, pacemaker: bool) -> None:
     """Raise NotAllowed if another controller manages etcd and would work against a restore."""
-    other = PACEMAKER if pacemaker else keeper(view)
-    if other is not None:
+    external_manager = PACEMAKER if pacemaker else find_external_manager(view)
+    if external_manager is not None:
         raise NotAllowed(
-            f"Cannot restore {view.name}: {other.why}.", other.hint, code=Refusal.MANAGED_ELSEWHERE
+            f"Cannot restore {view.name}: {external_manager.reason}.",
+            external_manager.hint,
+            code=Refusal.MANAGED_ELSEWHERE,
         )
 
 
-def master_of(looked: Survey, host: HostView, layout_of: LayoutOf, *, disables: bool = False) -> Master:
+def make_control_plane_node(
+    survey: Survey, host: HostView, layout_of: LayoutLookup, *, use_disable_script: bool = False
+) -> ControlPlaneNode:
     """Return the host as it is recorded in a plan.
 
     With ``use_disable_script``, etcd is stopped by the host's disable-etcd.sh, if it has one.
     """
-    view = looked.view
-    host_report = looked.reports.get(host.name, "")
-    reached = host.link.problem is None and host.link.at is not None
-    return Master(
+    view = survey.view
+    host_report = survey.reports.get(host.name, "")
+    reached = host.link.problem is None and host.link.read_at is not None
+    return ControlPlaneNode(
         host.name,
-        node_of(view, host),
+        find_node_name(view, host),
         layout_of(host.name),
-        client_url_of(view, host),
+        find_client_url(view, host),
         reached,
-        disabled(host_report) if disables and isinstance(host_report, HostReport) else "",
+        find_disabled_manifest_directory(host_report)
+        if use_disable_script and isinstance(host_report, HostReport)
+        else "",
     )
 
 
-def _newest(host: HostView, layout: Layout) -> str:
+def _find_newest_backup_stamp(host: HostView, layout: Layout) -> str:
     files = host.facts.value.backups if host.facts.value else ()
-    folder = layout.at(layout.backups)
-    return max((s.stamp for s in join(f for f in files if f.directory == folder)), default="")
+    directory = layout.resolve(layout.backups)
+    return max(
+        (
+            backup_set.stamp
+            for backup_set in group_files_into_sets(file for file in files if file.directory == directory)
+        ),
+        default="",
+    )
 
 
-def refuse_restoring(view: ClusterView, pacemaker: bool) -> None:
+def require_restore_possible(view: ClusterView, pacemaker: bool) -> None:
     """Raise NotAllowed if no restore of any kind can be planned."""
-    refuse_kept(view, pacemaker)
-    said = needs_ssh(view)
-    if said:  # a host would become unreachable once its API server stops
+    refuse_if_managed_elsewhere(view, pacemaker)
+    ssh_problem = describe_missing_ssh(view)
+    if ssh_problem:  # a host would become unreachable once its API server stops
         raise NotAllowed(
-            said,
+            ssh_problem,
             "Make “ssh core@HOST” work for every control plane host, or plan the restore on a machine where "
             "it does. You can copy a local backup there, since it is just two files.",
             code=Refusal.NEEDS_SSH,
         )
 
 
-def refuse_unnamed(looked: Survey) -> None:
+def require_known_member_hosts(survey: Survey) -> None:
     """Raise NotAllowed if the host of any member is unknown."""
-    unnamed = [s.name for s in looked.survivors if not s.host]
-    if unnamed:
+    hostless_members = [survivor.name for survivor in survey.survivors if not survivor.host]
+    if hostless_members:
         raise NotAllowed(
-            f"The host of {listed(unnamed)} is unknown, so any etcd running there could not be stopped.",
+            f"The host of {join_with_and(hostless_members)} is unknown, "
+            "so any etcd running there could not be stopped.",
             "List every control plane host in clusters.toml, including those that are gone.",
             code=Refusal.NO_HOST,
         )
 
 
-def refuse_unlisted(looked: Survey, host: HostView) -> None:
+def require_client_url(survey: Survey, host: HostView) -> None:
     """Raise NotAllowed if the client URL of the recovery host's etcd is unknown."""
-    if not client_url_of(looked.view, host):
+    if not find_client_url(survey.view, host):
         raise NotAllowed(
             f"The client URL of etcd on {host.name} is unknown, because it is in no member list.",
             f"In clusters.toml, give {host.name} the name or address of its member, or choose another host.",
@@ -205,10 +226,10 @@ def refuse_unlisted(looked: Survey, host: HostView) -> None:
 
 
 def build(
-    procedure_id: str, cluster: str, decided: RestoreDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: RestoreDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    recovery, backup = decided.recovery.host, decided.backup
-    title = f"Restore {decided.named} from the backup of {backup.when} on {recovery}"
-    basis = ("Backup", f"{backup.when}, verified, revision {grouped(backup.revision)}")
-    steps = restore_steps(procedure_id, decided)
-    return restoring(KIND, procedure_id, decided, title, basis, steps, reasons)
+    recovery_host, backup = decision.recovery.host, decision.backup
+    title = f"Restore {decision.cluster_label} from the backup of {backup.when} on {recovery_host}"
+    source_row = ("Backup", f"{backup.when}, verified, revision {format_number(backup.revision)}")
+    steps = make_backup_restore_steps(procedure_id, decision)
+    return make_restore_procedure(KIND, procedure_id, decision, title, source_row, steps, reasons)

@@ -9,186 +9,212 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.restore import advise
-from etcdtui.model.advice.risks import Acceptance
-from etcdtui.model.advice.surviving_data import Survivor, best, rank
-from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.revision_bump import in_revisions
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.openshift.restore_scripts import restores_quorum
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.restore_advice import advise_restore
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.advice.surviving_data import Survivor, find_newest_survivor, rank_survivors
+from etcdtui.model.backups.revision_bump import format_revision_count
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.openshift.restore_scripts import can_restore_quorum
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.engine.run_ids import dated
-from etcdtui.procedures.move_aside import data_leaves
+from etcdtui.procedures.engine.run_ids import format_name_timestamp
+from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.restore import choose
-from etcdtui.procedures.restore.choose import Candidate
-from etcdtui.procedures.restore.decision import QUORUM, QuorumDecision
-from etcdtui.procedures.restore.earlier_runs import refuse_second
+from etcdtui.procedures.restore import selection
+from etcdtui.procedures.restore.decision import QUORUM_RESTORE_KIND, QuorumDecision
+from etcdtui.procedures.restore.earlier_runs import refuse_if_restore_unfinished
 from etcdtui.procedures.restore.plan import (
-    LayoutOf,
-    make_warning,
-    master_of,
-    refuse_restoring,
-    refuse_unlisted,
-    refuse_unnamed,
+    LayoutLookup,
+    format_restore_warning,
+    make_control_plane_node,
+    require_client_url,
+    require_known_member_hosts,
+    require_restore_possible,
 )
-from etcdtui.procedures.restore.step_order import quorum_steps, restoring
+from etcdtui.procedures.restore.selection import RecoveryHostCandidate
+from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.refusals import Refusal
-from etcdtui.text import grouped, listed
+from etcdtui.text import format_number, join_with_and
 
-KIND = QUORUM
-BEFORE = "A quorum restore needs OpenShift 4.18 or later."
+KIND = QUORUM_RESTORE_KIND
+AVAILABILITY_NOTE = "A quorum restore needs OpenShift 4.18 or later."
 
 
 @dataclass(frozen=True, slots=True)
 class QuorumRequest:
     """A request to restore from the surviving data on ``host`` (default: the newest), without a backup."""
 
-    looked: Survey
+    survey: Survey
     host: str | None = None
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         """Plan the restore. Raises NotAllowed, for example if there is quorum or no quorum-restore.sh."""
-        refuse_second(context.runs())
-        return plan(
-            self.looked,
-            context.cluster.layout_of,
-            procedure_id=context.new_id(KIND),
-            stamp=dated(context.now),
+        refuse_if_restore_unfinished(context.list_runs())
+        return plan_quorum_restore(
+            self.survey,
+            context.cluster.get_layout,
+            procedure_id=context.make_run_id(KIND),
+            stamp=format_name_timestamp(context.now),
             host=self.host,
         )
 
 
-def plan(
-    looked: Survey, layout_of: LayoutOf, *, procedure_id: str, stamp: str, host: str | None = None
+def plan_quorum_restore(
+    survey: Survey, layout_of: LayoutLookup, *, procedure_id: str, stamp: str, host: str | None = None
 ) -> Procedure:
     """Plan the quorum restore on ``host``, by default on the one with the newest data. ``stamp`` is part of
     the names of moved files. Changes nothing. Raises NotAllowed."""
-    view = looked.view
-    refuse_restoring(view, looked.pacemaker)
-    health = judge(view)
-    if health.level is Level.UNKNOWN:
+    view = survey.view
+    require_restore_possible(view, survey.has_pacemaker)
+    health = assess_cluster_health(view)
+    if health.level is HealthLevel.UNKNOWN:
         raise NotAllowed(
-            f"It is unknown whether {view.name} has quorum: {health.sentence} A quorum restore would "
+            f"It is unknown whether {view.name} has quorum: {health.summary} A quorum restore would "
             "break it.",
             "Restore access to the unreachable control plane nodes, or power them off.",
             code=Refusal.STALE_DATA,
         )
-    if health.level is not Level.NO_QUORUM:
+    if health.level is not HealthLevel.NO_QUORUM:
         raise NotAllowed(
-            f"{view.name} has quorum, so a quorum restore would not help. {health.sentence}",
+            f"{view.name} has quorum, so a quorum restore would not help. {health.summary}",
             f"Replace a failed member ({WriteKey.REPLACE}). Restore a backup only to undo a deletion.",
             code=Refusal.NOTHING_TO_DO,
         )
-    first, reasons = _recovery(looked, host)
-    survivor, host_report = first.survivor, first.report
+    candidate, reasons = _choose_recovery_host(survey, host)
+    survivor, host_report = candidate.survivor, candidate.report
     assert survivor is not None and survivor.position is not None
-    refuse_unnamed(looked)
-    refuse_unlisted(looked, first.host)
-    lost, accept = _lost(looked, survivor)
-    positions = [s.position.revision for s in looked.survivors if s.usable and s.position]
-    decided = QuorumDecision(
+    require_known_member_hosts(survey)
+    require_client_url(survey, candidate.host)
+    lost, risks = _assess_data_loss(survey, survivor)
+    survivor_revisions = [
+        member_data.position.revision
+        for member_data in survey.survivors
+        if member_data.is_usable and member_data.position
+    ]
+    decision = QuorumDecision(
         cluster=view.name,
         stamp=stamp,
-        recovery=master_of(looked, first.host, layout_of),
+        recovery=make_control_plane_node(survey, candidate.host, layout_of),
         others=tuple(
-            master_of(looked, h, layout_of, disables=True) for h in view.hosts if h.name != first.host.name
+            make_control_plane_node(survey, host_view, layout_of, use_disable_script=True)
+            for host_view in view.hosts
+            if host_view.name != candidate.host.name
         ),
-        waiting_pods=first.script.does.containers,
-        moved_manifests=first.script.stopped,
-        moved_data=first.script.kept,
+        waiting_pods=candidate.script.traits.containers,
+        moved_manifests=candidate.script.stopped_manifests_directory,
+        moved_data=candidate.script.old_data_directory,
         lost=lost,
         data_size=host_report.data_size or 0,
-        highest_revision=max([e.status.value.revision for e in view.endpoints if e.status.value] + positions),
-        accept=accept,
+        highest_revision=max(
+            [endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value]
+            + survivor_revisions
+        ),
+        accept=risks,
         api=view.api_configured,
         guard=len(view.hosts) > 1,
         etcd_only=True,
         revision=survivor.position.revision,
-        beside=tuple(h.name for h in view.hosts if data_leaves(view, h.name)),
+        beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
     )
-    advice = advise(view, looked.survivors, view.known_backups, looked.quorum_hosts)
-    warning = make_warning(looked, decided, advice)
-    return replace(build(procedure_id, view.name, decided, reasons), warning=warning)
+    advice = advise_restore(view, survey.survivors, view.known_backups, survey.hosts_with_quorum_restore)
+    warning = format_restore_warning(survey, decision, advice)
+    return replace(build(procedure_id, view.name, decision, reasons), warning=warning)
 
 
 # -- decisions
 
 
-def _recovery(looked: Survey, wanted: str | None) -> tuple[Candidate, tuple[str, ...]]:
+def _choose_recovery_host(
+    survey: Survey, requested_host: str | None
+) -> tuple[RecoveryHostCandidate, tuple[str, ...]]:
     """Return the recovery host and the reasons for choosing it. Raises NotAllowed."""
-    view = looked.view
-    good: list[Candidate] = []
-    bad: list[str] = []
-    for host in choose.hosts_called(view, wanted):
-        result = choose.assess(looked, host, (0, 0))
-        if isinstance(result, Candidate):
-            why = _unfit(result)
-            if not why:
-                good.append(result)
+    view = survey.view
+    suitable: list[RecoveryHostCandidate] = []
+    rejections: list[str] = []
+    for host in selection.find_hosts_by_name(view, requested_host):
+        result = selection.assess_host(survey, host, (0, 0))
+        if isinstance(result, RecoveryHostCandidate):
+            problem = _explain_why_unsuitable(result)
+            if not problem:
+                suitable.append(result)
                 continue
-            result = why
-        bad.append(f"{host.name}: {result}")
-    if not good:
+            result = problem
+        rejections.append(f"{host.name}: {result}")
+    if not suitable:
         raise NotAllowed(
-            f"No host can run a quorum restore now. {'; '.join(bad)}.",
-            f"{BEFORE} Start a stopped member to regain quorum, or restore a backup.",
+            f"No host can run a quorum restore now. {'; '.join(rejections)}.",
+            f"{AVAILABILITY_NOTE} Start a stopped member to regain quorum, or restore a backup.",
             code=Refusal.NO_HOST,
         )
-    newest = best(c.survivor for c in good if c.survivor)
-    first = next(c for c in good if c.survivor is newest)
-    assert newest is not None and newest.position is not None
-    reason = (
-        f"It runs on {first.host.name}, whose data is at revision {grouped(newest.position.revision)}.",
-        *(f"Not possible on {one}." for one in bad),
+    newest_survivor = find_newest_survivor(candidate.survivor for candidate in suitable if candidate.survivor)
+    best_candidate = next(candidate for candidate in suitable if candidate.survivor is newest_survivor)
+    assert newest_survivor is not None and newest_survivor.position is not None
+    reasons = (
+        f"It runs on {best_candidate.host.name}, whose data is at revision "
+        f"{format_number(newest_survivor.position.revision)}.",
+        *(f"Not possible on {rejection}." for rejection in rejections),
     )
-    return first, reason
+    return best_candidate, reasons
 
 
-def _unfit(candidate: Candidate) -> str:
-    if candidate.script.does.stops_all or not restores_quorum(candidate.report):
+def _explain_why_unsuitable(candidate: RecoveryHostCandidate) -> str:
+    if candidate.script.traits.stops_all_pods or not can_restore_quorum(candidate.report):
         return "it lacks quorum-restore.sh or its pod manifest"
     if candidate.survivor is not None and candidate.survivor.cannot_start:
         return "etcd cannot start with its data"
     survivor = candidate.survivor
-    if survivor is None or not survivor.usable:
-        trouble = survivor.trouble.rstrip(".") if survivor else ""
-        return f"it has no usable data from this cluster{': ' + trouble if trouble else ''}"
+    if survivor is None or not survivor.is_usable:
+        problem = survivor.error.rstrip(".") if survivor else ""
+        return f"it has no usable data from this cluster{': ' + problem if problem else ''}"
     return ""
 
 
-def _lost(looked: Survey, survivor: Survivor) -> tuple[str, tuple[Acceptance, ...]]:
+def _assess_data_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple[AcceptableRisk, ...]]:
     """Describe the data that only other members have, or may have, and return the risks to accept."""
     losses: list[str] = []
-    accept: list[Acceptance] = []
-    newest = best(looked.survivors)
+    risks: list[AcceptableRisk] = []
+    newest_survivor = find_newest_survivor(survey.survivors)
     assert survivor.position is not None
-    if newest is not None and newest.position is not None:
-        lost = newest.position.revision - survivor.position.revision
-        if lost > 0:
-            sentence = f"{newest.name} has {in_revisions(lost)} that {survivor.name} lacks."
-            losses.append(f"{in_revisions(lost)} of {newest.name}")
-            accept.append(
-                Acceptance("newer", "Accept the loss of newer data", sentence, f"lose {lost} revisions")
+    if newest_survivor is not None and newest_survivor.position is not None:
+        lost_revisions = newest_survivor.position.revision - survivor.position.revision
+        if lost_revisions > 0:
+            message = (
+                f"{newest_survivor.name} has {format_revision_count(lost_revisions)} that "
+                f"{survivor.name} lacks."
             )
-    unknown = [s.name for s in rank(looked.survivors) if s.position is None and not (s.foreign or s.absent)]
-    if unknown:
-        sentence = f"The data of {listed(unknown)} cannot be read, and may be newer."
-        losses.append(f"what only {listed(unknown)} may have")
-        accept.append(
-            Acceptance(
-                "unknown", "Accept the loss of unreadable data", sentence, f"go on without {listed(unknown)}"
+            losses.append(f"{format_revision_count(lost_revisions)} of {newest_survivor.name}")
+            risks.append(
+                AcceptableRisk(
+                    "newer", "Accept the loss of newer data", message, f"lose {lost_revisions} revisions"
+                )
+            )
+    unreadable_members = [
+        member_data.name
+        for member_data in rank_survivors(survey.survivors)
+        if member_data.position is None and not (member_data.foreign or member_data.has_no_data)
+    ]
+    if unreadable_members:
+        message = f"The data of {join_with_and(unreadable_members)} cannot be read, and may be newer."
+        losses.append(f"what only {join_with_and(unreadable_members)} may have")
+        risks.append(
+            AcceptableRisk(
+                "unknown",
+                "Accept the loss of unreadable data",
+                message,
+                f"go on without {join_with_and(unreadable_members)}",
             )
         )
-    return " and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(accept)
+    return " and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(risks)
 
 
 def build(
-    procedure_id: str, cluster: str, decided: QuorumDecision, reasons: tuple[str, ...] = ()
+    procedure_id: str, cluster: str, decision: QuorumDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    recovery = decided.recovery.host
-    title = f"Restore the quorum of {decided.named} on {recovery}"
-    basis = ("Data", f"from {recovery}, revision {grouped(decided.revision)}")
-    return restoring(KIND, procedure_id, decided, title, basis, quorum_steps(decided), reasons)
+    recovery_host = decision.recovery.host
+    title = f"Restore the quorum of {decision.cluster_label} on {recovery_host}"
+    source_row = ("Data", f"from {recovery_host}, revision {format_number(decision.revision)}")
+    return make_restore_procedure(
+        KIND, procedure_id, decision, title, source_row, make_quorum_restore_steps(decision), reasons
+    )

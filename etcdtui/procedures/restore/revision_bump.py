@@ -9,82 +9,101 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from etcdtui.model.cluster.etcd_versions import parse, raises, raises_since
+from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
+from etcdtui.model.cluster.etcd_versions import format_min_bump_version, parse_version, supports_revision_bump
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.revision_bump import RAISE
-from etcdtui.openshift.releases import RESTORE, Bump, parse_restore
+from etcdtui.openshift.releases import RESTORE_SCRIPT_NAME, RevisionBump, parse_restore_script
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.text import clean, grouped
+from etcdtui.text import format_number, sanitize
 
-VARIABLE: Final = "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP"
+ENABLE_BUMP_VARIABLE: Final = "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP"
 
-_AFTERWARDS: Final = "Afterwards, restart the clients that watch the API"
-_AGAIN: Final = "API clients will relist automatically"
+_RESTART_CLIENTS_ADVICE: Final = "Afterwards, restart the clients that watch the API"
+_CLIENTS_RELIST_NOTE: Final = "API clients will relist automatically"
 
 
-def etcd_version_of(view: ClusterView, backup: str) -> str:
+def find_restore_etcd_version(view: ClusterView, backup_version: str) -> str:
     """Return the version of etcd in the restore pod, or "" if it is unknown.
 
     This is the oldest version that any member has reported, or that the backup's manifest records.
     """
-    told = [e.status.value.version for e in view.endpoints if e.status.value]
-    return _oldest(version for version in (*told, backup) if version)
+    member_versions = [endpoint.status.value.version for endpoint in view.endpoints if endpoint.status.value]
+    return _find_oldest_version(version for version in (*member_versions, backup_version) if version)
 
 
-def _oldest(versions: Iterable[str]) -> str:
+def _find_oldest_version(versions: Iterable[str]) -> str:
     """Return the oldest version. An unreadable one counts as oldest, because its features are unknown."""
-    return min(versions, key=lambda version: parse(version) or (0, 0, 0), default="")
+    return min(versions, key=lambda version: parse_version(version) or (0, 0, 0), default="")
 
 
-def amount(bump: Bump, raft_index: int | None) -> int:
+def compute_bump_amount(bump: RevisionBump, raft_index: int | None) -> int:
     """Return the amount by which a restore raises the revision.
 
     A script that always raises it uses 1.2 times the highest raft index in the host's revision.json, if that
     file exists.
     """
-    return RAISE if bump is not Bump.ALWAYS or raft_index is None else raft_index * 6 // 5
+    return (
+        DEFAULT_REVISION_BUMP
+        if bump is not RevisionBump.ALWAYS or raft_index is None
+        else raft_index * 6 // 5
+    )
 
 
-def raising(bump: Bump, host: str, version: str, raised: int, seen: int) -> tuple[bool, str]:
+def decide_revision_bump(
+    bump: RevisionBump, host: str, etcd_version: str, bumped_revision: int, highest_revision: int
+) -> tuple[bool, str]:
     """Return whether to ask the host's script to raise the revision, and a sentence about the result.
 
     ``etcd_version`` is that of the etcd which the script will start, or empty if unknown. ``bumped_revision``
     is the revision after the bump. ``highest_revision`` is the highest ever seen, which an earlier restore
     may have raised.
     """
-    script = f"{RESTORE} on {host}"
-    able = raises(version)
-    if bump is Bump.NEVER:
-        return False, f"{script} does not raise the revision. {_AFTERWARDS}."
-    if able is False:
-        since = raises_since(version)
+    script = f"{RESTORE_SCRIPT_NAME} on {host}"
+    etcd_supports_bump = supports_revision_bump(etcd_version)
+    if bump is RevisionBump.NEVER:
+        return False, f"{script} does not raise the revision. {_RESTART_CLIENTS_ADVICE}."
+    if etcd_supports_bump is False:
+        min_version = format_min_bump_version(etcd_version)
         return False, (
-            f"{script} cannot raise the revision: etcd {clean(version)} has no --bump-revision (added in "
-            f"{since}). {_AFTERWARDS}."
+            f"{script} cannot raise the revision: "
+            f"etcd {sanitize(etcd_version)} has no --bump-revision (added in "
+            f"{min_version}). {_RESTART_CLIENTS_ADVICE}."
         )
-    if seen >= raised:
+    if highest_revision >= bumped_revision:
         return False, (
-            f"{script} does not raise the revision above {grouped(seen)}, which etcd reached after this "
-            f"backup. {_AFTERWARDS}."
+            f"{script} does not raise the revision above {format_number(highest_revision)}, "
+            "which etcd reached after this "
+            f"backup. {_RESTART_CLIENTS_ADVICE}."
         )
-    if bump is Bump.ALWAYS:
-        return False, f"{script} raises the revision by itself, so {_AGAIN}."
-    if able is None:
+    if bump is RevisionBump.ALWAYS:
+        return False, f"{script} raises the revision by itself, so {_CLIENTS_RELIST_NOTE}."
+    if etcd_supports_bump is None:
         return False, (
             f"{script} is not asked to raise the revision: its etcd version is unknown, and an etcd "
-            f"without --bump-revision would never start. {_AFTERWARDS}."
+            f"without --bump-revision would never start. {_RESTART_CLIENTS_ADVICE}."
         )
-    return True, f"{script} is asked to raise the revision, which etcd {clean(version)} supports. {_AGAIN}."
+    return (
+        True,
+        f"{script} is asked to raise the revision, which etcd {sanitize(etcd_version)} supports. "
+        f"{_CLIENTS_RELIST_NOTE}.",
+    )
 
 
-def command(decided: RestoreDecision) -> tuple[str, ...]:
+def build_restore_command(decision: RestoreDecision) -> tuple[str, ...]:
     """Return the command that runs cluster-restore.sh."""
-    asked = ("env", f"{VARIABLE}=true") if decided.bump else ()
-    return (*decided.recovery.layout.sudo, *asked, decided.script, decided.folder)
+    bump_environment = ("env", f"{ENABLE_BUMP_VARIABLE}=true") if decision.bump else ()
+    return (
+        *decision.recovery.layout.sudo,
+        *bump_environment,
+        decision.script_path,
+        decision.restore_directory,
+    )
 
 
-def still_asked(decided: RestoreDecision, report: HostReport) -> bool:
+def is_bump_still_supported(decision: RestoreDecision, report: HostReport) -> bool:
     """Return whether the script still supports what the plan asks of it."""
-    does = parse_restore(report.script)
-    return not decided.bump or (does is not None and does.bump is Bump.ON_REQUEST)
+    script_behaviour = parse_restore_script(report.script)
+    return not decision.bump or (
+        script_behaviour is not None and script_behaviour.bump is RevisionBump.ON_REQUEST
+    )

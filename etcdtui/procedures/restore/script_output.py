@@ -6,25 +6,25 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.text import clean, listed
+from etcdtui.text import join_with_and, sanitize
 
-_WAITING = re.compile(r"^Waiting for container ([a-z-]+) to stop$")
-_DOTS = re.compile(r"^(\.*)(complete)?$")
-_STOPPING = re.compile(r"^\.\.\.stopping ([a-z-]+?)(?:-pod)?\.yaml$")
-_STARTING = re.compile(r"^starting ([a-z-]+?)(?:-pod)?\.yaml$")
+_WAITING_PATTERN = re.compile(r"^Waiting for container ([a-z-]+) to stop$")
+_DOTS_PATTERN = re.compile(r"^(\.*)(complete)?$")
+_STOPPING_PATTERN = re.compile(r"^\.\.\.stopping ([a-z-]+?)(?:-pod)?\.yaml$")
+_STARTING_PATTERN = re.compile(r"^starting ([a-z-]+?)(?:-pod)?\.yaml$")
 
-_PROGRESS = re.compile(
+_PROGRESS_LINE_PATTERN = re.compile(
     r"(\.+|\.*complete|\.\.\.stopping .*|(Waiting for|Moving|removing|replacing|starting) .*|"
     r"static-pod-resources/\S+|\{.*\})\Z"
 )
 
-SCRIPT_STEP: Final = "restore"
+SCRIPT_STEP_KEY: Final = "restore"
 """Key of the step that runs the script."""
 
 
-KNOWN = {
+KNOWN_ERRORS = {
     "This script must be run as root": "sudo did not run it as root",
     "required dependencies not found": "etcd's static pod was never installed on this host",
     "Path to the directory containing backup files is required": "the backup directory does not exist",
@@ -42,88 +42,90 @@ class ScriptProgress:
     waited, counted from the dots that it prints.
     """
 
-    stopped: tuple[str, ...] = ()
-    ended: tuple[str, ...] = ()
-    waiting: str = ""
-    seconds: int = 0
-    destroyed: bool = False
-    restoring: bool = False
-    started: tuple[str, ...] = ()
-    trouble: str = ""
+    moved_manifests: tuple[str, ...] = ()
+    stopped_containers: tuple[str, ...] = ()
+    waiting_for: str = ""
+    waited_seconds: int = 0
+    old_data_moved: bool = False
+    restore_pod_started: bool = False
+    started_pods: tuple[str, ...] = ()
+    error: str = ""
     completed: bool = False  # it printed its final box with the next steps
 
     @property
-    def sentence(self) -> str:
+    def message(self) -> str:
         """The progress as a sentence."""
-        if self.started:
-            return f"It has moved the manifests of {listed(self.started)} back."
+        if self.started_pods:
+            return f"It has moved the manifests of {join_with_and(self.started_pods)} back."
         if self.completed:
             return "It has started the restore pod, and reports that the restore is complete."
-        if self.restoring:
+        if self.restore_pod_started:
             return "It has started the restore pod."
-        if self.destroyed:
+        if self.old_data_moved:
             return "It has moved the old data away."
-        if self.waiting:
-            return f"It has waited {self.seconds} s for the container {self.waiting} to stop."
-        if self.ended:
-            return f"The containers {listed(self.ended)} have stopped."
-        if self.stopped:
-            return f"It has moved the manifests of {listed(self.stopped)} away."
+        if self.waiting_for:
+            return f"It has waited {self.waited_seconds} s for the container {self.waiting_for} to stop."
+        if self.stopped_containers:
+            return f"The containers {join_with_and(self.stopped_containers)} have stopped."
+        if self.moved_manifests:
+            return f"It has moved the manifests of {join_with_and(self.moved_manifests)} away."
         return "It has not stopped anything yet."
 
 
-def heard(output: str) -> ScriptProgress:
+def parse_script_progress(output: str) -> ScriptProgress:
     """Parse the script's output so far, or the last part of it."""
-    stopped: list[str] = []
-    ended: list[str] = []
-    started: list[str] = []
-    waiting, seconds, trouble = "", 0, ""
-    destroyed = restoring = completed = False
+    moved_manifests: list[str] = []
+    stopped_containers: list[str] = []
+    started_pods: list[str] = []
+    waiting_for, waited_seconds, error = "", 0, ""
+    old_data_moved = restore_pod_started = completed = False
     for line in output.splitlines():
-        if match := _STOPPING.match(line):
-            stopped.append(match[1])
-        elif match := _WAITING.match(line):
-            waiting, seconds = match[1], 0
-        elif waiting and (match := _DOTS.match(line)):
-            seconds = len(match[1])
+        if match := _STOPPING_PATTERN.match(line):
+            moved_manifests.append(match[1])
+        elif match := _WAITING_PATTERN.match(line):
+            waiting_for, waited_seconds = match[1], 0
+        elif waiting_for and (match := _DOTS_PATTERN.match(line)):
+            waited_seconds = len(match[1])
             if match[2]:
-                ended.append(waiting)
-                waiting = ""
+                stopped_containers.append(waiting_for)
+                waiting_for = ""
         elif line.startswith("Moving etcd data-dir "):
-            destroyed = True
+            old_data_moved = True
         elif line in ("starting restore-etcd static pod", "starting restored etcd-pod.yaml"):
-            destroyed = restoring = True
+            old_data_moved = restore_pod_started = True
         elif "SNAPSHOT RESTORE COMPLETED" in line:
             completed = True
-        elif match := _STARTING.match(line):
-            started.append(match[1])
-        for mark, meaning in KNOWN.items():
-            if mark in line:
-                trouble = meaning
+        elif match := _STARTING_PATTERN.match(line):
+            started_pods.append(match[1])
+        for marker, meaning in KNOWN_ERRORS.items():
+            if marker in line:
+                error = meaning
         if line.endswith("do not exist") or line.endswith("does not exist") or " does not exist in " in line:
-            trouble = clean(line, 200)
+            error = sanitize(line, 200)
     return ScriptProgress(
-        tuple(stopped),
-        tuple(ended),
-        waiting,
-        seconds,
-        destroyed,
-        restoring,
-        tuple(started),
-        trouble,
+        tuple(moved_manifests),
+        tuple(stopped_containers),
+        waiting_for,
+        waited_seconds,
+        old_data_moved,
+        restore_pod_started,
+        tuple(started_pods),
+        error,
         completed,
     )
 
 
-def ended(decided: RestoreTargets, script: str, status: int, said: str) -> str:
+def describe_script_exit(decision: RestoreTargets, script: str, exit_code: int, output: str) -> str:
     """Describe how the script exited and why: a known error, or its last line if that is not progress."""
-    lines = [line for line in said.splitlines() if line.strip()]
-    last = "" if not lines or _PROGRESS.match(lines[-1]) else clean(lines[-1], 200).rstrip(".")
-    trouble = heard(said).trouble or last
-    why = f": {trouble}" if trouble else ""
-    if status < 0:
-        return f"{script} on {decided.recovery.host} disappeared without an exit code{why}."
-    return f"{script} on {decided.recovery.host} exited with code {status}{why}."
+    lines = [line for line in output.splitlines() if line.strip()]
+    last_error_line = (
+        "" if not lines or _PROGRESS_LINE_PATTERN.match(lines[-1]) else sanitize(lines[-1], 200).rstrip(".")
+    )
+    cause = parse_script_progress(output).error or last_error_line
+    cause_text = f": {cause}" if cause else ""
+    if exit_code < 0:
+        return f"{script} on {decision.recovery.host} disappeared without an exit code{cause_text}."
+    return f"{script} on {decision.recovery.host} exited with code {exit_code}{cause_text}."
 
 
 def advise_undo() -> str:

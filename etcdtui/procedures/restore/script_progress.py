@@ -10,82 +10,101 @@ from dataclasses import dataclass
 
 from etcdtui.openshift import releases
 from etcdtui.openshift.containers import list_foreign_pods
-from etcdtui.procedures.engine.procedure import JobStatus, StepContext, Watch
-from etcdtui.procedures.restore.decision import Master, RestoreTargets
-from etcdtui.procedures.restore.foreign_pods import name_pods
-from etcdtui.procedures.restore.host_state import in_crictl, state_of
-from etcdtui.procedures.restore.script_output import ScriptProgress, advise_undo, heard
-from etcdtui.procedures.restore.steps.stop_hosts import WAYS_OUT, usual
-from etcdtui.text import age
+from etcdtui.procedures.engine.procedure import JobStatus, JobWatch, StepContext
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.foreign_pods import describe_pods
+from etcdtui.procedures.restore.host_state import format_crictl_lines, read_restore_host_state
+from etcdtui.procedures.restore.script_output import ScriptProgress, advise_undo, parse_script_progress
+from etcdtui.procedures.restore.steps.stop_hosts import SLOW_STOP_ADVICE, get_usual_stop_seconds
+from etcdtui.text import format_duration
 
-SILENT = 120.0  # Longer silence is unusual, unless the script is waiting for a container.
+MAX_SILENCE_SECONDS = 120.0  # Longer silence is unusual, unless the script is waiting for a container.
 
 
-def watch(
-    decided: RestoreTargets, master: Master | None = None, script: str = releases.RESTORE, back: str = ""
-) -> Watch:
+def make_script_watcher(
+    decision: RestoreTargets,
+    node: ControlPlaneNode | None = None,
+    script: str = releases.RESTORE_SCRIPT_NAME,
+    undo_advice: str = "",
+) -> JobWatch:
     """Return a function that reports the status of ``script`` on a host, by default the recovery host."""
-    told_of = _Watched(decided, master or decided.recovery, script, back or advise_undo())
+    watched = _WatchedScript(decision, node or decision.recovery, script, undo_advice or advise_undo())
 
-    def look(world: StepContext, output: str, quiet: float) -> JobStatus:
-        progress = heard(output)
-        if progress.waiting:
-            return _waiting(told_of, world, progress, quiet)
-        if quiet < SILENT:
-            return JobStatus(progress.sentence)
+    def poll_status(context: StepContext, output: str, silent_seconds: float) -> JobStatus:
+        progress = parse_script_progress(output)
+        if progress.waiting_for:
+            return _report_container_wait(watched, context, progress, silent_seconds)
+        if silent_seconds < MAX_SILENCE_SECONDS:
+            return JobStatus(progress.message)
         alarm = (
-            f"{script} on {told_of.master.host} has printed nothing for {age(quiet)}. {progress.sentence} "
+            f"{script} on {watched.node.host} has printed nothing for {format_duration(silent_seconds)}. "
+            f"{progress.message} "
             "Keep waiting, check the host with “ps -ef” and “df -h”, or cancel, which stops the script "
-            f"halfway. {told_of.back}"
+            f"halfway. {watched.undo_advice}"
         )
-        return JobStatus(f"{progress.sentence} Nothing new for {age(quiet)}.", alarm, "silence")
+        return JobStatus(
+            f"{progress.message} Nothing new for {format_duration(silent_seconds)}.", alarm, "silence"
+        )
 
-    return look
+    return poll_status
 
 
 @dataclass(frozen=True, slots=True)
-class _Watched:
-    decided: RestoreTargets
-    master: Master
+class _WatchedScript:
+    decision: RestoreTargets
+    node: ControlPlaneNode
     script: str
-    back: str
+    undo_advice: str
 
 
-def _waiting(watched: _Watched, world: StepContext, progress: ScriptProgress, quiet: float) -> JobStatus:
-    name, host = progress.waiting, watched.master.host
+def _report_container_wait(
+    watched: _WatchedScript, context: StepContext, progress: ScriptProgress, silent_seconds: float
+) -> JobStatus:
+    container, host = progress.waiting_for, watched.node.host
     # It prints a dot each second, unless crictl hangs.
-    waited = max(float(progress.seconds), quiet)
-    rule = usual(name)
-    since = f"It has waited {age(waited)} for the container {name} to stop (usually up to {age(rule)})."
-    if waited <= rule:
-        return JobStatus(since)
-    state = state_of(watched.decided, watched.master, world)
-    foreign_pods = list_foreign_pods(state.containers, (name,))
-    if foreign_pods and name not in state.running:
+    waited_seconds = max(float(progress.waited_seconds), silent_seconds)
+    usual_seconds = get_usual_stop_seconds(container)
+    status_text = (
+        f"It has waited {format_duration(waited_seconds)} for the container {container} to stop "
+        f"(usually up to {format_duration(usual_seconds)})."
+    )
+    if waited_seconds <= usual_seconds:
+        return JobStatus(status_text)
+    state = read_restore_host_state(watched.decision, watched.node, context)
+    foreign_pods = list_foreign_pods(state.containers, (container,))
+    if foreign_pods and container not in state.running_containers:
         cause = (
             "The control plane's container has stopped, but one with the same name is running in "
-            f"{name_pods(foreign_pods)}."
+            f"{describe_pods(foreign_pods)}."
         )
         alarm = (
-            f"{watched.script} on {host} waits indefinitely for every container named {name}. {cause} "
+            f"{watched.script} on {host} waits indefinitely for every container named {container}. {cause} "
             "Move that workload to another node. If the API is down, stop its container on the host "
             "yourself, and repeat that if the kubelet restarts it too quickly."
         )
-        return JobStatus(f"{since} {cause}", alarm, f"foreign {name}")
-    if not state.runtime:
-        seen = "crictl is not responding there"
-    elif name in state.running:
-        seen = f"it is still running{in_crictl(state, (name,))}"
+        return JobStatus(f"{status_text} {cause}", alarm, f"foreign {container}")
+    if not state.runtime_responded:
+        container_status = "crictl is not responding there"
+    elif container in state.running_containers:
+        container_status = f"it is still running{format_crictl_lines(state, (container,))}"
     else:
-        seen = "crictl no longer lists it"
-    back = [path for path in state.manifests if path.endswith(f"/{_pod(name)}-pod.yaml")]
-    again = f" {back[0]} is back, so the kubelet keeps starting it. Move that file away." if back else ""
-    alarm = (
-        f"{watched.script} on {host} has waited {age(waited)} for the container {name} to stop (usually "
-        f"up to {age(rule)}): {seen}.{again} {WAYS_OUT.format(host=host)}"
+        container_status = "crictl no longer lists it"
+    restored_manifests = [
+        path for path in state.manifests if path.endswith(f"/{_get_pod_of_container(container)}-pod.yaml")
+    ]
+    manifest_advice = (
+        f" {restored_manifests[0]} is back, so the kubelet keeps starting it. Move that file away."
+        if restored_manifests
+        else ""
     )
-    return JobStatus(f"{since} {seen[0].upper()}{seen[1:]}.", alarm, name)
+    alarm = (
+        f"{watched.script} on {host} has waited {format_duration(waited_seconds)} for the container "
+        f"{container} to stop (usually "
+        f"up to {format_duration(usual_seconds)}): "
+        f"{container_status}.{manifest_advice} {SLOW_STOP_ADVICE.format(host=host)}"
+    )
+    return JobStatus(f"{status_text} {container_status[0].upper()}{container_status[1:]}.", alarm, container)
 
 
-def _pod(container: str) -> str:
+def _get_pod_of_container(container: str) -> str:
     return "etcd" if container.startswith("etcd") else container

@@ -8,85 +8,127 @@ from __future__ import annotations
 
 from itertools import chain
 
-from etcdtui.openshift.restore_scripts import restores_quorum
-from etcdtui.procedures.accept_steps import ask_to_accept
+from etcdtui.openshift.restore_scripts import can_restore_quorum
+from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.engine.procedure import Procedure, Step
-from etcdtui.procedures.restore.change_report import reporting
+from etcdtui.procedures.restore.change_report import add_change_report
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.phases import BRING_UP, CHECK, REDEPLOY, STOP, VERIFY, in_phase
+from etcdtui.procedures.restore.phases import (
+    BRING_UP_PHASE,
+    CHECK_PHASE,
+    REDEPLOY_PHASE,
+    STOP_PHASE,
+    VERIFY_PHASE,
+    assign_phase,
+)
 from etcdtui.procedures.restore.steps import etcd_only
-from etcdtui.procedures.restore.steps.bring_up_api import back_steps
-from etcdtui.procedures.restore.steps.check_hosts import as_planned, check_step, fit
-from etcdtui.procedures.restore.steps.final_checks import end_steps, missing
-from etcdtui.procedures.restore.steps.quorum_script import run_quorum_steps
-from etcdtui.procedures.restore.steps.report import report_steps
-from etcdtui.procedures.restore.steps.restart_ovn import ovn_steps
-from etcdtui.procedures.restore.steps.rollout import rollout_steps
-from etcdtui.procedures.restore.steps.run_script import copy_to_host_steps, run_steps
-from etcdtui.procedures.restore.steps.running_rollout import make_wait_step
-from etcdtui.procedures.restore.steps.safety_backup import fresh_steps
-from etcdtui.procedures.restore.steps.stop_hosts import off_steps, stop_steps
+from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
+from etcdtui.procedures.restore.steps.check_hosts import (
+    check_recovery_host_unchanged,
+    make_host_check_step,
+    make_recovery_host_check,
+)
+from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes, make_final_check_steps
+from etcdtui.procedures.restore.steps.quorum_script import make_quorum_script_steps
+from etcdtui.procedures.restore.steps.report import make_backup_and_report_steps
+from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
+from etcdtui.procedures.restore.steps.rollout import make_rollout_steps
+from etcdtui.procedures.restore.steps.run_script import make_copy_to_host_steps, make_restore_script_steps
+from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
+from etcdtui.procedures.restore.steps.safety_backup import make_fresh_backup_steps
+from etcdtui.procedures.restore.steps.stop_hosts import make_confirm_off_steps, make_stop_other_hosts_steps
 
 
-def restore_steps(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ...]:
+def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that restore a backup.
 
     Since OpenShift 4.18, only etcd is stopped and redeployed.
     """
-    new, recovery = decided.etcd_only, decided.recovery.host
-    stop = etcd_only.stop(decided) if new else stop_steps(decided)
-    back = etcd_only.back(decided) if new else back_steps(decided)
-    rollout = etcd_only.rollout(decided) if new else rollout_steps(decided)
+    stops_only_etcd, recovery_host = decision.etcd_only, decision.recovery.host
+    stopping = (
+        etcd_only.make_stop_etcd_steps(decision) if stops_only_etcd else make_stop_other_hosts_steps(decision)
+    )
+    bringing_up = (
+        etcd_only.make_etcd_and_api_steps(decision) if stops_only_etcd else make_bring_up_steps(decision)
+    )
+    rolling_out = (
+        etcd_only.make_etcd_rollout_steps(decision) if stops_only_etcd else make_rollout_steps(decision)
+    )
     phases = (
-        in_phase(CHECK, check_step(decided, fit(decided)), *map(ask_to_accept, decided.accept)),
-        in_phase(f"Copy the backup to {recovery}", *copy_to_host_steps(decided), *fresh_steps(decided)),
-        in_phase(STOP, *off_steps(decided), make_wait_step(decided), *stop),
-        in_phase(f"Restore etcd on {recovery}", *run_steps(decided)),
-        in_phase(BRING_UP, *back, *ovn_steps(decided)),
-        in_phase(REDEPLOY, *rollout),
-        in_phase(VERIFY, *end_steps(decided), *report_steps(procedure_id, decided)),
+        assign_phase(
+            CHECK_PHASE,
+            make_host_check_step(decision, make_recovery_host_check(decision)),
+            *map(make_accept_risk_step, decision.accept),
+        ),
+        assign_phase(
+            f"Copy the backup to {recovery_host}",
+            *make_copy_to_host_steps(decision),
+            *make_fresh_backup_steps(decision),
+        ),
+        assign_phase(
+            STOP_PHASE, *make_confirm_off_steps(decision), make_wait_for_rollout_step(decision), *stopping
+        ),
+        assign_phase(f"Restore etcd on {recovery_host}", *make_restore_script_steps(decision)),
+        assign_phase(BRING_UP_PHASE, *bringing_up, *make_ovn_restart_steps(decision)),
+        assign_phase(REDEPLOY_PHASE, *rolling_out),
+        assign_phase(
+            VERIFY_PHASE,
+            *make_final_check_steps(decision),
+            *make_backup_and_report_steps(procedure_id, decision),
+        ),
     )
     return tuple(chain.from_iterable(phases))
 
 
-def quorum_steps(decided: QuorumDecision) -> tuple[Step, ...]:
+def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     """Return the steps that restore from one member's data. The script was added in OpenShift 4.18."""
-    fits = as_planned(decided, (0, 0), "quorum-restore.sh, certificates and disk space", restores_quorum)
+    host_check = check_recovery_host_unchanged(
+        decision, (0, 0), "quorum-restore.sh, certificates and disk space", can_restore_quorum
+    )
     phases = (
-        in_phase(CHECK, check_step(decided, fits), *map(ask_to_accept, decided.accept)),
-        in_phase(STOP, *off_steps(decided), make_wait_step(decided), *etcd_only.stop(decided)),
-        in_phase(f"Restore the quorum on {decided.recovery.host}", *run_quorum_steps(decided)),
-        in_phase(BRING_UP, *etcd_only.answering(decided)),
-        in_phase(REDEPLOY, *etcd_only.rollout(decided)),
-        in_phase(VERIFY, *end_steps(decided, last=True)),
+        assign_phase(
+            CHECK_PHASE,
+            make_host_check_step(decision, host_check),
+            *map(make_accept_risk_step, decision.accept),
+        ),
+        assign_phase(
+            STOP_PHASE,
+            *make_confirm_off_steps(decision),
+            make_wait_for_rollout_step(decision),
+            *etcd_only.make_stop_etcd_steps(decision),
+        ),
+        assign_phase(f"Restore the quorum on {decision.recovery.host}", *make_quorum_script_steps(decision)),
+        assign_phase(BRING_UP_PHASE, *etcd_only.make_api_and_node_steps(decision)),
+        assign_phase(REDEPLOY_PHASE, *etcd_only.make_etcd_rollout_steps(decision)),
+        assign_phase(VERIFY_PHASE, *make_final_check_steps(decision, ends_run=True)),
     )
     return tuple(chain.from_iterable(phases))
 
 
-def steps_of(decided: RestoreTargets) -> tuple[Step, ...]:
+def make_steps_for_decision(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps of a restore of either kind, from its decision alone."""
-    if isinstance(decided, RestoreDecision):
-        return restore_steps("", decided)
-    assert isinstance(decided, QuorumDecision)
-    return quorum_steps(decided)
+    if isinstance(decision, RestoreDecision):
+        return make_backup_restore_steps("", decision)
+    assert isinstance(decision, QuorumDecision)
+    return make_quorum_restore_steps(decision)
 
 
-def restoring(
+def make_restore_procedure(
     kind: str,
     procedure_id: str,
-    decided: RestoreTargets,
+    decision: RestoreTargets,
     title: str,
-    basis: tuple[str, str],
+    source_row: tuple[str, str],
     steps: tuple[Step, ...],
     reasons: tuple[str, ...],
 ) -> Procedure:
     """Return the procedure with these steps. ``source_row`` is the summary row that says what is restored."""
-    down = f"etcd and the API of {decided.cluster}, until {decided.recovery.host} responds"
-    return reporting(
+    downtime_text = f"etcd and the API of {decision.cluster}, until {decision.recovery.host} responds"
+    return add_change_report(
         Procedure(
-            *(kind, procedure_id, decided.cluster, title, decided, steps, reasons),
-            summary=(("Lost", decided.lost), basis, ("Down", down)),
-            left=missing(decided),
+            *(kind, procedure_id, decision.cluster, title, decision, steps, reasons),
+            summary=(("Lost", decision.lost), source_row, ("Down", downtime_text)),
+            incomplete=describe_missing_nodes(decision),
             action="Start",
             noun="restore",
         )

@@ -11,28 +11,28 @@ from urllib.parse import urlsplit
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.openshift.host.host_output import script_failed
+from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import (
     HostReport,
+    build_report_script,
+    can_restore_quorum,
+    has_pacemaker,
     parse_report,
-    report_script,
-    restores_quorum,
-    runs_pacemaker,
 )
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.restore.survey_data import (
-    Hear,
     SurveyProgress,
-    gather,
-    member_of,
-    unheard,
-    why_unread,
+    SurveyProgressCallback,
+    describe_read_failure,
+    find_member_on_host,
+    find_survivors,
+    ignore_progress,
 )
 from etcdtui.remote.runner import Runner
 
-PATIENCE = 30.0  # seconds for all hosts together
-ASK = 20.0  # seconds for one host
+SURVEY_TIMEOUT = 30.0  # seconds for all hosts together
+HOST_QUERY_TIMEOUT = 20.0  # seconds for one host
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,74 +44,81 @@ class Survey:
     reports: Mapping[str, HostReport | str]
 
     @property
-    def pacemaker(self) -> bool:
+    def has_pacemaker(self) -> bool:
         """Whether Pacemaker is set up on any host."""
-        return any(isinstance(r, HostReport) and runs_pacemaker(r) for r in self.reports.values())
+        return any(
+            isinstance(host_report, HostReport) and has_pacemaker(host_report)
+            for host_report in self.reports.values()
+        )
 
     @property
-    def quorum_hosts(self) -> frozenset[str]:
+    def hosts_with_quorum_restore(self) -> frozenset[str]:
         """The hosts that have quorum-restore.sh."""
         return frozenset(
             host
             for host, host_report in self.reports.items()
-            if isinstance(host_report, HostReport) and restores_quorum(host_report)
+            if isinstance(host_report, HostReport) and can_restore_quorum(host_report)
         )
 
 
-def look(world: ClusterAccess, hear: Hear = unheard) -> Survey:
+def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = ignore_progress) -> Survey:
     """Query every host in parallel.
 
     Blocks for two rounds of at most half a minute each. ``on_progress`` receives the progress of each host.
     """
-    view, survivors = gather(world, PATIENCE, hear)
+    view, survivors = find_survivors(cluster, SURVEY_TIMEOUT, on_progress)
     reports: dict[str, HostReport | str] = {}
 
-    def ask(host: HostView) -> None:
-        hear(SurveyProgress(host.name, "Reading its scripts, certificates and disks."))
+    def query_host(host: HostView) -> None:
+        on_progress(SurveyProgress(host.name, "Reading its scripts, certificates and disks."))
         try:
-            reports[host.name] = report(world, host)
+            reports[host.name] = fetch_host_report(cluster, host)
         except EtcdTuiError as exc:
-            said = why_unread(host, exc)
-            reports[host.name] = said
-            hear(SurveyProgress(host.name, said, over=True, trouble=True))
+            message = describe_read_failure(host, exc)
+            reports[host.name] = message
+            on_progress(SurveyProgress(host.name, message, finished=True, failed=True))
         else:
-            hear(SurveyProgress(host.name, "Data, scripts, certificates and disks were read.", over=True))
+            on_progress(
+                SurveyProgress(host.name, "Data, scripts, certificates and disks were read.", finished=True)
+            )
 
-    threads = [threading.Thread(target=ask, args=(host,), daemon=True) for host in view.hosts]
+    threads = [threading.Thread(target=query_host, args=(host,), daemon=True) for host in view.hosts]
     for thread in threads:
         thread.start()
-    end = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + SURVEY_TIMEOUT
     for thread in threads:
-        thread.join(max(0.0, end - time.monotonic()))
-    found = {host.name: reports.get(host.name, "it did not respond in time.") for host in view.hosts}
-    return Survey(view, survivors, found)
+        thread.join(max(0.0, deadline - time.monotonic()))
+    reports_by_host = {
+        host.name: reports.get(host.name, "it did not respond in time.") for host in view.hosts
+    }
+    return Survey(view, survivors, reports_by_host)
 
 
-def report(world: ClusterAccess, host: HostView) -> HostReport:
+def fetch_host_report(cluster: ClusterAccess, host: HostView) -> HostReport:
     """Return the report of one host. Raises the errors of the Runner and of ``parse_report``."""
-    return ask_report(world.runner(host.name), world.layout_of(host.name), world.view(), host)
+    return run_report_script(cluster.runner(host.name), cluster.get_layout(host.name), cluster.view(), host)
 
 
-def ask_report(runner: Runner, layout: Layout, view: ClusterView, host: HostView) -> HostReport:
-    node, address = node_of(view, host), address_of(view, host)
-    done = runner.run(report_script(layout, node, address), timeout=ASK)
-    if not done.ok:
-        raise script_failed(host.name, done.status, done.err())
-    return parse_report(done.out())
+def run_report_script(runner: Runner, layout: Layout, view: ClusterView, host: HostView) -> HostReport:
+    node, address = find_node_name(view, host), find_client_address(view, host)
+    result = runner.run(build_report_script(layout, node, address), timeout=HOST_QUERY_TIMEOUT)
+    if not result.ok:
+        raise make_script_error(host.name, result.status, result.stderr_text())
+    return parse_report(result.stdout_text())
 
 
-def node_of(view: ClusterView, host: HostView) -> str:
+def find_node_name(view: ClusterView, host: HostView) -> str:
     """Return the host's node name, or the best available guess."""
-    member = member_of(view, host)
-    told = host.facts.value.hostname if host.facts.value else ""
-    return host.node or (member.name if member else "") or told or host.name
+    member = find_member_on_host(view, host)
+    reported_hostname = host.facts.value.hostname if host.facts.value else ""
+    return host.node or (member.name if member else "") or reported_hostname or host.name
 
 
-def client_url_of(view: ClusterView, host: HostView) -> str:
+def find_client_url(view: ClusterView, host: HostView) -> str:
     """Return the client URL of the host's member, or "" if it is unknown."""
-    member = member_of(view, host)
+    member = find_member_on_host(view, host)
     return member.client_urls[0] if member and member.client_urls else ""
 
 
-def address_of(view: ClusterView, host: HostView) -> str:
-    return urlsplit(client_url_of(view, host)).hostname or ""
+def find_client_address(view: ClusterView, host: HostView) -> str:
+    return urlsplit(find_client_url(view, host)).hostname or ""

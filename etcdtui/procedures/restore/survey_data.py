@@ -12,18 +12,18 @@ from dataclasses import dataclass, replace
 from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, NotFound
-from etcdtui.etcd.snapshot.bbolt import Damaged
-from etcdtui.model.advice.surviving_data import Position, Survivor
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.model.advice.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.causes import DIES_OF_DATA
+from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES
 from etcdtui.model.diagnosis.report import get_diagnosis
-from etcdtui.model.members import EndpointStatus, Member, MemberList
+from etcdtui.model.membership.members import EndpointStatus, Member, MemberList
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.procedure import ClusterAccess
-from etcdtui.remote.etcd_data import OnDisk, read_position
-from etcdtui.text import grouped
+from etcdtui.remote.etcd_data import DatabaseOnDisk, read_database_position
+from etcdtui.text import format_number
 
-PATIENCE = 30.0  # seconds for all hosts together
+SURVEY_TIMEOUT = 30.0  # seconds for all hosts together
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,119 +31,135 @@ class SurveyProgress:
     """The progress of the survey of one host or, if ``host`` is empty, of the backup locations."""
 
     host: str
-    sentence: str
-    over: bool = False
-    trouble: bool = False
+    message: str
+    finished: bool = False
+    failed: bool = False
 
 
-Hear = Callable[[SurveyProgress], None]
+SurveyProgressCallback = Callable[[SurveyProgress], None]
 """May be called from any thread, even after the survey has finished."""
 
 
-def unheard(_: SurveyProgress) -> None:
+def ignore_progress(_: SurveyProgress) -> None:
     """Ignore all progress."""
 
 
 @dataclass(slots=True)
-class _Asked:
+class _HostQuery:
     host: HostView
-    found: OnDisk | None = None
-    trouble: str = "It did not respond in time."
+    on_disk: DatabaseOnDisk | None = None
+    error: str = "It did not respond in time."
     absent: bool = False
-    unread: bool = True  # if its data could not be read
+    may_be_intact: bool = True  # if its data could not be read
 
 
-def gather(
-    world: ClusterAccess, patience: float = PATIENCE, hear: Hear = unheard
+def find_survivors(
+    cluster: ClusterAccess,
+    timeout: float = SURVEY_TIMEOUT,
+    on_progress: SurveyProgressCallback = ignore_progress,
 ) -> tuple[ClusterView, tuple[Survivor, ...]]:
     """Return a survivor for every host and every member, including unknown ones.
 
     The view that they were determined from is returned too, so that the loss is computed from the same data.
     """
-    asked = [_Asked(host) for host in world.view().hosts]
+    queries = [_HostQuery(host) for host in cluster.view().hosts]
     threads = [
-        threading.Thread(target=_ask, args=(world, one, hear), name="survivor", daemon=True) for one in asked
+        threading.Thread(
+            target=_read_host_data, args=(cluster, query, on_progress), name="survivor", daemon=True
+        )
+        for query in queries
     ]
     for thread in threads:
         thread.start()
-    end = time.monotonic() + patience
+    deadline = time.monotonic() + timeout
     # Probe the members too, because a readable database does not mean that etcd can start.
-    probes = diagnose_members(world, patience).probes
+    probes = diagnose_members(cluster, timeout).probes
     for thread in threads:
-        thread.join(max(0.0, end - time.monotonic()))
-    view = replace(world.view(), probes=probes)
-    now = {host.name: host for host in view.hosts}
-    for one in asked:
-        one.host = now.get(one.host.name, one.host)
-    listing = view.members.value
-    return view, (*(_survivor(view, listing, one) for one in asked), *_unhosted(view, listing))
+        thread.join(max(0.0, deadline - time.monotonic()))
+    view = replace(cluster.view(), probes=probes)
+    current_hosts = {host.name: host for host in view.hosts}
+    for query in queries:
+        query.host = current_hosts.get(query.host.name, query.host)
+    member_list = view.members.value
+    return view, (
+        *(_make_survivor(view, member_list, query) for query in queries),
+        *_list_members_without_host(view, member_list),
+    )
 
 
-def _ask(world: ClusterAccess, one: _Asked, hear: Hear) -> None:
-    layout, name = world.layout_of(one.host.name), one.host.name
-    hear(SurveyProgress(name, "Reading its data in place."))
+def _read_host_data(cluster: ClusterAccess, query: _HostQuery, on_progress: SurveyProgressCallback) -> None:
+    layout, name = cluster.get_layout(query.host.name), query.host.name
+    on_progress(SurveyProgress(name, "Reading its data in place."))
     try:
-        one.found = read_position(world.runner(one.host.name), layout.sudo, layout.at(layout.data))
+        query.on_disk = read_database_position(
+            cluster.runner(query.host.name), layout.sudo, layout.resolve(layout.data)
+        )
     except NotFound as exc:
-        one.trouble = exc.message
-        one.absent = True
-        one.unread = False
-    except Damaged as exc:
-        one.trouble = exc.message
-        one.unread = False
+        query.error = exc.message
+        query.absent = True
+        query.may_be_intact = False
+    except DamagedDatabase as exc:
+        query.error = exc.message
+        query.may_be_intact = False
     except EtcdTuiError as exc:
-        one.trouble = why_unread(one.host, exc)
-    found = one.found
-    said = f"Its data is at revision {grouped(found.position.revision)}." if found else one.trouble
-    hear(SurveyProgress(name, said, trouble=found is None and not one.absent))
+        query.error = describe_read_failure(query.host, exc)
+    on_disk = query.on_disk
+    message = (
+        f"Its data is at revision {format_number(on_disk.position.revision)}." if on_disk else query.error
+    )
+    on_progress(SurveyProgress(name, message, failed=on_disk is None and not query.absent))
 
 
-def why_unread(host: HostView, error: EtcdTuiError) -> str:
+def describe_read_failure(host: HostView, error: EtcdTuiError) -> str:
     """Explain why a host could not be read.
 
     If neither SSH nor the API reaches it, say so, because the last of the two errors alone would mislead.
     """
-    gone = host.link.problem is not None and not host.reach.whole
-    return f"{host.name} is unreachable." if gone else error.message
+    is_unreachable = host.link.problem is not None and not host.access_method.has_host_access
+    return f"{host.name} is unreachable." if is_unreachable else error.message
 
 
-def _survivor(view: ClusterView, listing: MemberList | None, asked: _Asked) -> Survivor:
-    host, disk = asked.host, asked.found
-    member = member_of(view, host)
-    endpoint = view.endpoint_of(member) if member else None
-    status = endpoint.status.current(view.now, endpoint.fresh) if endpoint else None
-    offset = host.facts.value.clock_offset if host.facts.value else None
-    position = _together(status, disk.position if disk else None)
-    known = {m.id for m in listing.members if m.listed} if listing else set()
-    told = set(position.members) if position else set()
-    foreign = bool(known and told and not known & told)
-    if status is not None and listing is not None and listing.cluster_id and status.cluster_id:
-        foreign = foreign or status.cluster_id != listing.cluster_id
-    seen = get_diagnosis(view, member.id) if member and status is None else None
+def _make_survivor(view: ClusterView, member_list: MemberList | None, query: _HostQuery) -> Survivor:
+    host, disk = query.host, query.on_disk
+    member = find_member_on_host(view, host)
+    endpoint = view.find_endpoint(member) if member else None
+    status = endpoint.status.get_if_fresh(view.now, endpoint.max_age) if endpoint else None
+    clock_offset = host.facts.value.clock_offset if host.facts.value else None
+    position = _merge_positions(status, disk.position if disk else None)
+    listed_ids = (
+        {listed_member.id for listed_member in member_list.members if listed_member.listed}
+        if member_list
+        else set()
+    )
+    stored_ids = set(position.members) if position else set()
+    foreign = bool(listed_ids and stored_ids and not listed_ids & stored_ids)
+    if status is not None and member_list is not None and member_list.cluster_id and status.cluster_id:
+        foreign = foreign or status.cluster_id != member_list.cluster_id
+    diagnosis = get_diagnosis(view, member.id) if member and status is None else None
     written_at: float | None
     if disk:
-        written_at = disk.written - (offset or 0.0)
+        written_at = disk.modified_at - (clock_offset or 0.0)
         size_bytes = disk.size
     else:
-        written_at = endpoint.status.at if status and endpoint else None
+        written_at = endpoint.status.read_at if status and endpoint else None
         size_bytes = status.db_size if status else 0
     return Survivor(
         name=member.label if member else host.node or host.name,
         host=host.name,
         running=status is not None,
         position=position,
-        written=written_at,
+        last_write_time=written_at,
         size=size_bytes,
-        counting=status.raft_term if status else None,
+        current_term=status.raft_term if status else None,
         foreign=foreign,
-        trouble="" if position else asked.trouble,
-        absent=position is None and asked.absent,
-        unread=position is None and asked.unread,
-        cannot_start=seen is not None and seen.cause in DIES_OF_DATA,
+        error="" if position else query.error,
+        has_no_data=position is None and query.absent,
+        unreadable=position is None and query.may_be_intact,
+        cannot_start=diagnosis is not None and diagnosis.cause in FATAL_DATA_CAUSES,
     )
 
 
-def _together(status: EndpointStatus | None, disk: Position | None) -> Position | None:
+def _merge_positions(status: EndpointStatus | None, disk: DataPosition | None) -> DataPosition | None:
     """Combine a running member's status with its data on disk.
 
     The status takes precedence, but only the data on disk has the term.
@@ -151,8 +167,8 @@ def _together(status: EndpointStatus | None, disk: Position | None) -> Position 
     if status is None:
         return disk
     if disk is None:
-        return Position(status.raft_applied, status.revision)
-    return Position(
+        return DataPosition(status.raft_applied, status.revision)
+    return DataPosition(
         max(status.raft_applied, disk.index or 0),
         max(status.revision, disk.revision),
         disk.term,
@@ -161,25 +177,33 @@ def _together(status: EndpointStatus | None, disk: Position | None) -> Position 
     )
 
 
-def member_of(view: ClusterView, host: HostView) -> Member | None:
+def find_member_on_host(view: ClusterView, host: HostView) -> Member | None:
     """Return the member on a host, found by name, or else by an address that is unique among hosts and
     members.
     """
-    listing = view.members.value
-    members = listing.members if listing else ()
-    holders = (m for m in members if view.holds_name(m))
-    named = next((m for m in holders if m.name and m.name in (host.node, host.name)), None)
-    if named is not None or any(h is not host and h.address == host.address for h in view.hosts):
-        return named
-    there = [m for m in members if any(urlsplit(u).hostname == host.address for u in m.peer_urls)]
-    return there[0] if len(there) == 1 else None
+    member_list = view.members.value
+    members = member_list.members if member_list else ()
+    name_holders = (member for member in members if view.is_name_owner(member))
+    member_by_name = next(
+        (member for member in name_holders if member.name and member.name in (host.node, host.name)), None
+    )
+    if member_by_name is not None or any(
+        other_host is not host and other_host.address == host.address for other_host in view.hosts
+    ):
+        return member_by_name
+    members_by_address = [
+        member
+        for member in members
+        if any(urlsplit(url).hostname == host.address for url in member.peer_urls)
+    ]
+    return members_by_address[0] if len(members_by_address) == 1 else None
 
 
-def _unhosted(view: ClusterView, listing: MemberList | None) -> tuple[Survivor, ...]:
+def _list_members_without_host(view: ClusterView, member_list: MemberList | None) -> tuple[Survivor, ...]:
     """Return a survivor for each member whose host is unknown."""
-    hosted = {member.id for host in view.hosts if (member := member_of(view, host))}
+    hosted_ids = {member.id for host in view.hosts if (member := find_member_on_host(view, host))}
     return tuple(
-        Survivor(member.label, "", trouble="Its SSH host is unknown. Add it to clusters.toml.")
-        for member in (listing.members if listing else ())
-        if member.id not in hosted
+        Survivor(member.label, "", error="Its SSH host is unknown. Add it to clusters.toml.")
+        for member in (member_list.members if member_list else ())
+        if member.id not in hosted_ids
     )

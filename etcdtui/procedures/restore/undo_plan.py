@@ -10,50 +10,59 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.engine.history import RunHistory, history_of
+from etcdtui.procedures.engine.history import RunHistory, build_history
 from etcdtui.procedures.engine.procedure import Procedure, Step
-from etcdtui.procedures.engine.run_ids import dated
-from etcdtui.procedures.engine.unfinished_jobs import RunnerOf, known_living, unended
-from etcdtui.procedures.journal.reader import Entry, RunRecord
-from etcdtui.procedures.kinds import RESTORES
-from etcdtui.procedures.move_aside import data_leaves
+from etcdtui.procedures.engine.run_ids import format_name_timestamp
+from etcdtui.procedures.engine.unfinished_jobs import (
+    RunnerLookup,
+    describe_known_running_job,
+    list_unfinished_jobs,
+)
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.kinds import RESTORE_KINDS
+from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.registry import rebuild
-from etcdtui.procedures.restore.change_report import reporting
-from etcdtui.procedures.restore.decision import UNDOING, QuorumDecision, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.earlier_runs import refuse_undone
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP
-from etcdtui.procedures.restore.step_order import steps_of
-from etcdtui.procedures.restore.undo_steps import Undo, no_second_cluster, stopped_hosts, undo_steps
+from etcdtui.procedures.registry import rebuild_procedure
+from etcdtui.procedures.restore.change_report import add_change_report
+from etcdtui.procedures.restore.decision import UNDO_KIND, QuorumDecision, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.earlier_runs import require_undoable_restore
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
+from etcdtui.procedures.restore.undo_steps import (
+    UndoParameters,
+    check_no_second_cluster,
+    list_stopped_hosts,
+    make_undo_steps,
+)
 from etcdtui.procedures.states import StepState
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, listed
+from etcdtui.text import join_with_and, sanitize
 
-KIND = UNDOING
-PUT_BACK = "It is being undone."  # recorded when an unfinished restore is abandoned for its undo
-_WAIT = "Resume that run until its result is known, then undo it."
-_BESIDE = "Stop etcd there and remove the member, then plan the undo again."
+KIND = UNDO_KIND
+ABANDON_REASON = "It is being undone."  # recorded when an unfinished restore is abandoned for its undo
+_WAIT_FOR_SCRIPT_HINT = "Resume that run until its result is known, then undo it."
+_SECOND_CLUSTER_HINT = "Stop etcd there and remove the member, then plan the undo again."
 
 
 @dataclass(frozen=True, slots=True)
 class UndoDecision:
     """The undo's parameters, and the decision of the restore or quorum restore that it undoes."""
 
-    undo: Undo
+    undo: UndoParameters
     restore: RestoreDecision | None = None
     quorum: QuorumDecision | None = None
 
     @property
-    def before(self) -> RestoreTargets:
-        before = self.restore or self.quorum
-        if before is None:
+    def undone_restore(self) -> RestoreTargets:
+        decision = self.restore or self.quorum
+        if decision is None:
             raise ValueError("it names no restore")
-        return before
+        return decision
 
     @property
     def stamp(self) -> str:
-        return self.before.stamp
+        return self.undone_restore.stamp
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,130 +79,138 @@ class UndoRequest:
     def plan(self, context: PlanContext) -> Procedure:
         """Plan the undo. Raises JournalError or NotAllowed."""
         cluster, journal, now = context.cluster, context.journal, context.now
-        run = journal.read(self.run_id)
-        refuse_undone(run, context.runs(), now)
-        abandons = self.abandon and (run.resumable or run.retriable)
+        run = journal.read_run(self.run_id)
+        require_undoable_restore(run, context.list_runs(), now)
+        must_abandon = self.abandon and (run.is_resumable or run.is_retriable)
         recorded_run = run
         # Plan as if it were already abandoned, because a refused plan must not abandon it.
-        if abandons:
-            entry = Entry(run.id, now, "abandoned", "", {"reason": PUT_BACK})
+        if must_abandon:
+            entry = JournalEntry(run.id, now, "abandoned", "", {"reason": ABANDON_REASON})
             recorded_run = replace(run, entries=(*run.entries, entry))
-        made = plan(
+        procedure = plan_undo(
             recorded_run,
-            procedure_id=context.new_id(KIND),
-            stamp=dated(now),
+            procedure_id=context.make_run_id(KIND),
+            stamp=format_name_timestamp(now),
             view=context.view,
-            runner_of=cluster.runner,
+            get_runner=cluster.runner,
         )
-        if abandons:
+        if must_abandon:
             # The run keeps its lock until the undo takes it over, so that nobody else can get in between.
-            journal.abandon(run.id, PUT_BACK, now)
-        return made
+            journal.abandon(run.id, ABANDON_REASON, now)
+        return procedure
 
 
-def plan(
+def plan_undo(
     run: RunRecord,
     *,
     procedure_id: str,
     stamp: str,
     view: ClusterView | None = None,
-    runner_of: RunnerOf | None = None,
+    get_runner: RunnerLookup | None = None,
 ) -> Procedure:
     """Plan the undo of ``run``, a restore that has finished, stopped or been interrupted.
 
     ``view`` is the current view. With ``get_runner``, the hosts are checked for running jobs. Raises
     NotAllowed.
     """
-    if run.kind not in RESTORES:
+    if run.kind not in RESTORE_KINDS:
         raise NotAllowed(
-            f"“{clean(run.title)}” is not a restore.",
+            f"“{sanitize(run.title)}” is not a restore.",
             "Choose a restore in the journal.",
             code=Refusal.BAD_REQUEST,
         )
-    if run.alive:
+    if run.is_alive:
         raise NotAllowed(
-            f"“{clean(run.title)}” is being run by {clean(str(run.who))} right now.",
+            f"“{sanitize(run.title)}” is being run by {sanitize(str(run.who))} right now.",
             "Stop it first.",
             code=Refusal.BUSY,
         )
-    if run.resumable or run.retriable:
+    if run.is_resumable or run.is_retriable:
         raise NotAllowed(
-            f"“{clean(run.title)}” has not finished, and holds the cluster's lock.",
+            f"“{sanitize(run.title)}” has not finished, and holds the cluster's lock.",
             "Abandon it first, giving the undo as the reason.",
             code=Refusal.UNFINISHED_RUN,
         )
-    decided: RestoreDecision | QuorumDecision = rebuild(run).decided
-    steps, history = steps_of(decided), history_of(run.entries)
-    if not _has_moved(steps, history):
+    decision: RestoreDecision | QuorumDecision = rebuild_procedure(run).decision
+    steps, history = make_steps_for_decision(decision), build_history(run.entries)
+    if not _has_started_moving_files(steps, history):
         raise NotAllowed(
-            f"“{clean(run.title)}” did not stop or move anything, so there is nothing to undo.",
+            f"“{sanitize(run.title)}” did not stop or move anything, so there is nothing to undo.",
             code=Refusal.NOTHING_TO_DO,
         )
-    undo = _decide(run, decided, steps, history, stamp, view)
-    script = history.of(SCRIPT_STEP)
-    asked = any(one.step == SCRIPT_STEP for one in undo.open)
-    if (script.announced or script.confirmed) and script.status is None and not asked:
+    undo = _make_undo_parameters(run, decision, steps, history, stamp, view)
+    script_history = history.get_step(SCRIPT_STEP_KEY)
+    script_job_tracked = any(job.step == SCRIPT_STEP_KEY for job in undo.open)
+    if (
+        (script_history.announced or script_history.job_started)
+        and script_history.status is None
+        and not script_job_tracked
+    ):
         raise NotAllowed(
-            f"The script of “{clean(run.title)}” may still be running on {decided.recovery.host}.",
-            _WAIT,
+            f"The script of “{sanitize(run.title)}” may still be running on {decision.recovery.host}.",
+            _WAIT_FOR_SCRIPT_HINT,
             code=Refusal.BUSY,
         )
-    living = known_living(runner_of, undo.open) if runner_of else ""
-    if living:
-        raise NotAllowed(living, _WAIT, code=Refusal.BUSY)
+    running_jobs_message = describe_known_running_job(get_runner, undo.open) if get_runner else ""
+    if running_jobs_message:
+        raise NotAllowed(running_jobs_message, _WAIT_FOR_SCRIPT_HINT, code=Refusal.BUSY)
     if view is not None:
-        beside = no_second_cluster(decided, undo, view)
-        if not beside.allowed:
-            raise NotAllowed(beside.reason, _BESIDE, code=Refusal.CLUSTER_RUNS)
-    if isinstance(decided, QuorumDecision):
-        return build(procedure_id, run.cluster, UndoDecision(undo, quorum=decided))
-    return build(procedure_id, run.cluster, UndoDecision(undo, decided))
+        second_cluster_check = check_no_second_cluster(decision, undo, view)
+        if not second_cluster_check.allowed:
+            raise NotAllowed(second_cluster_check.reason, _SECOND_CLUSTER_HINT, code=Refusal.CLUSTER_RUNS)
+    if isinstance(decision, QuorumDecision):
+        return build(procedure_id, run.cluster, UndoDecision(undo, quorum=decision))
+    return build(procedure_id, run.cluster, UndoDecision(undo, decision))
 
 
-def _has_moved(steps: Sequence[Step], history: RunHistory) -> bool:
+def _has_started_moving_files(steps: Sequence[Step], history: RunHistory) -> bool:
     """Return whether any step that moves files was started."""
-    begun = (step for step in steps if history.of(step.key).begun)
-    return any(change.path for step in begun for change in step.changes or ())
+    started_steps = (step for step in steps if history.get_step(step.key).has_started)
+    return any(change.path for step in started_steps for change in step.changes or ())
 
 
-def _decide(
+def _make_undo_parameters(
     run: RunRecord,
-    decided: RestoreTargets,
+    decision: RestoreTargets,
     steps: Sequence[Step],
     history: RunHistory,
     stamp: str,
     view: ClusterView | None,
-) -> Undo:
-    masters = stopped_hosts(decided)
-    began = [entry.at for entry in run.entries if entry.step == SCRIPT_STEP and entry.kind == "command"]
+) -> UndoParameters:
+    nodes = list_stopped_hosts(decision)
+    script_start_times = [
+        entry.at for entry in run.entries if entry.step == SCRIPT_STEP_KEY and entry.kind == "command"
+    ]
     # If a host had no data when it was stopped, any data on it now belongs to the restored cluster.
-    done = (step for step in steps if history.of(step.key).state is StepState.DONE)
-    bare = {step.host for step in done if history.of(step.key).facts.get("no_data") is True}
-    return Undo(
+    finished_steps = (step for step in steps if history.get_step(step.key).state is StepState.DONE)
+    hosts_without_data = {
+        step.host for step in finished_steps if history.get_step(step.key).facts.get("no_data") is True
+    }
+    return UndoParameters(
         stamp,
-        history.of(SCRIPT_STEP).begun,
-        max(began, default=0.0),
-        unended(run.entries),
-        tuple(m.host for m in masters if m.host in bare),
-        tuple(m.host for m in masters if view is None or data_leaves(view, m.host)),
+        history.get_step(SCRIPT_STEP_KEY).has_started,
+        max(script_start_times, default=0.0),
+        list_unfinished_jobs(run.entries),
+        tuple(node.host for node in nodes if node.host in hosts_without_data),
+        tuple(node.host for node in nodes if view is None or can_move_data_out(view, node.host)),
     )
 
 
-def build(procedure_id: str, cluster: str, decided: UndoDecision) -> Procedure:
-    before, undo = decided.before, decided.undo
+def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
+    restore, undo = decision.undone_restore, decision.undo
     reasons = (
         "Files that the restore created are moved away, not deleted.",
         "Files that the script unpacked for the static pods are kept, as they are from the same release.",
     )
     summary = (
-        ("Hosts", listed([m.host for m in stopped_hosts(before)])),
+        ("Hosts", join_with_and([node.host for node in list_stopped_hosts(restore)])),
         ("Lost", "what was written since the restore; it is kept on the hosts"),
-        ("Result", f"{before.cluster} as it was before {before.what}"),
+        ("Result", f"{restore.cluster} as it was before {restore.description}"),
     )
-    steps = undo_steps(before, undo)
-    return reporting(
+    steps = make_undo_steps(restore, undo)
+    return add_change_report(
         Procedure(
-            *(KIND, procedure_id, cluster, f"Undo {before.what}", decided, steps, reasons),
+            *(KIND, procedure_id, cluster, f"Undo {restore.description}", decision, steps, reasons),
             summary=summary,
         )
     )

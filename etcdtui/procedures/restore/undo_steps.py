@@ -12,41 +12,50 @@ from itertools import chain
 from typing import Any
 from urllib.parse import urlsplit
 
-from etcdtui.model.advice.unsettled import describe_dead_target
-from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.cluster.hostnames import same_machine
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.open_items import describe_blocked_rollout
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.members import Member
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.membership.members import Member
 from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, Step, StepContext, keep_ages_current
-from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob, none_runs
-from etcdtui.procedures.operator.goals import check_settled, report_open_items
+from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob, check_no_job_running
+from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
-from etcdtui.procedures.restore.decision import ANSWERS, Master, RestoreTargets
-from etcdtui.procedures.restore.host_state import pod_stopped, right_host, state_of
-from etcdtui.procedures.restore.phases import in_phase
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP
-from etcdtui.procedures.restore.step_order import steps_of
-from etcdtui.procedures.restore.steps.final_checks import to_restart
-from etcdtui.procedures.restore.steps.move_back import exists_whole, found_at, put_back, return_file
-from etcdtui.procedures.restore.steps.running_rollout import check_no_installer, make_wait_step
-from etcdtui.procedures.restore.steps.stop_hosts import begin, stop_host
+from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.host_state import (
+    check_pod_stopped,
+    make_host_identity_check,
+    read_restore_host_state,
+)
+from etcdtui.procedures.restore.phases import assign_phase
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
+from etcdtui.procedures.restore.steps.final_checks import list_clients_to_restart
+from etcdtui.procedures.restore.steps.move_back import (
+    check_path_complete,
+    find_first_complete_path,
+    make_move_back_step,
+    make_return_file_step,
+)
+from etcdtui.procedures.restore.steps.running_rollout import check_no_installer, make_wait_for_rollout_step
+from etcdtui.procedures.restore.steps.stop_hosts import make_start_confirmation_step, make_stop_host_steps
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.text import age, clean, listed
+from etcdtui.text import format_duration, join_with_and, sanitize
 
-MAKES_ROOM = "This makes way for the old data."
-BACK_WITHIN = 900.0  # seconds for etcd to regain its quorum, and its operator its lease
+MOVE_RESTORED_DATA_REASON = "This makes way for the old data."
+QUORUM_RETURN_TIMEOUT = 900.0  # seconds for etcd to regain its quorum, and its operator its lease
 
-Places = Mapping[tuple[str, str], tuple[str, ...]]
+MovedFileLocations = Mapping[tuple[str, str], tuple[str, ...]]
 """Maps a host and an original path to where the file may be now, the most likely location first."""
 
 
 @dataclass(frozen=True, slots=True)
-class Undo:
+class UndoParameters:
     """What an undo needs to know besides the restore's decision.
 
     ``stamp`` becomes part of the names of newly moved files. ``ran`` is whether the restore's script started,
@@ -63,211 +72,281 @@ class Undo:
     beside: tuple[str, ...] | None = None
 
 
-def stopped_hosts(before: RestoreTargets) -> tuple[Master, ...]:
+def list_stopped_hosts(restore: RestoreTargets) -> tuple[ControlPlaneNode, ...]:
     """Return the hosts that are stopped and get their old data back."""
-    return (*before.reached, before.recovery)
+    return (*restore.reachable_others, restore.recovery)
 
 
-def undo_steps(before: RestoreTargets, undo: Undo) -> tuple[Step, ...]:
+def make_undo_steps(restore: RestoreTargets, undo: UndoParameters) -> tuple[Step, ...]:
     """Return the steps that undo ``restore``."""
     # The recovery host is stopped in the same way as the others.
-    masters, places = stopped_hosts(before), _places(before, undo)
-    now = replace(before, stamp=undo.stamp, others=masters, beside=undo.beside or ())
-    stop = [
+    nodes, locations = list_stopped_hosts(restore), _collect_moved_file_locations(restore, undo)
+    undo_targets = replace(restore, stamp=undo.stamp, others=nodes, beside=undo.beside or ())
+    stop_steps = [
         step
-        for master in masters
-        for step in stop_host(now, master, check_no_installer(now, master), why=MAKES_ROOM)
+        for node in nodes
+        for step in make_stop_host_steps(
+            undo_targets, node, check_no_installer(undo_targets, node), why=MOVE_RESTORED_DATA_REASON
+        )
     ]
-    back = [
-        *_files_back(now, masters, places),
-        *(_data_back(before, now, m, undo, places) for m in masters if m.host not in undo.bare),
+    move_back_steps = [
+        *_iter_return_file_steps(undo_targets, nodes, locations),
+        *(
+            _make_move_data_back_step(restore, undo_targets, node, undo, locations)
+            for node in nodes
+            if node.host not in undo.bare
+        ),
     ]
-    manifests = [_manifest_back(now, m, pod, undo, places) for m in masters for pod in before.pods]
+    manifest_steps = [
+        _make_move_manifest_back_step(undo_targets, node, pod, undo, locations)
+        for node in nodes
+        for pod in restore.pods_to_stop
+    ]
     phases = (
-        in_phase(f"Stop {before.named}", make_wait_step(now), _begin(before, undo, places), *stop),
-        in_phase("Move the old data back", *back),
-        in_phase("Start etcd and the API", *manifests),
-        in_phase("Check the old cluster", quorum_step(before, undo.bare, ran=undo.ran)),
+        assign_phase(
+            f"Stop {restore.cluster_label}",
+            make_wait_for_rollout_step(undo_targets),
+            _make_confirm_undo_step(restore, undo, locations),
+            *stop_steps,
+        ),
+        assign_phase("Move the old data back", *move_back_steps),
+        assign_phase("Start etcd and the API", *manifest_steps),
+        assign_phase(
+            "Check the old cluster", make_wait_for_old_cluster_step(restore, undo.bare, script_ran=undo.ran)
+        ),
     )
     return tuple(chain.from_iterable(phases))
 
 
-def _places(before: RestoreTargets, undo: Undo) -> Places:
-    found: dict[tuple[str, str], tuple[str, ...]] = {}
-    for step in steps_of(before):
-        if step.key == SCRIPT_STEP and not undo.ran:
+def _collect_moved_file_locations(restore: RestoreTargets, undo: UndoParameters) -> MovedFileLocations:
+    locations: dict[tuple[str, str], tuple[str, ...]] = {}
+    for step in make_steps_for_decision(restore):
+        if step.key == SCRIPT_STEP_KEY and not undo.ran:
             continue  # its directories may hold files from an earlier restore
         for change in step.changes or ():
             if change.path:
-                at = (change.host, change.path)
-                found[at] = (*found.get(at, ()), *change.places)
-    return found
+                host_and_path = (change.host, change.path)
+                locations[host_and_path] = (*locations.get(host_and_path, ()), *change.undo_sources)
+    return locations
 
 
-def _begin(before: RestoreTargets, undo: Undo, places: Places) -> Step:
-    step = begin(
-        f"Confirm stopping {before.named}",
+def _make_confirm_undo_step(
+    restore: RestoreTargets, undo: UndoParameters, locations: MovedFileLocations
+) -> Step:
+    step = make_start_confirmation_step(
+        f"Confirm stopping {restore.cluster_label}",
         "The old data can be moved back only while etcd is stopped.",
-        _gate(before, undo),
+        _make_undo_gate(restore, undo),
     )
     return replace(
         step,
-        ask=lambda world: keep_ages_current(lambda: _gate(before, undo, world.now())),
+        make_gate=lambda context: keep_ages_current(lambda: _make_undo_gate(restore, undo, context.now())),
         prechecks=(
-            none_runs(undo.open),
-            lambda world: replace(no_second_cluster(before, undo, world.view()), code=Refusal.CLUSTER_RUNS),
-            _still_kept(before, undo, places),
+            check_no_job_running(undo.open),
+            lambda context: replace(
+                check_no_second_cluster(restore, undo, context.view()), code=Refusal.CLUSTER_RUNS
+            ),
+            _check_old_data_exists(restore, undo, locations),
         ),
     )
 
 
-def _gate(before: RestoreTargets, undo: Undo, now: float = 0.0) -> Gate:
+def _make_undo_gate(restore: RestoreTargets, undo: UndoParameters, now: float = 0.0) -> Gate:
     """Return the gate that confirms the undo. ``now`` is 0 if the plan is only being shown."""
-    phrase = f"put {before.named} back"
-    hosts = listed([m.host for m in stopped_hosts(before)])
-    ago = f", which was run {age(now - undo.since)} ago" if undo.since and now else ""
+    phrase = f"put {restore.cluster_label} back"
+    hosts = join_with_and([node.host for node in list_stopped_hosts(restore)])
+    age_text = f", which was run {format_duration(now - undo.since)} ago" if undo.since and now else ""
     return Gate(
         GateKind.PHRASE,
         phrase,
-        f"Stop {before.named} on {hosts}, and return to the data from before the restore{ago}?",
+        f"Stop {restore.cluster_label} on {hosts}, and return to the data from before the restore{age_text}?",
         facts=(("Lost", "what was written since the restore; it is kept on the hosts"),),
         action="Stop",
     )
 
 
-def no_second_cluster(before: RestoreTargets, undo: Undo, view: ClusterView) -> CheckResult:
+def check_no_second_cluster(restore: RestoreTargets, undo: UndoParameters, view: ClusterView) -> CheckResult:
     """Check that the restored cluster has no member on a host that the undo does not stop.
 
     Such a member would keep its data and form a second cluster.
     """
-    listing = view.members
-    if not undo.ran or listing.value is None or (listing.at or 0.0) <= undo.since:
+    member_list = view.members
+    if not undo.ran or member_list.value is None or (member_list.read_at or 0.0) <= undo.since:
         return CheckResult(True, "No other member is known.")
-    masters = stopped_hosts(before)
-    strange = [m for m in listing.value.members if not any(_is_on(m, one) for one in masters)]
-    if not strange:
+    nodes = list_stopped_hosts(restore)
+    extra_members = [
+        member
+        for member in member_list.value.members
+        if not any(_is_member_on_node(member, node) for node in nodes)
+    ]
+    if not extra_members:
         return CheckResult(True, "Every listed member gets its old data back.")
-    names = listed([clean(m.name or ", ".join(m.peer_urls) or f"{m.id:x}", 100) for m in strange])
-    are, hosts, they = (
-        ("is a member", "a host", "it") if len(strange) == 1 else ("are members", "hosts", "they")
+    names = join_with_and(
+        [
+            sanitize(member.name or ", ".join(member.peer_urls) or f"{member.id:x}", 100)
+            for member in extra_members
+        ]
+    )
+    predicate, hosts, pronoun = (
+        ("is a member", "a host", "it") if len(extra_members) == 1 else ("are members", "hosts", "they")
     )
     return CheckResult(
         False,
-        f"{names} {are} of the restored cluster on {hosts} that the restore did not stop, so {they} would "
+        f"{names} {predicate} of the restored cluster on {hosts} that the restore did not stop, "
+        f"so {pronoun} would "
         "form a second cluster.",
     )
 
 
-def _is_on(member: Member, master: Master) -> bool:
+def _is_member_on_node(member: Member, node: ControlPlaneNode) -> bool:
     """Return whether the member runs on the node.
 
     OpenShift names a member after its node, but a member that never started has only its URL.
     """
-    if any(same_machine(member.name, name) for name in (master.node, master.host)):
+    if any(is_same_host(member.name, name) for name in (node.node, node.host)):
         return True
-    at = urlsplit(master.client_url).hostname
-    return at is not None and at in {urlsplit(url).hostname for url in member.peer_urls}
+    address = urlsplit(node.client_url).hostname
+    return address is not None and address in {urlsplit(url).hostname for url in member.peer_urls}
 
 
-def _files_back(now: RestoreTargets, masters: tuple[Master, ...], places: Places) -> Iterator[Step]:
+def _iter_return_file_steps(
+    undo_targets: RestoreTargets, nodes: tuple[ControlPlaneNode, ...], locations: MovedFileLocations
+) -> Iterator[Step]:
     """Yield a step for each moved file that is neither data nor a manifest.
 
     These files are moved back first, while nothing that could use them is running.
     """
-    for master in masters:
-        own = {master.data, *map(master.manifest, now.pods)}
-        for (host, path), kept in places.items():
-            if host == master.host and path not in own:
-                yield return_file(master, path, kept, now.file_aside(path), right_host(master))
+    for node in nodes:
+        data_and_manifests = {node.member_directory, *map(node.get_manifest_path, undo_targets.pods_to_stop)}
+        for (host, path), file_locations in locations.items():
+            if host == node.host and path not in data_and_manifests:
+                yield make_return_file_step(
+                    node,
+                    path,
+                    file_locations,
+                    undo_targets.get_moved_file_path(path),
+                    make_host_identity_check(node),
+                )
 
 
-def _kept(master: Master, undo: Undo, places: Places) -> tuple[str, ...]:
+def _list_old_data_locations(
+    node: ControlPlaneNode, undo: UndoParameters, locations: MovedFileLocations
+) -> tuple[str, ...]:
     """Return where the data from before the restore may be."""
-    found = places.get((master.host, master.data), ())
-    return found if undo.beside is not None else found[:1]  # older records know only the first
+    data_locations = locations.get((node.host, node.member_directory), ())
+    return (
+        data_locations if undo.beside is not None else data_locations[:1]
+    )  # older records know only the first
 
 
 @precheck(Refusal.DATA_MISSING)
-def _still_kept(world: StepContext, before: RestoreTargets, undo: Undo, places: Places) -> CheckResult:
+def _check_old_data_exists(
+    context: StepContext, restore: RestoreTargets, undo: UndoParameters, locations: MovedFileLocations
+) -> CheckResult:
     """Check that the old data exists on every host.
 
     It may have been deleted by now, as the end of a restore advises.
     """
-    for master in stopped_hosts(before):
+    for node in list_stopped_hosts(restore):
         # Before the script runs, data that was not moved yet is the old data.
-        there = (*_kept(master, undo, places), *(() if undo.ran else (master.data,)))
-        if master.host in undo.bare or found_at(master, there, world):
+        candidates = (
+            *_list_old_data_locations(node, undo, locations),
+            *(() if undo.ran else (node.member_directory,)),
+        )
+        if node.host in undo.bare or find_first_complete_path(node, candidates, context):
             continue
         return CheckResult(
             False,
-            f"The old data of {master.host} is gone: nothing was found at {listed(there)}. Nothing was "
+            f"The old data of {node.host} is gone: nothing was found at {join_with_and(candidates)}. "
+            "Nothing was "
             f"stopped. Move it back there, or restore a backup: {WriteKey.RESTORE}.",
         )
     return CheckResult(True, "Every host still has its old data.")
 
 
 @precheck(Refusal.STATE_CHANGED)
-def _unmade(world: StepContext, master: Master, kept: tuple[str, ...]) -> CheckResult:
+def _check_no_new_data(
+    context: StepContext, node: ControlPlaneNode, old_data_locations: tuple[str, ...]
+) -> CheckResult:
     """Check that no new data has appeared, because a rollout may start etcd again after it was stopped."""
-    old = found_at(master, (master.data,), world) and found_at(master, kept, world)
-    if not old:
-        return CheckResult(True, f"Nothing on {master.host} is in the way of its old data.")
+    old_data_path = find_first_complete_path(
+        node, (node.member_directory,), context
+    ) and find_first_complete_path(node, old_data_locations, context)
+    if not old_data_path:
+        return CheckResult(True, f"Nothing on {node.host} is in the way of its old data.")
     return CheckResult(
         False,
-        f"{master.data} exists on {master.host} although its old data is still in {old}, so etcd was started "
-        f"again. Move {master.data} away, then try again.",
+        f"{node.member_directory} exists on {node.host} although its old data is still in {old_data_path}, "
+        "so etcd was started "
+        f"again. Move {node.member_directory} away, then try again.",
     )
 
 
-def _data_back(
-    before: RestoreTargets, now: RestoreTargets, master: Master, undo: Undo, places: Places
+def _make_move_data_back_step(
+    restore: RestoreTargets,
+    undo_targets: RestoreTargets,
+    node: ControlPlaneNode,
+    undo: UndoParameters,
+    locations: MovedFileLocations,
 ) -> Step:
-    old = _kept(master, undo, places)
+    old_data_locations = _list_old_data_locations(node, undo, locations)
     # The script starts only after the other hosts' data is moved away, so newer data there is not their old
     # data.
-    stayed = not undo.ran or master == before.recovery
+    may_not_have_moved = not undo.ran or node == restore.recovery
     # The safety copy is left out, because it remains after the data itself is moved back.
-    moved = tuple(place for place in old if place != before.copied_data) or old
-    unmade, whole = _unmade(master, moved), exists_whole(master, master.data)
+    moved_locations = (
+        tuple(location for location in old_data_locations if location != restore.copied_data)
+        or old_data_locations
+    )
+    check_no_new_data, check_data_complete = (
+        _check_no_new_data(node, moved_locations),
+        check_path_complete(node, node.member_directory),
+    )
 
-    def returned(world: StepContext) -> CheckResult:
-        verdict = unmade(world)
-        return whole(world) if verdict.allowed else verdict
+    def check_data_returned(context: StepContext) -> CheckResult:
+        verdict = check_no_new_data(context)
+        return check_data_complete(context) if verdict.allowed else verdict
 
-    step = put_back(
-        f"data {master.host}",
-        f"Move back the data of {master.host}",
+    step = make_move_back_step(
+        f"data {node.host}",
+        f"Move back the data of {node.host}",
         "With this data, it is the same member as before the restore.",
-        master,
-        master.data,
-        (*old, *((now.data_aside(master),) if stayed else ())),
-        (_nothing_runs(now), right_host(master), unmade),
+        node,
+        node.member_directory,
+        (*old_data_locations, *((undo_targets.get_moved_data_path(node),) if may_not_have_moved else ())),
+        (_check_all_pods_stopped(undo_targets), make_host_identity_check(node), check_no_new_data),
         large=True,
     )
-    return replace(step, already_done=returned)
+    return replace(step, already_done=check_data_returned)
 
 
 @precheck(Refusal.CLUSTER_RUNS)
-def _nothing_runs(world: StepContext, now: RestoreTargets) -> CheckResult:
-    for master in now.reached:
-        for pod in now.pods:
-            verdict = pod_stopped(now, master, pod)(world)
+def _check_all_pods_stopped(context: StepContext, undo_targets: RestoreTargets) -> CheckResult:
+    for node in undo_targets.reachable_others:
+        for pod in undo_targets.pods_to_stop:
+            verdict = check_pod_stopped(undo_targets, node, pod)(context)
             if not verdict.allowed:
                 return verdict
     return CheckResult(True, "etcd is stopped on every host.")
 
 
-def _manifest_back(now: RestoreTargets, master: Master, pod: str, undo: Undo, places: Places) -> Step:
-    manifest = master.manifest(pod)
-    data = () if master.host in undo.bare else (exists_whole(master, master.data),)
-    return put_back(
-        f"manifest {pod} {master.host}",
-        f"Start {pod} on {master.host}",
+def _make_move_manifest_back_step(
+    undo_targets: RestoreTargets,
+    node: ControlPlaneNode,
+    pod: str,
+    undo: UndoParameters,
+    locations: MovedFileLocations,
+) -> Step:
+    manifest = node.get_manifest_path(pod)
+    data_checks = () if node.host in undo.bare else (check_path_complete(node, node.member_directory),)
+    return make_move_back_step(
+        f"manifest {pod} {node.host}",
+        f"Start {pod} on {node.host}",
         "The kubelet starts the pod when its manifest is back.",
-        master,
+        node,
         manifest,
-        (*places.get((master.host, manifest), ()), now.manifest_aside(master, pod)),
-        (*data, right_host(master)),
+        (*locations.get((node.host, manifest), ()), undo_targets.get_moved_manifest_path(node, pod)),
+        (*data_checks, make_host_identity_check(node)),
     )
 
 
@@ -277,62 +356,77 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     An old cluster that had a failed member or node still has it and cannot settle, so it passes.
     """
     view = context.view()
-    facts = view.api.current(view.now, FRESH_API)
-    had_failed = judge(view).level is not Level.HEALTHY or (facts and describe_dead_target(view, facts))
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    had_failed = assess_cluster_health(view).level is not HealthLevel.HEALTHY or (
+        facts and describe_blocked_rollout(view, facts)
+    )
     if had_failed:
         return CheckResult(True, "The etcd operator is working again.")
-    return check_settled(context, resource)
+    return check_control_plane_settled(context, resource)
 
 
-def quorum_step(before: RestoreTargets, bare: tuple[str, ...] = (), *, ran: bool = False) -> Step:
+def make_wait_for_old_cluster_step(
+    restore: RestoreTargets, hosts_without_data: tuple[str, ...] = (), *, script_ran: bool = False
+) -> Step:
     """Return the step that waits for the old cluster.
 
     It waits for quorum only if the cluster had it, in which case the user had to accept that risk for the
     restore. ``script_ran`` means that there was a restored cluster, which clients may still be watching.
     """
-    had = any(ack.key == ANSWERS for ack in before.accept)
-    masters = [m for m in stopped_hosts(before) if m.host not in bare]
-    names = listed([m.host for m in masters])
+    had_quorum = any(risk.key == HAS_QUORUM_RISK for risk in restore.accept)
+    nodes = [node for node in list_stopped_hosts(restore) if node.host not in hosts_without_data]
+    names = join_with_and([node.host for node in nodes])
     # Where the old cluster had no quorum, its API may be broken in other ways too.
-    has_operator = before.api and had
-    wait = OperatorWait(_check_operator_idle, steady=True)
+    has_operator = restore.api and had_quorum
+    operator_wait = OperatorWait(_check_operator_idle, steady=True)
 
-    def back(world: StepContext, sentence: str, *first: str) -> CheckResult:
-        if not ran:
-            return CheckResult(True, sentence, report_open_items(world.view()))
-        clients = (f"Restart {name}: {how}" for name, how in to_restart(before, world).items())
-        stale = "Clients may still hold the state of the restored cluster: restart them."
-        return CheckResult(True, f"{sentence} {stale}", report_open_items(world.view(), *first, *clients))
+    def report_success(context: StepContext, message: str, *first_tasks: str) -> CheckResult:
+        if not script_ran:
+            return CheckResult(True, message, build_open_item_facts(context.view()))
+        restart_tasks = (
+            f"Restart {name}: {instructions}"
+            for name, instructions in list_clients_to_restart(restore, context).items()
+        )
+        stale_warning = "Clients may still hold the state of the restored cluster: restart them."
+        return CheckResult(
+            True,
+            f"{message} {stale_warning}",
+            build_open_item_facts(context.view(), *first_tasks, *restart_tasks),
+        )
 
-    def check(world: StepContext) -> CheckResult:
-        health = judge(world.view())
-        if health.quorum.present:
-            if has_operator and not (operator := wait(world)).allowed:
-                return CheckResult(False, f"{health.sentence} {operator.reason}")
-            return back(world, f"{health.sentence} {before.cluster} is as it was before the restore.")
-        if had:
-            return CheckResult(False, f"No quorum yet. {health.sentence}")
-        for master in masters:
-            state = state_of(before, master, world)
-            if not state.data or "etcd" not in state.running:
-                return CheckResult(False, f"etcd on {master.host} is not running yet.")
-        return back(
-            world,
-            f"etcd is running on {names} with its old data. {before.cluster} is as it was before the "
+    def check(context: StepContext) -> CheckResult:
+        health = assess_cluster_health(context.view())
+        if health.quorum.has_majority:
+            if has_operator and not (operator_check := operator_wait(context)).allowed:
+                return CheckResult(False, f"{health.summary} {operator_check.reason}")
+            return report_success(
+                context, f"{health.summary} {restore.cluster} is as it was before the restore."
+            )
+        if had_quorum:
+            return CheckResult(False, f"No quorum yet. {health.summary}")
+        for node in nodes:
+            state = read_restore_host_state(restore, node, context)
+            if not state.has_data or "etcd" not in state.running_containers:
+                return CheckResult(False, f"etcd on {node.host} is not running yet.")
+        return report_success(
+            context,
+            f"etcd is running on {names} with its old data. {restore.cluster} is as it was before the "
             "restore, still without quorum.",
             f"Restore quorum first: {WriteKey.RESTORE} shows how",
         )
 
-    without = (
-        "The members reconnect with their old data." if had else "No quorum was known before the restore."
+    explanation = (
+        "The members reconnect with their old data."
+        if had_quorum
+        else "No quorum was known before the restore."
     )
     return Step(
         key="quorum",
-        title="Wait for the old quorum" if had else "Wait for etcd on every host",
-        why=without,
-        verify=Goal(
+        title="Wait for the old quorum" if had_quorum else "Wait for etcd on every host",
+        explanation=explanation,
+        goal=Goal(
             check,
-            BACK_WITHIN,
+            QUORUM_RETURN_TIMEOUT,
             usual_seconds=360.0,
             alternatives="Keep waiting, or find the etcd that does not start: "
             f"sudo crictl ps -a {ETCD_POD_FILTER} on each host.",

@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdtui.errors import AuthFailed
-from etcdtui.model.hints import pick
-from etcdtui.text import clean
+from etcdtui.guidance.hints import choose_wording
+from etcdtui.text import sanitize
 
-PATIENCE = 20.0  # seconds
+LOGIN_TIMEOUT = 20.0  # seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,41 +42,45 @@ class LoginProgram:
 
     def run(
         self,
-        settings: Mapping[str, Any],
+        exec_config: Mapping[str, Any],
         cluster: Mapping[str, Any],
-        folder: str = "",
-        patience: float = PATIENCE,
+        kubeconfig_dir: str = "",
+        timeout: float = LOGIN_TIMEOUT,
     ) -> Credentials:
         """Run the program of ``exec_config``, the exec section of a kubeconfig in ``kubeconfig_dir``.
 
         ``cluster`` is passed to programs that request it. Raises AuthFailed if the program fails, returns
         nothing usable, or does not finish within ``timeout`` seconds.
         """
-        argv, version, environment = _read(settings)
+        argv, version, environment = _parse_exec_config(exec_config)
         if "/" in argv[0]:  # as in kubectl, only the program itself is relative to the kubeconfig
-            argv[0] = os.path.join(folder, argv[0])
+            argv[0] = os.path.join(kubeconfig_dir, argv[0])
         info: dict[str, Any] = {
             "apiVersion": version,
             "kind": "ExecCredential",
             "spec": {"interactive": False},
         }
-        if settings.get("provideClusterInfo"):
+        if exec_config.get("provideClusterInfo"):
             cluster_info = info["spec"]["cluster"] = dict(cluster)
             for extension in cluster.get("extensions") or ():
                 if extension["name"] == "client.authentication.k8s.io/exec":
                     cluster_info["config"] = extension["extension"]
-        name = clean(os.path.basename(argv[0]), 60)
-        out = self._ask(argv, name, {**environment, "KUBERNETES_EXEC_INFO": json.dumps(info)}, patience)
-        return _parse(out, name, version)
+        name = sanitize(os.path.basename(argv[0]), 60)
+        out = self._run_process(
+            argv, name, {**environment, "KUBERNETES_EXEC_INFO": json.dumps(info)}, timeout
+        )
+        return _parse_credentials(out, name, version)
 
     def close(self) -> None:
         """Kill the running program and refuse to start another."""
         with self._lock:
             self._closed = True
             if self._process is not None:
-                _kill(self._process)
+                _kill_process_group(self._process)
 
-    def _ask(self, argv: Sequence[str], name: str, environment: Mapping[str, str], patience: float) -> bytes:
+    def _run_process(
+        self, argv: Sequence[str], name: str, environment: Mapping[str, str], timeout: float
+    ) -> bytes:
         with self._lock:
             if self._closed:
                 raise AuthFailed(f"The login program {name} was not started: etcdtui is exiting.")
@@ -92,81 +96,81 @@ class LoginProgram:
                     start_new_session=True,
                 )
             except (OSError, ValueError) as exc:
-                why = exc.strerror if isinstance(exc, OSError) and exc.strerror else str(exc)
+                reason = exc.strerror if isinstance(exc, OSError) and exc.strerror else str(exc)
                 raise AuthFailed(
-                    f"The login program {name} of the kubeconfig cannot be started: {why}.",
+                    f"The login program {name} of the kubeconfig cannot be started: {reason}.",
                     "Is it installed, and on the PATH?",
                 ) from exc
         try:
-            out, err = process.communicate(timeout=patience)
+            out, err = process.communicate(timeout=timeout)
         except subprocess.TimeoutExpired as exc:
             raise AuthFailed(
-                f"The login program {name} did not finish within {patience:g} s.", _advise_login()
+                f"The login program {name} did not finish within {timeout:g} s.", _format_login_hint()
             ) from exc
         finally:
             with self._lock:
                 self._process = None
-                _kill(process)  # its leftover children are killed too
+                _kill_process_group(process)  # its leftover children are killed too
             process.wait()
             for pipe in (process.stdout, process.stderr):
                 if pipe is not None:
                     pipe.close()
         if process.returncode != 0:
-            stderr = clean(err.decode("utf-8", "replace").strip(), 300).rstrip(".")
+            stderr = sanitize(err.decode("utf-8", "replace").strip(), 300).rstrip(".")
             raise AuthFailed(
                 f"The login program {name} failed with exit code {process.returncode}: "
                 f"{stderr or 'no error message'}.",
-                _advise_login(),
+                _format_login_hint(),
             )
         return out
 
 
-def _kill(process: subprocess.Popen[bytes]) -> None:
+def _kill_process_group(process: subprocess.Popen[bytes]) -> None:
     with suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGKILL)
 
 
-def _read(settings: Mapping[str, Any]) -> tuple[list[str], str, dict[str, str]]:
+def _parse_exec_config(exec_config: Mapping[str, Any]) -> tuple[list[str], str, dict[str, str]]:
     """Return the command, protocol version and environment. Raises ValueError if they are unusable."""
-    command, version = settings.get("command"), settings.get("apiVersion")
+    command, version = exec_config.get("command"), exec_config.get("apiVersion")
     if not (isinstance(command, str) and command and isinstance(version, str) and version):
         raise ValueError("its exec section is missing command or apiVersion")
-    if settings.get("interactiveMode") == "Always":
+    if exec_config.get("interactiveMode") == "Always":
         raise AuthFailed(
-            "The login program of the kubeconfig requires a terminal (interactiveMode).", _advise_login()
+            "The login program of the kubeconfig requires a terminal (interactiveMode).", _format_login_hint()
         )
-    words = [str(word) for word in settings.get("args") or ()]
-    pairs = {str(pair["name"]): str(pair["value"]) for pair in settings.get("env") or ()}
-    return [os.path.expanduser(command), *words], version, pairs
+    args = [str(arg) for arg in exec_config.get("args") or ()]
+    environment = {str(pair["name"]): str(pair["value"]) for pair in exec_config.get("env") or ()}
+    return [os.path.expanduser(command), *args], version, environment
 
 
-def _parse(out: bytes, name: str, version: str) -> Credentials:
+def _parse_credentials(output: bytes, name: str, version: str) -> Credentials:
     # The output contains secrets, so no message quotes it.
     try:
-        answer = json.loads(out)
+        response = json.loads(output)
     except (ValueError, RecursionError) as exc:
         raise AuthFailed(
-            f"The login program {name} returned output that is not JSON.", _advise_login()
+            f"The login program {name} returned output that is not JSON.", _format_login_hint()
         ) from exc
-    status = answer.get("status") if isinstance(answer, dict) else None
+    status = response.get("status") if isinstance(response, dict) else None
     if not isinstance(status, dict):
-        raise AuthFailed(f"The login program {name} returned no credentials.", _advise_login())
-    if answer.get("apiVersion") != version:
+        raise AuthFailed(f"The login program {name} returned no credentials.", _format_login_hint())
+    if response.get("apiVersion") != version:
         raise AuthFailed(
             f"The login program {name} returned a different apiVersion than the kubeconfig's ({version}).",
             "Correct apiVersion in the exec section of the kubeconfig.",
         )
-    fields = [status.get(key) for key in _FIELDS]
+    fields = [status.get(key) for key in _CREDENTIAL_FIELDS]
     credentials = Credentials(*(value if isinstance(value, str) else "" for value in fields))
     if not credentials.token and not (credentials.certificate and credentials.key):
         raise AuthFailed(
-            f"The login program {name} returned neither a token nor a certificate.", _advise_login()
+            f"The login program {name} returned neither a token nor a certificate.", _format_login_hint()
         )
     return credentials
 
 
-_FIELDS = ("token", "clientCertificateData", "clientKeyData", "expirationTimestamp")
+_CREDENTIAL_FIELDS = ("token", "clientCertificateData", "clientKeyData", "expirationTimestamp")
 
 
-def _advise_login() -> str:
-    return f"Run it by hand (for instance: oc login), then {pick('press r or ', '')}start again."
+def _format_login_hint() -> str:
+    return f"Run it by hand (for instance: oc login), then {choose_wording('press r or ', '')}start again."

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, TypeVar
 
 from etcdtui.errors import NotFound, PodMissing, Unreachable
 from etcdtui.openshift import etcd_pod
-from etcdtui.remote.command_wrapping import split_sudo
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.command_wrapping import split_sudo_prefix
+from etcdtui.remote.runner import CommandResult
 
 if TYPE_CHECKING:  # kubernetes is slow to import, and not needed where SSH works
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.api_client import ApiClient
     from etcdtui.remote.kubernetes.debug_pod import DebugPod
-    from etcdtui.remote.kubernetes.exec import Exec
+    from etcdtui.remote.kubernetes.pod_exec import PodExecStream
     from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
 T = TypeVar("T")
@@ -31,38 +31,40 @@ class NodeRunner:
     ``allow_debug_pod``.
     """
 
-    def __init__(self, host: str, node: Callable[[], str], jobs: str, api: Callable[[], Api]) -> None:
-        self.host, self._node, self._jobs, self._api = host, node, jobs, api
-        self._debug: DebugPod | None = None
+    def __init__(
+        self, host: str, node: Callable[[], str], jobs_directory: str, api: Callable[[], ApiClient]
+    ) -> None:
+        self.host, self._node, self._jobs_directory, self._api = host, node, jobs_directory, api
+        self._debug_pod: DebugPod | None = None
         self._lock = threading.Lock()
-        self._pods: dict[tuple[str, str], PodRunner] = {}  # by pod and container
+        self._pod_runners: dict[tuple[str, str], PodRunner] = {}  # by pod and container
         self._closed = False
 
-    def allow(self) -> None:
+    def allow_debug_pod(self) -> None:
         """Allow commands on the host itself. The first such command creates a debug pod."""
         from etcdtui.remote.kubernetes.debug_pod import DebugPod
 
         with self._lock:
-            self._refuse_closed()
-            if self._debug is None:
-                self._debug = DebugPod(self.host, self._node(), self._jobs, self._api)
+            self._check_open()
+            if self._debug_pod is None:
+                self._debug_pod = DebugPod(self.host, self._node(), self._jobs_directory, self._api)
 
-    def withdraw(self) -> None:
+    def remove_debug_pod(self) -> None:
         """Delete the debug pod and disallow new ones. Raises the errors of ``ApiClient.delete``."""
         with self._lock:
-            debug, self._debug = self._debug, None
-        if debug is not None:
-            debug.remove()
+            debug_pod, self._debug_pod = self._debug_pod, None
+        if debug_pod is not None:
+            debug_pod.remove()
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
-        def run(runner: PodRunner, words: Sequence[str]) -> Completed:
-            return runner.run(words, timeout=timeout, stdin=stdin)
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
+        def run(runner: PodRunner, command: Sequence[str]) -> CommandResult:
+            return runner.run(command, timeout=timeout, stdin=stdin)
 
-        done = self._there(argv, run)
-        return Completed(tuple(argv), done.status, done.stdout, done.stderr)
+        result = self._dispatch_to_pod(argv, run)
+        return CommandResult(tuple(argv), result.status, result.stdout, result.stderr)
 
-    def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Exec:
-        return self._there(argv, lambda runner, words: runner.stream(words, timeout=timeout))
+    def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> PodExecStream:
+        return self._dispatch_to_pod(argv, lambda runner, command: runner.stream(command, timeout=timeout))
 
     def reconnect(self) -> None:
         """Do nothing, because this runner does not back off after failed connections."""
@@ -71,48 +73,48 @@ class NodeRunner:
         """Stop the running commands and refuse new ones from any thread."""
         with self._lock:
             self._closed = True
-            runners, debug = list(self._pods.values()), self._debug
+            runners, debug_pod = list(self._pod_runners.values()), self._debug_pod
         for runner in runners:
             runner.close()
-        if debug is not None:
-            debug.close()
+        if debug_pod is not None:
+            debug_pod.close()
 
-    def _there(self, argv: Sequence[str], act: Callable[[PodRunner, tuple[str, ...]], T]) -> T:
+    def _dispatch_to_pod(self, argv: Sequence[str], action: Callable[[PodRunner, tuple[str, ...]], T]) -> T:
         """Call ``action`` with the runner of the right pod for ``argv`` and the command to run in it."""
-        head, command = split_sudo(argv)
-        if etcd_pod.is_exec(head):
+        prefix, command = split_sudo_prefix(argv)
+        if etcd_pod.has_exec_prefix(prefix):
             try:
-                return act(self._etcd(head[5], etcd_pod.CONTAINER), command)
+                return action(self._get_etcd_pod_runner(prefix[5], etcd_pod.CONTAINER), command)
             except PodMissing:  # not cached: the regular pod comes back under the same name
-                return act(self._etcd(head[5], etcd_pod.RESTORE_CONTAINER), command)
+                return action(self._get_etcd_pod_runner(prefix[5], etcd_pod.RESTORE_CONTAINER), command)
         with self._lock:
-            self._refuse_closed()
-            debug = self._debug
-        if debug is None:
+            self._check_open()
+            debug_pod = self._debug_pod
+        if debug_pod is None:
             raise Unreachable(
                 f"{self.host} is reachable only through the API, so nothing is run on the host itself.",
                 "Procedures that need the host create a debug pod and say so in their plan. Or set up SSH.",
             )
         # The debug pod runs as root: sudo would only ask for a terminal or a password.
-        runner = debug.runner()
+        runner = debug_pod.ensure_runner()
         try:
-            return act(runner, command)
+            return action(runner, command)
         except NotFound:  # the pod was deleted, or its node drained
-            debug.forget(runner)
-            return act(debug.runner(), command)
+            debug_pod.discard_runner(runner)
+            return action(debug_pod.ensure_runner(), command)
 
-    def _etcd(self, pod: str, name: str) -> PodRunner:
-        from etcdtui.remote.kubernetes.exec import Container
+    def _get_etcd_pod_runner(self, pod: str, container_name: str) -> PodRunner:
+        from etcdtui.remote.kubernetes.pod_exec import ExecTarget
         from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
         with self._lock:
-            self._refuse_closed()
-            if (pod, name) not in self._pods:
-                container = Container(self.host, etcd_pod.NAMESPACE, pod, name)
-                self._pods[pod, name] = PodRunner(container, self._api)
-            return self._pods[pod, name]
+            self._check_open()
+            if (pod, container_name) not in self._pod_runners:
+                container = ExecTarget(self.host, etcd_pod.NAMESPACE, pod, container_name)
+                self._pod_runners[pod, container_name] = PodRunner(container, self._api)
+            return self._pod_runners[pod, container_name]
 
-    def _refuse_closed(self) -> None:
+    def _check_open(self) -> None:
         """Refuse new connections after ``close``, because nothing would ever close them."""
         if self._closed:
             raise Unreachable(f"Nothing was run on {self.host}: etcdtui has disconnected from that host.")

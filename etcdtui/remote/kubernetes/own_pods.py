@@ -5,74 +5,86 @@ from __future__ import annotations
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.config.operator_process import Who, myself
+from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
-from etcdtui.openshift import debug_pod as pods
+from etcdtui.openshift import debug_pod
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.api_client import ApiClient
     from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
-SHORT = 10.0  # seconds
+SHORT_COMMAND_TIMEOUT = 10.0  # seconds
 
 
-def owner() -> str:
+def format_pod_owner() -> str:
     """Return the owner to record in a pod: user@machine, process ID and process start time."""
-    me = myself()
-    return f"{me} {me.pid} {me.started}"
+    process = get_current_process()
+    return f"{process} {process.pid} {process.started}"
 
 
-def sweep(api: Api) -> list[str]:
+def delete_stale_pods(api: ApiClient) -> list[str]:
     """Delete finished debug pods and those left by earlier runs on this machine. Return their nodes.
 
     Each run of a CronJob counts as a different machine. A pod in which a job is still running is kept, and
     exits by itself.
     """
-    gone = []
-    for namespace in pods.namespaces(api.namespace):
-        for pod in ours(api, namespace):
+    nodes = []
+    for namespace in debug_pod.list_candidate_namespaces(api.namespace):
+        for pod in list_debug_pods(api, namespace):
             phase = (pod.get("status") or {}).get("phase")
-            if phase not in ("Succeeded", "Failed") and not left_over(pod):
+            if phase not in ("Succeeded", "Failed") and not is_left_over(pod):
                 continue
             name, node = str(pod["metadata"]["name"]), str(pod["spec"].get("nodeName", ""))
             if phase == "Running" and _has_job(api, pod, namespace):
                 continue
             with suppress(Forbidden, NotFound):
-                api.delete(f"{pods.pods(namespace)}/{name}", {"gracePeriodSeconds": 0})
-                gone.append(node)
-    return gone
+                api.delete(f"{debug_pod.build_pods_path(namespace)}/{name}", {"gracePeriodSeconds": 0})
+                nodes.append(node)
+    return nodes
 
 
-def _has_job(api: Api, pod: dict[str, Any], namespace: str) -> bool:
-    from etcdtui.remote.kubernetes.exec import Container  # rarely needed, so imported late
+def _has_job(api: ApiClient, pod: dict[str, Any], namespace: str) -> bool:
+    from etcdtui.remote.kubernetes.pod_exec import ExecTarget  # rarely needed, so imported late
     from etcdtui.remote.kubernetes.pod_runner import PodRunner
 
     name, node = str(pod["metadata"]["name"]), str(pod["spec"].get("nodeName", ""))
-    container = Container(node, namespace, name, pods.CONTAINER)
-    return busy(PodRunner(container, lambda: api), pods.is_busy(pods.jobs_of(pod)))
+    container = ExecTarget(node, namespace, name, debug_pod.CONTAINER)
+    return is_job_running(
+        PodRunner(container, lambda: api), debug_pod.build_busy_check(debug_pod.parse_jobs_directory(pod))
+    )
 
 
-def ours(api: Api, namespace: str) -> list[dict[str, Any]]:
+def list_debug_pods(api: ApiClient, namespace: str) -> list[dict[str, Any]]:
     """List all debug pods in ``namespace``, including those of other users."""
     with suppress(Forbidden, NotFound):
-        return api.get_list(pods.pods(namespace), [("labelSelector", f"{pods.LABEL}={pods.MANAGER}")])
+        return api.get_list(
+            debug_pod.build_pods_path(namespace),
+            [("labelSelector", f"{debug_pod.MANAGED_BY_LABEL}={debug_pod.MANAGER}")],
+        )
     return []
 
 
-def left_over(pod: dict[str, Any]) -> bool:
+def is_left_over(pod: dict[str, Any]) -> bool:
     """Return whether this user created the pod on this machine, from a process that no longer exists."""
-    me, told = myself(), str((pod["metadata"].get("annotations") or {}).get(pods.OWNER, ""))
-    who, _, process = told.partition(f"{me} ")
+    current, annotation = (
+        get_current_process(),
+        str((pod["metadata"].get("annotations") or {}).get(debug_pod.OWNER_ANNOTATION, "")),
+    )
+    prefix, _, process = annotation.partition(f"{current} ")
     pid, _, started = process.partition(" ")
-    return not who and pid.isdecimal() and Who(me.user, me.host, int(pid), started).alive is False
+    return (
+        not prefix
+        and pid.isdecimal()
+        and OperatorProcess(current.user, current.host, int(pid), started).is_alive is False
+    )
 
 
-def busy(runner: PodRunner, words: Sequence[str]) -> bool:
+def is_job_running(runner: PodRunner, probe_command: Sequence[str]) -> bool:
     """Return whether ``probe_command`` finds a job, or True if that is unknown. Closes ``runner``."""
     with closing(runner):
         for _ in range(2):  # individual requests fail while an etcd member restarts
             with suppress(EtcdTuiError):
-                return runner.run(words, timeout=SHORT).ok
+                return runner.run(probe_command, timeout=SHORT_COMMAND_TIMEOUT).ok
     return True  # unknown, so leave the pod to exit by itself

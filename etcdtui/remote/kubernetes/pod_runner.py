@@ -9,28 +9,28 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from etcdtui.errors import Dropped, EtcdTuiError, TimedOut, Unreachable
-from etcdtui.remote import command_wrapping as wrap
-from etcdtui.remote.kubernetes.exec import Container, Exec, start
-from etcdtui.remote.kubernetes.shell import WORDS, Shell
-from etcdtui.remote.output_capture import OUTPUT_LIMIT, Capture, slow
-from etcdtui.remote.runner import Completed
+from etcdtui.errors import ConnectionDropped, EtcdTuiError, TimedOut, Unreachable
+from etcdtui.remote import command_wrapping
+from etcdtui.remote.kubernetes.pod_exec import ExecTarget, PodExecStream, start_exec
+from etcdtui.remote.kubernetes.shell import SHELL_COMMAND, PersistentShell
+from etcdtui.remote.output_capture import MAX_OUTPUT_BYTES, OutputCapture, make_timeout_error
+from etcdtui.remote.runner import CommandResult
 
 if TYPE_CHECKING:
-    from etcdtui.remote.kubernetes.api import Api
+    from etcdtui.remote.kubernetes.api_client import ApiClient
 
 # Arguments: BYTES COMMAND... Ends standard input after that many bytes, because a WebSocket cannot close it.
-_FED = 'n=$1; shift; head -c "$n" | "$@"'
+_LIMIT_STDIN_SCRIPT = 'n=$1; shift; head -c "$n" | "$@"'
 # Waits for _START_SIGNAL, prints a newline to confirm, then runs the command. A shell does the same by
 # itself.
-_GATED = ("sh", "-c", 'read -r go && echo && exec "$@"', "sh")
-_GO = b"echo\n"
+_WAIT_FOR_SIGNAL_PREFIX = ("sh", "-c", 'read -r go && echo && exec "$@"', "sh")
+_START_SIGNAL = b"echo\n"
 
-SHELLS = 3  # kept open for reuse
-TRIED = 2.0  # seconds for an idle shell to answer
+MAX_IDLE_SHELLS = 3  # kept open for reuse
+SHELL_PROBE_TIMEOUT = 2.0  # seconds for an idle shell to answer
 # Seconds for a command to start, whatever its own timeout, because the checks made before it go stale.
-START = 8.0
-LAST = 3.0
+START_TIMEOUT = 8.0
+MIN_LAST_ATTEMPT_SECONDS = 3.0
 
 
 class PodRunner:
@@ -39,11 +39,13 @@ class PodRunner:
     ``api`` returns the API client, and ``prefix`` is put before every command.
     """
 
-    def __init__(self, container: Container, api: Callable[[], Api], head: Sequence[str] = ()) -> None:
-        self.container, self._api, self._head = container, api, tuple(head)
+    def __init__(
+        self, container: ExecTarget, api: Callable[[], ApiClient], prefix: Sequence[str] = ()
+    ) -> None:
+        self.container, self._api, self._prefix = container, api, tuple(prefix)
         self._lock = threading.Lock()
-        self._running: weakref.WeakSet[Exec] = weakref.WeakSet()
-        self._shells: list[Shell] = []
+        self._running: weakref.WeakSet[PodExecStream] = weakref.WeakSet()
+        self._idle_shells: list[PersistentShell] = []
         self._closed = False
 
     @property
@@ -51,26 +53,26 @@ class PodRunner:
         return self.container.host
 
     def run(
-        self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = OUTPUT_LIMIT
-    ) -> Completed:
+        self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = MAX_OUTPUT_BYTES
+    ) -> CommandResult:
         """Run a command to completion. The container itself kills it after ``timeout``.
 
         Also raises UnexpectedOutput if the output exceeds ``limit`` bytes.
         """
         deadline = time.monotonic() + timeout
         # All images with etcd and all hosts have GNU timeout(1).
-        command = wrap.bounded(argv, timeout, True)
-        capture = Capture(self.host, tuple(argv), limit)
+        command = command_wrapping.wrap_with_timeout(argv, timeout, True)
+        capture = OutputCapture(self.host, tuple(argv), limit)
         if stdin:
-            status = self._alone(command, stdin, capture, deadline)
+            status = self._run_with_stdin(command, stdin, capture, deadline)
         else:
-            status = self._in_shell(command, capture, deadline)
-        if status is None or (status in wrap.LIMITED and time.monotonic() >= deadline):
-            raise slow(self.host, argv, timeout)
-        return capture.completed(status)
+            status = self._run_in_shell(command, capture, deadline)
+        if status is None or (status in command_wrapping.TIMEOUT_EXIT_CODES and time.monotonic() >= deadline):
+            raise make_timeout_error(self.host, argv, timeout)
+        return capture.make_result(status)
 
-    def stream(self, argv: Sequence[str], *, timeout: float) -> Exec:
-        return self._start(argv, time.monotonic() + timeout)
+    def stream(self, argv: Sequence[str], *, timeout: float) -> PodExecStream:
+        return self._start_command(argv, time.monotonic() + timeout)
 
     def reconnect(self) -> None:
         """Do nothing, because this runner does not back off after failed connections."""
@@ -79,70 +81,74 @@ class PodRunner:
         with self._lock:
             self._closed = True
             running = list(self._running)
-        for run in running:
-            run.close()
+        for stream in running:
+            stream.close()
 
-    def _in_shell(self, command: Sequence[str], capture: Capture, deadline: float) -> int | None:
+    def _run_in_shell(self, command: Sequence[str], capture: OutputCapture, deadline: float) -> int | None:
         """Run the command in an idle or new shell, and keep that shell for the next command."""
-        shell = self._shell(deadline)
+        shell = self._acquire_shell(deadline)
         try:
-            status = shell.ask(command, capture, deadline)
+            status = shell.run_command(command, capture, deadline)
         except BaseException:
             shell.close()
             raise
         with self._lock:
-            keep = status is not None and not self._closed and len(self._shells) < SHELLS
+            keep = status is not None and not self._closed and len(self._idle_shells) < MAX_IDLE_SHELLS
             if keep:
-                self._shells.append(shell)
+                self._idle_shells.append(shell)
         if not keep:
             shell.close()
         return status
 
-    def _shell(self, deadline: float) -> Shell:
+    def _acquire_shell(self, deadline: float) -> PersistentShell:
         while True:
             with self._lock:
-                shell = self._shells.pop() if self._shells else None
+                shell = self._idle_shells.pop() if self._idle_shells else None
             if shell is None:
-                return Shell(self._start(WORDS, deadline))
-            if shell.alive(min(deadline, time.monotonic() + TRIED)):
+                return PersistentShell(self._start_command(SHELL_COMMAND, deadline))
+            if shell.is_alive(min(deadline, time.monotonic() + SHELL_PROBE_TIMEOUT)):
                 return shell
             shell.close()
 
-    def _alone(self, command: Sequence[str], stdin: bytes, capture: Capture, deadline: float) -> int | None:
+    def _run_with_stdin(
+        self, command: Sequence[str], stdin: bytes, capture: OutputCapture, deadline: float
+    ) -> int | None:
         """Run a command that reads ``stdin`` in its own exec session."""
-        run = self._start(("sh", "-c", _FED, "sh", str(len(stdin)), *command), deadline)
+        stream = self._start_command(
+            ("sh", "-c", _LIMIT_STDIN_SCRIPT, "sh", str(len(stdin)), *command), deadline
+        )
         try:
             # Write in a thread: the command may block until its output is read.
-            left = deadline - time.monotonic()
-            threading.Thread(target=_feed, args=(run, stdin, left), daemon=True).start()
-            while (got := run.take(deadline)) is not None:
-                if got == (b"", b""):
+            remaining = deadline - time.monotonic()
+            threading.Thread(target=_write_stdin, args=(stream, stdin, remaining), daemon=True).start()
+            while (output := stream.read_output(deadline)) is not None:
+                if output == (b"", b""):
                     break
-                capture.add(*got)
-            return run.status()
+                capture.add(*output)
+            return stream.status()
         finally:
-            run.close()
+            stream.close()
 
-    def _start(self, argv: Sequence[str], deadline: float) -> Exec:
+    def _start_command(self, argv: Sequence[str], deadline: float) -> PodExecStream:
         """Start a command and wait until it runs, so that a slow start is not mistaken for silence."""
-        deadline = min(deadline, time.monotonic() + START)
-        words = argv if argv is WORDS else (*_GATED, *argv)
-        run = self._connect((*self._head, *words), deadline)
+        deadline = min(deadline, time.monotonic() + START_TIMEOUT)
+        command = argv if argv is SHELL_COMMAND else (*_WAIT_FOR_SIGNAL_PREFIX, *argv)
+        stream = self._connect_with_retries((*self._prefix, *command), deadline)
         with self._lock:
-            self._running.add(run)
+            self._running.add(stream)
             closed = self._closed
         try:
             if closed:
-                raise self._gone()
-            with suppress(Dropped):  # the next read reports the cause
-                run.send(_GO, TRIED)
-            run.await_start(deadline)
+                raise self._make_closed_error()
+            with suppress(ConnectionDropped):  # the next read reports the cause
+                stream.send(_START_SIGNAL, SHELL_PROBE_TIMEOUT)
+            stream.wait_until_started(deadline)
         except BaseException:
-            run.close()
+            stream.close()
             raise
-        return run
+        return stream
 
-    def _connect(self, words: Sequence[str], deadline: float) -> Exec:
+    def _connect_with_retries(self, command: Sequence[str], deadline: float) -> PodExecStream:
         """Open an exec session, with several short attempts first and a long one for an API that is just
         slow.
 
@@ -150,32 +156,38 @@ class PodRunner:
         runs nothing.
         """
         api = self._api()
-        pace = api.handshakes
+        estimate = api.handshake_times
 
-        def attempt(until: float) -> Exec:
-            began = time.monotonic()
-            run = start(api, self.container, words, until)
-            pace.record(time.monotonic() - began)
-            return run
+        def attempt(attempt_deadline: float) -> PodExecStream:
+            started_at = time.monotonic()
+            stream = start_exec(api, self.container, command, attempt_deadline)
+            estimate.record(time.monotonic() - started_at)
+            return stream
 
-        brief = pace.brief
-        tries = 0 if pace.outrun else int((deadline - time.monotonic() - max(LAST, brief)) / brief)
-        for _ in range(tries):
+        short_timeout = estimate.short_timeout
+        short_attempts = (
+            0
+            if estimate.short_attempts_failed
+            else int(
+                (deadline - time.monotonic() - max(MIN_LAST_ATTEMPT_SECONDS, short_timeout)) / short_timeout
+            )
+        )
+        for _ in range(short_attempts):
             with suppress(TimedOut):
-                return attempt(time.monotonic() + brief)
+                return attempt(time.monotonic() + short_timeout)
         try:
             return attempt(deadline)
         except TimedOut:
             # The API may be slow or hanging. The next command tries the other strategy: one long attempt, or
             # several short ones.
-            pace.outrun = tries > 0
+            estimate.short_attempts_failed = short_attempts > 0
             raise
 
-    def _gone(self) -> Unreachable:
+    def _make_closed_error(self) -> Unreachable:
         return Unreachable(f"Nothing was run on {self.host}: etcdtui has disconnected from that host.")
 
 
-def _feed(run: Exec, data: bytes, timeout: float) -> None:
+def _write_stdin(stream: PodExecStream, data: bytes, timeout: float) -> None:
     # A command may exit without reading its input. Any other error also reaches the reader.
     with suppress(EtcdTuiError):
-        run.send(data, timeout)
+        stream.send(data, timeout)

@@ -12,50 +12,55 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-HIDDEN = "…"
-LONGEST = 2000
-PIECE = 4  # shorter words do not count as part of a secret
+REDACTED = "…"
+MAX_MESSAGE_CHARS = 2000
+MIN_SECRET_FRAGMENT_CHARS = 4  # shorter words do not count as part of a secret
 
 # Structures and bytes as Go prints them, and the value after "Invalid value: ".
-_QUOTED = re.compile(r'\{.*\}|\{.*|map\[.*\]|\[\d+(?: \d+)+\]|(?<= value: )"(?:[^"\\]|\\.)*"?', re.DOTALL)
-_INNERMOST = re.compile(r"\{[^{}]*\}")
-_WORD = re.compile(r"\\.|\w+")
-_CONTENTS = frozenset({"data", "stringData", "binaryData", "value", "tls"})
+_QUOTED_VALUE_PATTERN = re.compile(
+    r'\{.*\}|\{.*|map\[.*\]|\[\d+(?: \d+)+\]|(?<= value: )"(?:[^"\\]|\\.)*"?', re.DOTALL
+)
+_INNERMOST_BRACES_PATTERN = re.compile(r"\{[^{}]*\}")
+_WORD_PATTERN = re.compile(r"\\.|\w+")
+_CONTENT_FIELDS = frozenset({"data", "stringData", "binaryData", "value", "tls"})
 
 
-def redact(message: str, body: Mapping[str, Any]) -> str:
-    message, secret = message[:LONGEST], body.get("kind") == "Secret"
+def redact_object_contents(message: str, body: Mapping[str, Any]) -> str:
+    message, is_secret = message[:MAX_MESSAGE_CHARS], body.get("kind") == "Secret"
     # Keep the text between two structures, except for a Secret, whose braces may not be balanced.
-    while not secret and _INNERMOST.search(message):
-        message = _INNERMOST.sub(HIDDEN, message)
-    message, values = _QUOTED.sub(HIDDEN, message), set(_list_contents(body))
-    if secret:
-        values |= {_decode(value) for value in values}
+    while not is_secret and _INNERMOST_BRACES_PATTERN.search(message):
+        message = _INNERMOST_BRACES_PATTERN.sub(REDACTED, message)
+    message, values = _QUOTED_VALUE_PATTERN.sub(REDACTED, message), set(_list_content_values(body))
+    if is_secret:
+        values |= {_decode_if_base64(value) for value in values}
     for value in sorted(filter(None, map(str.strip, values)), key=len, reverse=True):
         if value in message:
-            inside = secret and len(value) >= PIECE
-            pattern = re.escape(value) if inside else rf"(?<!\w){re.escape(value)}(?!\w)"
-            message = re.sub(pattern, HIDDEN, message)
-    if not secret:
+            match_inside_words = is_secret and len(value) >= MIN_SECRET_FRAGMENT_CHARS
+            pattern = re.escape(value) if match_inside_words else rf"(?<!\w){re.escape(value)}(?!\w)"
+            message = re.sub(pattern, REDACTED, message)
+    if not is_secret:
         return message
-    everything = "\n".join(values)
-    return _WORD.sub(
-        lambda word: HIDDEN if len(word[0]) >= PIECE and word[0] in everything else word[0], message
+    all_values = "\n".join(values)
+    return _WORD_PATTERN.sub(
+        lambda match: (
+            REDACTED if len(match[0]) >= MIN_SECRET_FRAGMENT_CHARS and match[0] in all_values else match[0]
+        ),
+        message,
     )
 
 
-def _list_contents(value: Any, inside: bool = False) -> Iterator[str]:
+def _list_content_values(value: Any, in_content_field: bool = False) -> Iterator[str]:
     if isinstance(value, Mapping):
         for field, part in value.items():
-            yield from _list_contents(part, inside or field in _CONTENTS)
+            yield from _list_content_values(part, in_content_field or field in _CONTENT_FIELDS)
     elif isinstance(value, list):
         for part in value:
-            yield from _list_contents(part, inside)
-    elif inside and isinstance(value, str):
+            yield from _list_content_values(part, in_content_field)
+    elif in_content_field and isinstance(value, str):
         yield value
 
 
-def _decode(value: str) -> str:
+def _decode_if_base64(value: str) -> str:
     with suppress(ValueError):
         return base64.b64decode(value, validate=True).decode("utf-8", "replace")
     return value

@@ -11,82 +11,88 @@ import shlex
 import time
 from collections.abc import Sequence
 
-from etcdtui.errors import Dropped, EtcdTuiError
-from etcdtui.remote.kubernetes.exec import Exec
-from etcdtui.remote.output_capture import Capture
-from etcdtui.text import clean
+from etcdtui.errors import ConnectionDropped, EtcdTuiError
+from etcdtui.remote.kubernetes.pod_exec import PodExecStream
+from etcdtui.remote.output_capture import OutputCapture
+from etcdtui.text import sanitize
 
-WORDS = ("sh",)
+SHELL_COMMAND = ("sh",)
 # A shell that has been idle for longer is tested before use, as a proxy may have closed the connection.
-FRESH = 3.0
+MAX_UNCHECKED_IDLE_SECONDS = 3.0
 
 
-class Shell:
+class PersistentShell:
     """A shell on ``stream``, which must be running ``SHELL_COMMAND``. It is not thread-safe."""
 
-    def __init__(self, run: Exec) -> None:
-        self._run = run
-        self._mark = f"etcdtui-{secrets.token_hex(12)}"  # marks the end of a command's output
-        self._used = time.monotonic()
+    def __init__(self, stream: PodExecStream) -> None:
+        self._stream = stream
+        self._marker = f"etcdtui-{secrets.token_hex(12)}"  # marks the end of a command's output
+        self._last_used_at = time.monotonic()
 
-    def alive(self, deadline: float) -> bool:
+    def is_alive(self, deadline: float) -> bool:
         """Return whether the shell responds. With a broken shell, we could not tell whether a command ran."""
-        if time.monotonic() - self._used < FRESH:
+        if time.monotonic() - self._last_used_at < MAX_UNCHECKED_IDLE_SECONDS:
             return True
         try:
-            return self.ask((":",), Capture("", (), 1024), deadline) == 0
+            return self.run_command((":",), OutputCapture("", (), 1024), deadline) == 0
         except EtcdTuiError:
             return False
 
-    def ask(self, argv: Sequence[str], capture: Capture, deadline: float) -> int | None:
+    def run_command(self, argv: Sequence[str], capture: OutputCapture, deadline: float) -> int | None:
         """Run a command and return its exit code, or None if it has not finished by the deadline.
 
         After None or an error, the shell cannot be used again. Raises the errors of sending, receiving and
         capturing the output.
         """
-        ending = f"printf '{self._mark} %s\\n' $?; printf '{self._mark}\\n' >&2"
-        typed = f"({shlex.join(argv)}) </dev/null; {ending}\n".encode("utf-8", "surrogateescape")
-        self._run.send(typed, max(0.1, deadline - time.monotonic()))
-        outputs = [_Output(self._mark.encode()), _Output(self._mark.encode())]
-        said = b""  # the API sends its own error last
-        while not all(output.ended for output in outputs):
-            got = self._run.take(deadline)
-            if got is None:
+        print_markers = f"printf '{self._marker} %s\\n' $?; printf '{self._marker}\\n' >&2"
+        command_line = f"({shlex.join(argv)}) </dev/null; {print_markers}\n".encode(
+            "utf-8", "surrogateescape"
+        )
+        self._stream.send(command_line, max(0.1, deadline - time.monotonic()))
+        parsers = [_ShellOutputParser(self._marker.encode()), _ShellOutputParser(self._marker.encode())]
+        last_stderr = b""  # the API sends its own error last
+        while not all(parser.finished for parser in parsers):
+            chunks = self._stream.read_output(deadline)
+            if chunks is None:
                 return None
-            if got == (b"", b""):
-                why = f": {clean(said.decode('utf-8', 'replace').strip(), 200)}" if said else ""
-                raise Dropped(
-                    f"The shell on {self._run.container.host} has exited{why}.",
+            if chunks == (b"", b""):
+                detail = (
+                    f": {sanitize(last_stderr.decode('utf-8', 'replace').strip(), 200)}"
+                    if last_stderr
+                    else ""
+                )
+                raise ConnectionDropped(
+                    f"The shell on {self._stream.container.host} has exited{detail}.",
                     "It is unknown whether the command ran.",
                 )
-            said = got[1]
-            capture.add(*(output.take(piece) for output, piece in zip(outputs, got, strict=True)))
-        self._used = time.monotonic()
-        return int(outputs[0].rest.split()[0])
+            last_stderr = chunks[1]
+            capture.add(*(parser.feed(chunk) for parser, chunk in zip(parsers, chunks, strict=True)))
+        self._last_used_at = time.monotonic()
+        return int(parsers[0].trailer.split()[0])
 
     def close(self) -> None:
-        self._run.close()
+        self._stream.close()
 
 
-class _Output:
+class _ShellOutputParser:
     """An incremental parser for one output up to the marker. ``trailer`` is the rest of the marker's line."""
 
-    def __init__(self, mark: bytes) -> None:
-        self._mark, self._held = mark, b""
-        self.rest = b""
-        self.ended = False
+    def __init__(self, marker: bytes) -> None:
+        self._marker, self._buffer = marker, b""
+        self.trailer = b""
+        self.finished = False
 
-    def take(self, piece: bytes) -> bytes:
+    def feed(self, chunk: bytes) -> bytes:
         """Return the part of the received bytes that is known to be the command's own output."""
-        data, self._held = self._held + piece, b""
-        before, mark, after = data.partition(self._mark)
-        if mark:
+        data, self._buffer = self._buffer + chunk, b""
+        before, marker, after = data.partition(self._marker)
+        if marker:
             # Until the line is complete, the exit code may lack a digit.
-            self.ended, self.rest = after.endswith(b"\n"), after
-            self._held = b"" if self.ended else mark + after
+            self.finished, self.trailer = after.endswith(b"\n"), after
+            self._buffer = b"" if self.finished else marker + after
             return before
         # Hold back any bytes that may be the start of the marker.
-        lengths = range(min(len(self._mark) - 1, len(data)), 0, -1)
-        keep = next((n for n in lengths if data.endswith(self._mark[:n])), 0)
-        self._held = data[len(data) - keep :]
-        return data[: len(data) - keep]
+        lengths = range(min(len(self._marker) - 1, len(data)), 0, -1)
+        overlap = next((length for length in lengths if data.endswith(self._marker[:length])), 0)
+        self._buffer = data[len(data) - overlap :]
+        return data[: len(data) - overlap]

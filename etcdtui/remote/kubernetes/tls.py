@@ -9,7 +9,7 @@ from urllib3 import PoolManager
 from urllib3.util import create_urllib3_context, resolve_cert_reqs
 
 
-def verify_as_oc(manager: PoolManager) -> None:
+def configure_tls_like_oc(manager: PoolManager) -> None:
     """Make ``manager`` verify the chain and host name, but not the finer points of RFC 5280.
 
     Python 3.13 started to enforce those, and so rejects many private CAs that ``oc`` accepts.
@@ -19,9 +19,9 @@ def verify_as_oc(manager: PoolManager) -> None:
 
     def connect(self: Any) -> None:
         # A context for each connection: urllib3 loads certificates into it, which is not thread-safe.
-        self.ssl_context = _make_context(self)
+        self.ssl_context = _make_ssl_context(self)
         if self.proxy is not None and self.proxy.scheme == "https":
-            self.proxy_config = self.proxy_config._replace(ssl_context=_make_context(self))
+            self.proxy_config = self.proxy_config._replace(ssl_context=_make_ssl_context(self))
         pool.ConnectionCls.connect(self)
 
     connection = type(pool.ConnectionCls.__name__, (pool.ConnectionCls,), {"connect": connect})
@@ -29,7 +29,7 @@ def verify_as_oc(manager: PoolManager) -> None:
     manager.pool_classes_by_scheme = pools
 
 
-def _make_context(connection: Any) -> ssl.SSLContext:
+def _make_ssl_context(connection: Any) -> ssl.SSLContext:
     context = create_urllib3_context(cert_reqs=resolve_cert_reqs(connection.cert_reqs))
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if connection.ca_certs or connection.ca_cert_data:

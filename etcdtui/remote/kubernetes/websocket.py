@@ -24,14 +24,14 @@ from wsproto.frame_protocol import FrameProtocol, Opcode, ParseFailed
 from wsproto.utilities import generate_accept_token, generate_nonce
 
 from etcdtui.errors import Unreachable
-from etcdtui.remote.kubernetes.kubeconfig import impersonation
-from etcdtui.remote.kubernetes.tls import verify_as_oc
+from etcdtui.remote.kubernetes.kubeconfig_loader import get_impersonation_headers
+from etcdtui.remote.kubernetes.tls import configure_tls_like_oc
 
-_BLOCK = 256 * 1024
-LONGEST = 64 * 1024 * 1024  # API servers send 32 KiB
+_READ_BYTES = 256 * 1024
+MAX_MESSAGE_BYTES = 64 * 1024 * 1024  # API servers send 32 KiB
 
 
-class Refused(Exception):
+class UpgradeRefused(Exception):
     """The API responded without upgrading to a WebSocket. Carries the response's ``status`` and ``body``."""
 
     def __init__(self, status: int, body: bytes) -> None:
@@ -39,12 +39,12 @@ class Refused(Exception):
         self.status, self.body = status, body
 
 
-class Ended(Exception):
+class WebSocketClosed(Exception):
     """The connection has closed. ``closed_locally`` is set if etcdtui closed it."""
 
-    def __init__(self, ours: bool = False, why: str = "") -> None:
-        super().__init__(why or "the connection closed")
-        self.ours = ours
+    def __init__(self, closed_locally: bool = False, reason: str = "") -> None:
+        super().__init__(reason or "the connection closed")
+        self.closed_locally = closed_locally
 
 
 class WebSocket:
@@ -53,25 +53,25 @@ class WebSocket:
     def __init__(self, connection: ssl.SSLSocket | socket.socket) -> None:
         connection.setblocking(False)
         self._connection = connection
-        self._touch = threading.Lock()  # held for every TLS call, never while waiting
-        self._writing = threading.Lock()  # held from the first to the last byte of a message
-        self._users = 0
+        self._tls_lock = threading.Lock()  # held for every TLS call, never while waiting
+        self._write_lock = threading.Lock()  # held from the first to the last byte of a message
+        self._polling_threads = 0
         self._closed = False
         self._frames = FrameProtocol(client=True, extensions=[])  # its two directions share no state
         self._message = bytearray()  # the fragments so far
-        self._goodbye: str | None = None  # once set, nothing more is read
-        self.last_sent = time.monotonic()
+        self._close_reason: str | None = None  # once set, nothing more is read
+        self.last_sent_at = time.monotonic()
 
     def receive(self, deadline: float) -> list[bytes]:
         """Wait for messages and return them, or an empty list at the deadline. Raises WebSocketClosed."""
         while True:
-            messages = self._messages()
+            messages = self._take_complete_messages()
             if messages:
                 return messages
-            data, writing = self._read()
+            data, wants_write = self._read_nonblocking()
             if data:
                 self._frames.receive_bytes(data)
-            elif not self._wait(select.POLLOUT if writing else select.POLLIN, deadline):
+            elif not self._wait_until_ready(select.POLLOUT if wants_write else select.POLLIN, deadline):
                 return []
 
     def send(self, payload: bytes, deadline: float) -> bool:
@@ -80,82 +80,82 @@ class WebSocket:
         Returns False at the deadline. Part of the message may have been sent by then, so the connection is
         unusable.
         """
-        with self._writing:
-            return self._send(self._frames.send_data(payload), deadline)
+        with self._write_lock:
+            return self._send_frame(self._frames.send_data(payload), deadline)
 
     def ping(self) -> None:
         """Send a ping, so that no proxy closes an idle connection."""
-        self._send_control(self._frames.ping())
+        self._send_control_frame(self._frames.ping())
 
     def close(self) -> None:
         """Close the connection and wake waiting threads. It is safe to call twice, and from any thread."""
-        with self._touch:
+        with self._tls_lock:
             if self._closed:
                 return
             self._closed = True
             with contextlib.suppress(OSError):
                 # Not SSLSocket.shutdown, which would remove TLS from under a reader.
                 socket.socket.shutdown(self._connection, socket.SHUT_RDWR)
-            self._free()
+            self._close_socket_if_unused()
 
-    def _messages(self) -> list[bytes]:
+    def _take_complete_messages(self) -> list[bytes]:
         """Return the complete messages. Raises WebSocketClosed after a close, once none are left."""
         messages: list[bytes] = []
         try:
-            for frame in self._frames.received_frames() if self._goodbye is None else ():
+            for frame in self._frames.received_frames() if self._close_reason is None else ():
                 payload = frame.payload.encode() if isinstance(frame.payload, str) else frame.payload
                 if isinstance(payload, tuple):  # code and reason of a close frame
-                    self._goodbye = payload[1]
+                    self._close_reason = payload[1]
                 elif frame.opcode is Opcode.PING:
-                    self._send_control(self._frames.pong(payload))
+                    self._send_control_frame(self._frames.pong(payload))
                 elif frame.opcode is not Opcode.PONG:
                     self._message += payload
-                    if len(self._message) > LONGEST:
-                        self._goodbye = f"it sent a message of more than {LONGEST >> 20} MiB"
+                    if len(self._message) > MAX_MESSAGE_BYTES:
+                        self._close_reason = f"it sent a message of more than {MAX_MESSAGE_BYTES >> 20} MiB"
                         break
                     if frame.message_finished:
                         messages.append(bytes(self._message))
                         self._message.clear()
         except ParseFailed:
-            self._goodbye = "it sent something that is not a WebSocket message"
-        if not messages and self._goodbye is not None:
-            raise Ended(why=self._goodbye)
+            self._close_reason = "it sent something that is not a WebSocket message"
+        if not messages and self._close_reason is not None:
+            raise WebSocketClosed(reason=self._close_reason)
         return messages
 
-    def _send_control(self, frame: bytes | bytearray) -> None:
+    def _send_control_frame(self, frame: bytes | bytearray) -> None:
         # Skip the frame while a message is being sent, which shows just as well that we are alive. If the
         # connection has closed, the next read reports it.
-        if self._writing.acquire(blocking=False):
+        if self._write_lock.acquire(blocking=False):
             try:
-                with contextlib.suppress(Ended):
-                    self._send(frame, time.monotonic() + 1.0)
+                with contextlib.suppress(WebSocketClosed):
+                    self._send_frame(frame, time.monotonic() + 1.0)
             finally:
-                self._writing.release()
+                self._write_lock.release()
 
-    def _read(self) -> tuple[bytes, bool]:
+    def _read_nonblocking(self) -> tuple[bytes, bool]:
         """Return the received bytes and whether TLS has to write first. Raises WebSocketClosed."""
-        with self._touch:
+        with self._tls_lock:
             if self._closed:
-                raise Ended(ours=True)
+                raise WebSocketClosed(closed_locally=True)
             try:
-                data = self._connection.recv(_BLOCK)
+                data = self._connection.recv(_READ_BYTES)
             except (ssl.SSLWantReadError, BlockingIOError):
                 return b"", False
             except ssl.SSLWantWriteError:
                 return b"", True
             except (OSError, ValueError) as exc:
-                raise Ended(why=str(exc)) from exc
+                raise WebSocketClosed(reason=str(exc)) from exc
         if not data:
-            raise Ended
+            raise WebSocketClosed
         return data, False
 
-    def _send(self, frame: bytes | bytearray, deadline: float) -> bool:
+    def _send_frame(self, frame: bytes | bytearray, deadline: float) -> bool:
         rest = memoryview(frame)
         while True:
             event = select.POLLOUT
-            with self._touch:
+            with self._tls_lock:
                 if self._closed:
-                    raise Ended(ours=True)
+                    raise WebSocketClosed(closed_locally=True)
                 try:
                     rest = rest[self._connection.send(rest) :]
                 except (ssl.SSLWantWriteError, BlockingIOError):
@@ -163,37 +163,37 @@ class WebSocket:
                 except ssl.SSLWantReadError:
                     event = select.POLLIN
                 except (OSError, ValueError) as exc:
-                    raise Ended(why=str(exc)) from exc
+                    raise WebSocketClosed(reason=str(exc)) from exc
             if not rest:
-                self.last_sent = time.monotonic()
+                self.last_sent_at = time.monotonic()
                 return True
-            if not self._wait(event, deadline):
+            if not self._wait_until_ready(event, deadline):
                 return False
 
-    def _wait(self, event: int, deadline: float) -> bool:
+    def _wait_until_ready(self, event: int, deadline: float) -> bool:
         """Wait until the connection is ready for ``event`` or closed. Return False at the deadline."""
-        with self._touch:
+        with self._tls_lock:
             if self._closed:
-                raise Ended(ours=True)
-            self._users += 1
-            number = self._connection.fileno()
+                raise WebSocketClosed(closed_locally=True)
+            self._polling_threads += 1
+            descriptor = self._connection.fileno()
         try:
             poll = select.poll()
-            poll.register(number, event)
+            poll.register(descriptor, event)
             return bool(poll.poll(max(0.0, deadline - time.monotonic()) * 1000))
         finally:
-            with self._touch:
-                self._users -= 1
-                self._free()
+            with self._tls_lock:
+                self._polling_threads -= 1
+                self._close_socket_if_unused()
 
-    def _free(self) -> None:
+    def _close_socket_if_unused(self) -> None:
         # A closed descriptor may be reused for another file at once, so it
         # stays open while a thread polls it.
-        if self._closed and not self._users:
+        if self._closed and not self._polling_threads:
             self._connection.close()
 
 
-class _ExactResponse(http.client.HTTPResponse):
+class _UnbufferedResponse(http.client.HTTPResponse):
     """A response that does not read ahead, because the first messages may directly follow the headers."""
 
     def __init__(self, sock: socket.socket, *args: Any, **options: Any) -> None:
@@ -202,29 +202,31 @@ class _ExactResponse(http.client.HTTPResponse):
         self.fp = sock.makefile("rb", 1)
 
 
-def connect(settings: Any, path: str, query: Sequence[tuple[str, str]], seconds: float) -> WebSocket:
+def open_websocket(settings: Any, path: str, query: Sequence[tuple[str, str]], timeout: float) -> WebSocket:
     """Open a WebSocket with the Kubernetes library's ``settings``.
 
     Raises UpgradeRefused, Unreachable and urllib3's errors.
     """
     key = generate_nonce()
-    headers = HTTPHeaderDict(impersonation(settings))
+    headers = HTTPHeaderDict(get_impersonation_headers(settings))
     headers.extend({auth["key"]: auth["value"] for auth in settings.auth_settings().values()})
     headers["Connection"], headers["Upgrade"] = "Upgrade", "websocket"
     headers["Sec-WebSocket-Key"], headers["Sec-WebSocket-Version"] = key.decode(), "13"
     headers["Sec-WebSocket-Protocol"] = "v5.channel.k8s.io,v4.channel.k8s.io"
     url = f"{settings.host}{path}?{urlencode(query)}"
     with RESTClientObject(settings).pool_manager as manager:
-        verify_as_oc(manager)
+        configure_tls_like_oc(manager)
         pool: Any = manager.connection_from_url(url)
-        pool.ConnectionCls = type("Connection", (pool.ConnectionCls,), {"response_class": _ExactResponse})
+        pool.ConnectionCls = type(
+            "Connection", (pool.ConnectionCls,), {"response_class": _UnbufferedResponse}
+        )
         response: Any = manager.request(
-            "GET", url, headers=headers, timeout=Timeout(total=seconds), preload_content=False
+            "GET", url, headers=headers, timeout=Timeout(total=timeout), preload_content=False
         )
     with contextlib.closing(pool), response:
         accepted = response.headers.get("Sec-WebSocket-Accept") == generate_accept_token(key).decode()
         if response.status != 101 or not accepted or response.connection.is_closed:
-            raise Refused(response.status, response.read(_BLOCK))
+            raise UpgradeRefused(response.status, response.read(_READ_BYTES))
         if not isinstance(response.connection.sock, socket.socket):  # TLS within TLS, which always blocks
             raise Unreachable(
                 "Commands in pods cannot go through an https:// proxy.",

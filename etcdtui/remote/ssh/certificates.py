@@ -15,47 +15,49 @@ from cryptography.hazmat.primitives.serialization import (
     load_ssh_public_identity,
 )
 
-from etcdtui.text import clean, listed, reason
+from etcdtui.text import describe_exception, join_with_and, sanitize
 
 
-def signer(key_type: str, certificate: bytes) -> bytes:
+def get_signing_key(key_type: str, certificate: bytes) -> bytes:
     """Return the key of the signing CA, encoded as in known_hosts. Raises ValueError."""
-    return _bytes(_load(key_type, certificate).signature_key())
+    return _encode_public_key(_parse_certificate(key_type, certificate).signature_key())
 
 
-def certified_key(key_type: str, certificate: bytes) -> bytes:
+def get_certified_key(key_type: str, certificate: bytes) -> bytes:
     """Return the key that the certificate certifies. Raises ValueError."""
-    return _bytes(_load(key_type, certificate).public_key())
+    return _encode_public_key(_parse_certificate(key_type, certificate).public_key())
 
 
-def fault(key_type: str, certificate: bytes, host: str, now: float | None = None) -> str:
+def describe_certificate_problem(
+    key_type: str, certificate: bytes, host: str, now: float | None = None
+) -> str:
     """Return a clause that says why the certificate is not valid for ``host``, or "" if it is valid."""
     now = time.time() if now is None else now
     try:
-        shown = _load(key_type, certificate)
-        shown.verify_cert_signature()
+        parsed = _parse_certificate(key_type, certificate)
+        parsed.verify_cert_signature()
     except (ValueError, UnsupportedAlgorithm) as exc:
-        return f"it cannot be read ({reason(exc)})"
+        return f"it cannot be read ({describe_exception(exc)})"
     except InvalidSignature:
         return "its signature is invalid"
-    names = [name.decode("utf-8", "replace") for name in shown.valid_principals]
-    if shown.type is not SSHCertificateType.HOST:
+    principals = [name.decode("utf-8", "replace") for name in parsed.valid_principals]
+    if parsed.type is not SSHCertificateType.HOST:
         return "it is a user certificate"
-    if shown.critical_options:
+    if parsed.critical_options:
         return "it has unknown critical options"
-    if not shown.valid_after <= now < shown.valid_before:
-        return "it has expired" if now >= shown.valid_before else "it is not valid yet"
-    if names and host.lower() not in names:
-        return f"it is for {clean(listed(names), 200)}"
+    if not parsed.valid_after <= now < parsed.valid_before:
+        return "it has expired" if now >= parsed.valid_before else "it is not valid yet"
+    if principals and host.lower() not in principals:
+        return f"it is for {sanitize(join_with_and(principals), 200)}"
     return ""
 
 
-def _load(key_type: str, certificate: bytes) -> SSHCertificate:
-    found = load_ssh_public_identity(f"{key_type} {base64.b64encode(certificate).decode()}".encode())
-    if not isinstance(found, SSHCertificate):
+def _parse_certificate(key_type: str, certificate: bytes) -> SSHCertificate:
+    identity = load_ssh_public_identity(f"{key_type} {base64.b64encode(certificate).decode()}".encode())
+    if not isinstance(identity, SSHCertificate):
         raise ValueError("not a certificate")
-    return found
+    return identity
 
 
-def _bytes(key: SSHCertPublicKeyTypes) -> bytes:
+def _encode_public_key(key: SSHCertPublicKeyTypes) -> bytes:
     return base64.b64decode(key.public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).split()[1])

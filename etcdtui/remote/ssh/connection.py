@@ -19,17 +19,17 @@ from etcdtui.errors import (
     ConnectionRefused,
     EtcdTuiError,
     HostKeyUnknown,
-    NameUnknown,
+    NameNotResolved,
     TimedOut,
     Unreachable,
 )
-from etcdtui.remote.ssh import auth as ssh_auth
+from etcdtui.remote.ssh import public_key_auth
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.host_key import HostKeyCheck
-from etcdtui.remote.ssh.paramiko_internals import Transport
+from etcdtui.remote.ssh.paramiko_internals import PatchedTransport
 from etcdtui.remote.ssh.proxy_command import ProxyCommand
 from etcdtui.remote.watchdog import Watchdog
-from etcdtui.text import reason
+from etcdtui.text import describe_exception
 
 # Without a handler paramiko would print errors over the screen.
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
@@ -42,7 +42,7 @@ _WATCHDOG = Watchdog()
 
 
 @dataclass(frozen=True, slots=True)
-class Limits:
+class ConnectTimeouts:
     """The timeout in seconds for each phase of connecting to one hop."""
 
     tcp: float = 5.0
@@ -52,63 +52,65 @@ class Limits:
 
 
 @dataclass(eq=False)
-class Link:
+class SshConnection:
     """An authenticated connection. Once it is ``retired``, no new channels are opened on it."""
 
     transport: paramiko.Transport
-    below: list[Callable[[], None]]
-    users: int = 0
+    lower_layer_closers: list[Callable[[], None]]
+    open_channels: int = 0
     capacity: int = 8
     retired: bool = False
-    given_up: str = ""
+    close_reason: str = ""
     """Why etcdtui closed the connection, as a clause. Empty if it is open or the other side closed it."""
-    _closing: threading.Lock = field(default_factory=threading.Lock)
+    _close_lock: threading.Lock = field(default_factory=threading.Lock)
 
     @property
-    def alive(self) -> bool:
+    def is_alive(self) -> bool:
         return self.transport.is_active() and not self.retired
 
     def close(self) -> None:
         """Close the connection and its underlying layers. It is safe to call twice, and from any thread."""
         self.retired = True
-        with self._closing:
+        with self._close_lock:
             self.transport.close()
-            _undo(self.below)
+            _close_layers(self.lower_layer_closers)
 
     @contextlib.contextmanager
-    def guard(self, seconds: float) -> Iterator[None]:
+    def close_on_timeout(self, seconds: float) -> Iterator[None]:
         """Close the connection if the block takes too long, because some paramiko calls have no timeout."""
 
-        def bite() -> None:
-            self.given_up = self.given_up or f"the host did not answer for {seconds:.2g} s"
+        def on_timeout() -> None:
+            self.close_reason = self.close_reason or f"the host did not answer for {seconds:.2g} s"
             self.close()
 
-        number = _WATCHDOG.start(seconds, bite)
+        timer_id = _WATCHDOG.start_timer(seconds, on_timeout)
         try:
             yield
         finally:
-            _WATCHDOG.cancel(number)
+            _WATCHDOG.cancel_timer(timer_id)
 
 
-def connect(target: SshTarget, limits: Limits, phase: Callable[[str], None]) -> Link:
+def open_connection(
+    target: SshTarget, timeouts: ConnectTimeouts, on_phase: Callable[[str], None]
+) -> SshConnection:
     """Connect to ``target``, checking the host key and logging in at every hop.
 
     ``on_phase`` receives a clause that says what did not happen, for use if the current phase times out.
     Raises Unreachable and its subclasses, AuthFailed, HostKeyUnknown or HostKeyChanged.
     """
-    below: list[Callable[[], None]] = []
+    closers: list[Callable[[], None]] = []
     hop = target
     try:
         via: paramiko.Transport | None = None
-        before = ""
+        jump_name = ""
         for hop in (*target.jumps, target):
-            sock = _socket(hop, limits, phase, below, via, before)
-            via, before = _transport(hop, sock, limits, phase, below), hop.name
+            sock = _open_socket(hop, timeouts, on_phase, closers, via, jump_name)
+            via, jump_name = _start_transport(hop, sock, timeouts, on_phase, closers), hop.name
         assert via is not None
-        below.pop()  # the last transport is closed by the connection itself
-        return Link(via, below)
+        closers.pop()  # the last transport is closed by the connection itself
+        return SshConnection(via, closers)
     except BaseException as exc:
-        _undo(below)
+        _close_layers(closers)
         if isinstance(exc, Unreachable | AuthFailed | HostKeyUnknown):
             # An ignored option of ssh_config may be the reason.
             exc.hint = " ".join(filter(None, (exc.hint, *hop.notes)))
@@ -122,97 +124,103 @@ def connect(target: SshTarget, limits: Limits, phase: Callable[[str], None]) -> 
         raise
 
 
-def _undo(below: list[Callable[[], None]]) -> None:
+def _close_layers(closers: list[Callable[[], None]]) -> None:
     # Close the lowest layer first, because closing a channel of a frozen connection could block.
-    while below:
+    while closers:
         with contextlib.suppress(Exception):
-            below.pop(0)()
+            closers.pop(0)()
 
 
-def _socket(
+def _open_socket(
     hop: SshTarget,
-    limits: Limits,
-    phase: Callable[[str], None],
-    below: list[Callable[[], None]],
+    timeouts: ConnectTimeouts,
+    on_phase: Callable[[str], None],
+    closers: list[Callable[[], None]],
     via: paramiko.Transport | None,
-    before: str,
+    jump_name: str,
 ) -> socket.socket | paramiko.Channel | ProxyCommand:
     if via is not None:
-        phase(f"the jump host {before} did not reach {hop.name}")
+        on_phase(f"the jump host {jump_name} did not reach {hop.name}")
         try:
             channel = via.open_channel(
-                "direct-tcpip", (hop.address, hop.port), ("127.0.0.1", 0), timeout=limits.channel
+                "direct-tcpip", (hop.address, hop.port), ("127.0.0.1", 0), timeout=timeouts.channel
             )
         except paramiko.ChannelException as exc:
             if exc.code == 1:
                 raise Unreachable(
-                    f"The jump host {before} does not forward to {hop.address}:{hop.port}: {exc.text}.",
+                    f"The jump host {jump_name} does not forward to {hop.address}:{hop.port}: {exc.text}.",
                     "Its sshd needs AllowTcpForwarding.",
                 ) from exc
             raise ConnectionRefused(
-                f"The jump host {before} cannot reach {hop.address}:{hop.port}: {exc.text}.",
-                f"Check that {hop.name} is running and that {before} is allowed to reach it.",
+                f"The jump host {jump_name} cannot reach {hop.address}:{hop.port}: {exc.text}.",
+                f"Check that {hop.name} is running and that {jump_name} is allowed to reach it.",
             ) from exc
         except (paramiko.SSHException, EOFError, OSError) as exc:
-            detail = reason(exc, "it closed the connection")
+            detail = describe_exception(exc, "it closed the connection")
             raise TimedOut(
-                f"The jump host {before} did not reach {hop.address}:{hop.port}: {detail}."
+                f"The jump host {jump_name} did not reach {hop.address}:{hop.port}: {detail}."
             ) from exc
-        below.append(channel.close)
+        closers.append(channel.close)
         return channel
     if hop.proxy_command:
-        phase("its ProxyCommand did not start")
+        on_phase("its ProxyCommand did not start")
         command = ProxyCommand(hop.proxy_command)
-        below.append(command.end)
+        closers.append(command.close)
         return command
-    phase(f"{hop.address}:{hop.port} did not accept a connection")
-    sock = _tcp(hop, limits.tcp)
-    below.append(sock.close)
+    on_phase(f"{hop.address}:{hop.port} did not accept a connection")
+    sock = _connect_tcp(hop, timeouts.tcp)
+    closers.append(sock.close)
     return sock
 
 
-def _tcp(hop: SshTarget, timeout: float) -> socket.socket:
+def _connect_tcp(hop: SshTarget, timeout: float) -> socket.socket:
     deadline = time.monotonic() + timeout
-    where = f"{hop.name} ({hop.address}:{hop.port})" if hop.name != hop.address else f"{hop.name}:{hop.port}"
+    label = f"{hop.name} ({hop.address}:{hop.port})" if hop.name != hop.address else f"{hop.name}:{hop.port}"
     failures: list[OSError] = []
     families = _FAMILIES.get(hop.address_family, (socket.AF_INET, socket.AF_INET6))
-    addresses = [(family, address) for family, address in _addresses(hop, timeout) if family in families]
-    for number, (family, address) in enumerate(addresses):
+    addresses = [
+        (family, address) for family, address in _resolve_addresses(hop, timeout) if family in families
+    ]
+    for index, (family, address) in enumerate(addresses):
         # Split the time, so that an address that drops packets leaves some for the others.
-        left = (deadline - time.monotonic()) / (len(addresses) - number)
+        share = (deadline - time.monotonic()) / (len(addresses) - index)
         try:
-            return _connected(family, address, hop.bind_address, max(0.1, left))
+            return _connect_to_address(family, address, hop.bind_address, max(0.1, share))
         except OSError as exc:
             failures.append(exc)
     # With several addresses, a refusal says the most about the host, because it was reached.
-    told = (ConnectionRefusedError, TimeoutError, OSError)
-    failure = next((exc for kind in told for exc in failures if isinstance(exc, kind)), None)
+    errors_by_priority = (ConnectionRefusedError, TimeoutError, OSError)
+    failure = next(
+        (exc for error_class in errors_by_priority for exc in failures if isinstance(exc, error_class)), None
+    )
     if isinstance(failure, TimeoutError):
         raise TimedOut(
-            f"{where} does not answer: no TCP connection within {timeout:g} s.",
+            f"{label} does not answer: no TCP connection within {timeout:g} s.",
             "The machine may be down, or a firewall may be dropping the packets.",
         ) from failure
     if isinstance(failure, ConnectionRefusedError):
         raise ConnectionRefused(
-            f"{where} refuses the connection: nothing is listening on that port.",
+            f"{label} refuses the connection: nothing is listening on that port.",
             "The machine is up. Check that sshd is running and that the port is correct.",
         ) from failure
     if failure is None:
         raise Unreachable(
-            f"{where} has no address that AddressFamily {hop.address_family} in ssh_config allows."
+            f"{label} has no address that AddressFamily {hop.address_family} in ssh_config allows."
         )
     detail = failure.strerror or str(failure)
     raise Unreachable(
-        f"{where} cannot be reached: {detail}.", "Check the network, VPN or route."
+        f"{label} cannot be reached: {detail}.", "Check the network, VPN or route."
     ) from failure
 
 
-def _connected(family: int, address: tuple[object, ...], source: str, timeout: float) -> socket.socket:
+def _connect_to_address(
+    family: int, address: tuple[object, ...], bind_address: str, timeout: float
+) -> socket.socket:
     sock = socket.socket(family, socket.SOCK_STREAM)  # fails where this machine has no IPv6
     try:
         sock.settimeout(timeout)
-        if source:
-            sock.bind((source, 0))
+        if bind_address:
+            sock.bind((bind_address, 0))
         sock.connect(address)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -222,89 +230,94 @@ def _connected(family: int, address: tuple[object, ...], source: str, timeout: f
     return sock
 
 
-def _addresses(hop: SshTarget, timeout: float) -> list[tuple[int, tuple[object, ...]]]:
+def _resolve_addresses(hop: SshTarget, timeout: float) -> list[tuple[int, tuple[object, ...]]]:
     """Resolve the hop's address in a thread, because the system resolver has no timeout."""
     with contextlib.suppress(ValueError):
-        number = ipaddress.ip_address(hop.address)
-        family = socket.AF_INET if number.version == 4 else socket.AF_INET6
+        ip = ipaddress.ip_address(hop.address)
+        family = socket.AF_INET if ip.version == 4 else socket.AF_INET6
         return [(family, (hop.address, hop.port))]
     addresses: list[tuple[int, tuple[object, ...]]] = []
-    failure: list[OSError | UnicodeError] = []
+    errors: list[OSError | UnicodeError] = []
 
-    def ask() -> None:
+    def resolve() -> None:
         try:
             for family, _, _, _, address in socket.getaddrinfo(
                 hop.address, hop.port, type=socket.SOCK_STREAM
             ):
                 addresses.append((family, tuple(address)))
         except (OSError, UnicodeError) as exc:
-            failure.append(exc)
+            errors.append(exc)
 
-    thread = threading.Thread(target=ask, name=f"resolve {hop.address}", daemon=True)
+    thread = threading.Thread(target=resolve, name=f"resolve {hop.address}", daemon=True)
     thread.start()
     thread.join(timeout)
-    if failure:
-        detail = getattr(failure[0], "strerror", None) or failure[0]
-        raise NameUnknown(
+    if errors:
+        detail = getattr(errors[0], "strerror", None) or errors[0]
+        raise NameNotResolved(
             f"The name {hop.address} does not resolve ({detail}).",
             "Check its spelling and DNS, or give the host an address in the configuration.",
-        ) from failure[0]
+        ) from errors[0]
     if thread.is_alive() or not addresses:
         raise TimedOut(f"The name {hop.address} was not resolved within {timeout:g} s.", "Check DNS.")
     return list(addresses)
 
 
-def _transport(
+def _start_transport(
     hop: SshTarget,
     sock: socket.socket | paramiko.Channel | ProxyCommand,
-    limits: Limits,
-    phase: Callable[[str], None],
-    below: list[Callable[[], None]],
+    timeouts: ConnectTimeouts,
+    on_phase: Callable[[str], None],
+    closers: list[Callable[[], None]],
 ) -> paramiko.Transport:
-    check = HostKeyCheck(hop)
+    check_host_key = HostKeyCheck(hop)
     command = sock if isinstance(sock, ProxyCommand) else None
-    transport = Transport(sock.socket if isinstance(sock, ProxyCommand) else sock, check.certified)
+    transport = PatchedTransport(
+        sock.socket if isinstance(sock, ProxyCommand) else sock, check_host_key.has_authority
+    )
     transport.daemon = True
-    below.append(transport.close)
-    transport.banner_timeout = transport.handshake_timeout = limits.banner
-    transport.auth_timeout = limits.login
-    transport.channel_timeout = limits.channel
+    closers.append(transport.close)
+    transport.banner_timeout = transport.handshake_timeout = timeouts.banner
+    transport.auth_timeout = timeouts.login
+    transport.channel_timeout = timeouts.channel
     options = transport.get_security_options()
-    options.ciphers = _first(FAST_CIPHERS, options.ciphers)
-    options.key_types = _first(_algorithms(check.key_types), options.key_types)
-    phase(f"the sshd of {hop.name} sent no greeting")
+    options.ciphers = _put_preferred_first(FAST_CIPHERS, options.ciphers)
+    options.key_types = _put_preferred_first(
+        _list_signature_algorithms(check_host_key.key_types), options.key_types
+    )
+    on_phase(f"the sshd of {hop.name} sent no greeting")
     started = time.monotonic()
     try:
-        transport.start_client(timeout=2 * limits.banner + 1)
+        transport.start_client(timeout=2 * timeouts.banner + 1)
         key = transport.get_remote_server_key()
     except IncompatiblePeer as exc:
         raise Unreachable(
-            f"{hop.name} offers only SSH algorithms that are no longer accepted: {reason(exc)}.",
+            f"{hop.name} offers only SSH algorithms that are no longer accepted: {describe_exception(exc)}.",
             "Servers that support nothing newer than SHA-1 cannot be used. Update its sshd.",
         ) from exc
     except (paramiko.SSHException, EOFError, OSError) as exc:
-        if command and (error_text := command.last_words()):
+        if command and (error_text := command.describe_failure()):
             raise Unreachable(
                 f"The ProxyCommand to {hop.name} failed to connect: {error_text}.",
                 f"Try it by hand: ssh {hop.name}",
             ) from exc
-        if time.monotonic() - started >= limits.banner - 0.2:
-            raise silent(hop, f"no SSH greeting within {limits.banner:g} s") from exc
+        if time.monotonic() - started >= timeouts.banner - 0.2:
+            raise make_unresponsive_error(hop, f"no SSH greeting within {timeouts.banner:g} s") from exc
         raise Unreachable(
-            f"{hop.name} closed the connection before the login ({reason(exc, 'no reason given')}).",
+            f"{hop.name} closed the connection before the login "
+            f"({describe_exception(exc, 'no reason given')}).",
             "Its sshd may be overloaded (MaxStartups) or still starting, or that port may not be an sshd.",
         ) from exc
-    check(key)
-    phase(f"{hop.name} did not respond to the login of {hop.user}")
-    ssh_auth.authenticate(transport, hop)
+    check_host_key(key)
+    on_phase(f"{hop.name} did not respond to the login of {hop.user}")
+    public_key_auth.authenticate(transport, hop)
     transport.set_keepalive(15)
     return transport
 
 
-def silent(hop: SshTarget, what: str) -> TimedOut:
+def make_unresponsive_error(hop: SshTarget, detail: str) -> TimedOut:
     """Return the error for a host whose kernel accepts connections while its sshd does not answer."""
     return TimedOut(
-        f"{hop.name} accepts connections but does not answer: {what}.",
+        f"{hop.name} accepts connections but does not answer: {detail}.",
         "Its sshd is frozen or the machine is overloaded. Check its console.",
     )
 
@@ -314,15 +327,15 @@ def is_connection_error(exc: BaseException) -> bool:
     return isinstance(exc, EtcdTuiError | paramiko.SSHException | EOFError | OSError)
 
 
-def as_error(exc: BaseException, name: str) -> EtcdTuiError:
+def convert_connection_error(exc: BaseException, name: str) -> EtcdTuiError:
     """Convert the exception of a broken connection into an etcdtui error."""
     if isinstance(exc, EtcdTuiError):
         return exc
-    said = str(exc) or "the other side closed it"
-    return Unreachable(f"The SSH connection to {name} broke: {said}.", "etcdtui will reconnect.")
+    detail = str(exc) or "the other side closed it"
+    return Unreachable(f"The SSH connection to {name} broke: {detail}.", "etcdtui will reconnect.")
 
 
-def _algorithms(key_types: tuple[str, ...]) -> tuple[str, ...]:
+def _list_signature_algorithms(key_types: tuple[str, ...]) -> tuple[str, ...]:
     """List the signature algorithms for the given known_hosts key types."""
     names: list[str] = []
     for key_type in key_types:
@@ -330,5 +343,7 @@ def _algorithms(key_types: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(names)
 
 
-def _first(wanted: Sequence[str], offered: Sequence[str]) -> tuple[str, ...]:
-    return tuple(w for w in wanted if w in offered) + tuple(o for o in offered if o not in wanted)
+def _put_preferred_first(preferred: Sequence[str], offered: Sequence[str]) -> tuple[str, ...]:
+    return tuple(name for name in preferred if name in offered) + tuple(
+        name for name in offered if name not in preferred
+    )

@@ -18,16 +18,16 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdtui.config.text_files import decoded, read_bytes
+from etcdtui.config.text_files import decode_text, read_bytes
 from etcdtui.errors import ConfigError, HostKeyChanged, HostKeyUnknown
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
-LARGEST = 64 * 1024 * 1024
+MAX_FILE_BYTES = 64 * 1024 * 1024
 """The size limit of a known_hosts file, which is enough for 150,000 hosts."""
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class KnownHostsEntry:
     """One line of a known_hosts file."""
 
     file: str
@@ -36,128 +36,146 @@ class Entry:
     key_type: str
     blob: bytes
     revoked: bool = False
-    authority: bool = False
+    is_authority: bool = False
     """Whether the key signs host certificates instead of being a host key itself."""
 
-    def covers(self, name: str) -> bool:
+    def matches_host(self, name: str) -> bool:
         """Return whether this line applies to ``name``, which is a host or ``[host]:port``."""
         name = name.lower()
         if self.names.startswith("|1|"):
-            return _hashed(self.names, name)
-        covered = False
+            return _matches_hashed_name(self.names, name)
+        matched = False
         for pattern in self.names.lower().split(","):
             if pattern.startswith("!"):
-                if _glob(pattern[1:], name):
+                if _matches_glob(pattern[1:], name):
                     return False
-            elif _glob(pattern, name):
-                covered = True
-        return covered
+            elif _matches_glob(pattern, name):
+                matched = True
+        return matched
 
 
 @dataclass(frozen=True, slots=True)
 class KnownHosts:
     """The entries of several files, in order, and messages about ignored lines."""
 
-    entries: tuple[Entry, ...]
+    entries: tuple[KnownHostsEntry, ...]
     notes: tuple[str, ...] = ()
 
-    def with_(self, other: KnownHosts) -> KnownHosts:
+    def merge(self, other: KnownHosts) -> KnownHosts:
         """Return a new collection with the entries and notes of both."""
         return KnownHosts(self.entries + other.entries, self.notes + other.notes)
 
-    def of(self, name: str) -> tuple[Entry, ...]:
+    def find_host_keys(self, name: str) -> tuple[KnownHostsEntry, ...]:
         """Return the host keys of ``name``, without revoked keys and CAs."""
-        return tuple(e for e in self.entries if not e.revoked and not e.authority and e.covers(name))
+        return tuple(
+            entry
+            for entry in self.entries
+            if not entry.revoked and not entry.is_authority and entry.matches_host(name)
+        )
 
-    def authorities(self, address: str, port: int, alias: str = "") -> tuple[bytes, ...]:
+    def find_authorities(self, address: str, port: int, alias: str = "") -> tuple[bytes, ...]:
         """Return the keys of the CAs that are trusted for this host's certificates."""
-        names = {label(address, port, alias), alias or address}
-        return tuple(e.blob for e in self.entries if e.authority and any(e.covers(name) for name in names))
+        names = {format_host_label(address, port, alias), alias or address}
+        return tuple(
+            entry.blob
+            for entry in self.entries
+            if entry.is_authority and any(entry.matches_host(name) for name in names)
+        )
 
-    def key_types(self, address: str, port: int, alias: str = "") -> tuple[str, ...]:
+    def list_key_types(self, address: str, port: int, alias: str = "") -> tuple[str, ...]:
         """List the known key types of this host, so that one of them can be requested from the server."""
-        entries = self.of(label(address, port, alias)) or (() if alias else self.of(address))
-        return tuple(dict.fromkeys(e.key_type for e in entries))
+        entries = self.find_host_keys(format_host_label(address, port, alias)) or (
+            () if alias else self.find_host_keys(address)
+        )
+        return tuple(dict.fromkeys(entry.key_type for entry in entries))
 
-    def refuse_revoked(
+    def check_not_revoked(
         self, address: str, port: int, key_type: str, keys: Sequence[bytes], *, alias: str = ""
     ) -> None:
         """Raise HostKeyChanged if any of the presented ``keys`` is marked as revoked."""
-        name = label(address, port, alias)
+        name = format_host_label(address, port, alias)
         for entry in self.entries:
-            if entry.revoked and entry.blob in keys and (entry.covers(name) or entry.covers(address)):
+            if (
+                entry.revoked
+                and entry.blob in keys
+                and (entry.matches_host(name) or entry.matches_host(address))
+            ):
                 raise HostKeyChanged(
                     f"{name} presented an SSH host key that is marked as revoked: {key_type} "
-                    f"{fingerprint(entry.blob)} ({entry.file}, line {entry.line}).",
+                    f"{format_fingerprint(entry.blob)} ({entry.file}, line {entry.line}).",
                     "Do not connect: that key may be stolen. Ask the owner of this host.",
                 )
 
-    def check(self, address: str, port: int, key_type: str, blob: bytes, *, alias: str = "") -> None:
+    def check_host_key(self, address: str, port: int, key_type: str, blob: bytes, *, alias: str = "") -> None:
         """Check that the presented key is the known one. Raises HostKeyUnknown or HostKeyChanged."""
-        self.refuse_revoked(address, port, key_type, (blob,), alias=alias)
-        name = label(address, port, alias)
-        entries = self.of(name)
-        if any(e.blob == blob for e in entries):
+        self.check_not_revoked(address, port, key_type, (blob,), alias=alias)
+        name = format_host_label(address, port, alias)
+        entries = self.find_host_keys(name)
+        if any(entry.blob == blob for entry in entries):
             return
         # As in ssh, a key listed without a port counts only if no key is listed with this port.
-        if not entries and not alias and any(e.blob == blob for e in self.of(address)):
+        if not entries and not alias and any(entry.blob == blob for entry in self.find_host_keys(address)):
             return
         if not entries:
             line = f"{name} {key_type} {base64.b64encode(blob).decode()}"
-            raise HostKeyUnknown(address, port, key_type, fingerprint(blob), line)
-        old = next((e for e in entries if e.key_type == key_type), entries[0])
+            raise HostKeyUnknown(address, port, key_type, format_fingerprint(blob), line)
+        known_entry = next((entry for entry in entries if entry.key_type == key_type), entries[0])
         raise HostKeyChanged(
-            f"{name} presented a different SSH host key than the known one: {key_type} {fingerprint(blob)} "
-            f"instead of {old.key_type} {fingerprint(old.blob)} ({old.file}, line {old.line}).",
+            f"{name} presented a different SSH host key than the known one: "
+            f"{key_type} {format_fingerprint(blob)} "
+            f"instead of {known_entry.key_type} {format_fingerprint(known_entry.blob)} ({known_entry.file}, "
+            f"line {known_entry.line}).",
             "If the machine was rebuilt, compare the fingerprint on its console, then run: "
-            f"ssh-keygen -R '{name}' -f {old.file}. If it was not rebuilt, do not "
+            f"ssh-keygen -R '{name}' -f {known_entry.file}. If it was not rebuilt, do not "
             "connect: the connection may be intercepted.",
         )
 
 
-def read(files: Iterable[str]) -> KnownHosts:
+def read_known_hosts(files: Iterable[str]) -> KnownHosts:
     """Read known_hosts files. A missing file is skipped, and an unreadable one is listed in ``notes``."""
-    entries = KnownHosts(())
+    known = KnownHosts(())
     for file in files:
         try:
-            data = read_bytes(Path(file), LARGEST)
+            data = read_bytes(Path(file), MAX_FILE_BYTES)
         except (FileNotFoundError, NotADirectoryError):
             continue
         except OSError as exc:
-            entries = entries.with_(KnownHosts((), (f"{file} cannot be read: {exc.strerror}.",)))
+            known = known.merge(KnownHosts((), (f"{file} cannot be read: {exc.strerror}.",)))
             continue
-        entries = entries.with_(parse(data, file))
-    return entries
+        known = known.merge(parse_known_hosts(data, file))
+    return known
 
 
-def parse(data: bytes, file: str) -> KnownHosts:
+def parse_known_hosts(data: bytes, file: str) -> KnownHosts:
     """Parse one file; ``file`` is its name in messages."""
-    entries: list[Entry] = []
+    entries: list[KnownHostsEntry] = []
     notes: list[str] = []
     try:
-        text = decoded(data)
+        text = decode_text(data)
     except UnicodeDecodeError:  # a comment in another encoding does not invalidate the keys
         text = data.decode("utf-8", "replace")
-    for number, line in enumerate(text.split("\n"), 1):
-        words = line.split()
-        if not words or words[0].startswith("#"):
+    for line_number, line in enumerate(text.split("\n"), 1):
+        fields = line.split()
+        if not fields or fields[0].startswith("#"):
             continue
-        marker = words.pop(0).lower() if words[0].startswith("@") else ""
+        marker = fields.pop(0).lower() if fields[0].startswith("@") else ""
         if marker not in ("", "@revoked", "@cert-authority"):
-            notes.append(f"{file}, line {number} has the unknown marker {clean(marker, 40)} and was ignored.")
+            notes.append(
+                f"{file}, line {line_number} has the unknown marker {sanitize(marker, 40)} and was ignored."
+            )
             continue
         try:
-            names, key_type, text_key = words[:3]
-            blob = base64.b64decode(text_key, validate=True)
+            names, key_type, encoded_key = fields[:3]
+            blob = base64.b64decode(encoded_key, validate=True)
         except (ValueError, binascii.Error):
-            notes.append(f"{file}, line {number} is not a host key and was ignored.")
+            notes.append(f"{file}, line {line_number} is not a host key and was ignored.")
             continue
         revoked, authority = marker == "@revoked", marker == "@cert-authority"
-        entries.append(Entry(file, number, names, key_type, blob, revoked, authority))
+        entries.append(KnownHostsEntry(file, line_number, names, key_type, blob, revoked, authority))
     return KnownHosts(tuple(entries), tuple(notes))
 
 
-def trust(unknown: HostKeyUnknown, file: Path) -> None:
+def trust_host_key(unknown: HostKeyUnknown, file: Path) -> None:
     """Append the key the user has compared and accepted to ``file`` (0600). Raises ConfigError."""
     try:
         file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -168,8 +186,8 @@ def trust(unknown: HostKeyUnknown, file: Path) -> None:
             size = handle.seek(0, os.SEEK_END)
             if size:
                 handle.seek(-1, os.SEEK_END)
-            start = b"\n" if size and handle.read(1) != b"\n" else b""
-            handle.write(start + unknown.line.encode() + b"\n")
+            separator = b"\n" if size and handle.read(1) != b"\n" else b""
+            handle.write(separator + unknown.line.encode() + b"\n")
             handle.flush()
             os.fsync(handle.fileno())
     except OSError as exc:
@@ -179,27 +197,27 @@ def trust(unknown: HostKeyUnknown, file: Path) -> None:
         ) from exc
 
 
-def fingerprint(blob: bytes) -> str:
+def format_fingerprint(blob: bytes) -> str:
     """Return ``SHA256:…`` as ``ssh-keygen -l`` prints it."""
     return "SHA256:" + base64.b64encode(hashlib.sha256(blob).digest()).decode().rstrip("=")
 
 
-def label(address: str, port: int, alias: str = "") -> str:
+def format_host_label(address: str, port: int, alias: str = "") -> str:
     """Return the name under which a host is listed in known_hosts."""
     return alias or (address if port == 22 else f"[{address}]:{port}")
 
 
-def _hashed(names: str, name: str) -> bool:
+def _matches_hashed_name(names: str, name: str) -> bool:
     try:
         _, _, salt, digest = names.split("|")
         # SHA-1 is what the file format prescribes.
-        seen = hmac.new(base64.b64decode(salt), name.encode(), "sha1").digest()
-        return hmac.compare_digest(seen, base64.b64decode(digest))
+        computed = hmac.new(base64.b64decode(salt), name.encode(), "sha1").digest()
+        return hmac.compare_digest(computed, base64.b64decode(digest))
     except (ValueError, binascii.Error):
         return False
 
 
-def _glob(pattern: str, name: str) -> bool:
+def _matches_glob(pattern: str, name: str) -> bool:
     if "*" not in pattern and "?" not in pattern:
         return pattern == name
     wildcards = {"*": ".*", "?": "."}

@@ -9,41 +9,41 @@ import socket
 import subprocess
 import threading
 
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
-KEPT = 2000
+MAX_STDERR_BYTES = 2000
 
 
 class ProxyCommand:
     """Runs the command in its own process group until ``close``. ``socket`` is our end of the connection."""
 
     def __init__(self, command: str) -> None:
-        self.socket, theirs = socket.socketpair()
-        self._said = b""
-        with theirs:
+        self.socket, child_socket = socket.socketpair()
+        self._stderr = b""
+        with child_socket:
             self._process = subprocess.Popen(
                 # In the user's shell, as ssh does.
                 [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {command}"],
-                stdin=theirs.fileno(),
-                stdout=theirs.fileno(),
+                stdin=child_socket.fileno(),
+                stdout=child_socket.fileno(),
                 stderr=subprocess.PIPE,
                 start_new_session=True,
             )
-        self._listener = threading.Thread(target=self._listen, name="ProxyCommand", daemon=True)
-        self._listener.start()
+        self._stderr_reader = threading.Thread(target=self._read_stderr, name="ProxyCommand", daemon=True)
+        self._stderr_reader.start()
 
-    def last_words(self) -> str:
+    def describe_failure(self) -> str:
         """Return the last line of standard error if the command failed, and otherwise an empty string."""
         try:
             if self._process.wait(0.5) == 0:
                 return ""
         except subprocess.TimeoutExpired:
             return ""
-        self._listener.join(0.5)
-        lines = self._said.decode("utf-8", "replace").strip().splitlines()
-        return clean(lines[-1], 300).rstrip(".") if lines else f"it exited with {self._process.returncode}"
+        self._stderr_reader.join(0.5)
+        lines = self._stderr.decode("utf-8", "replace").strip().splitlines()
+        return sanitize(lines[-1], 300).rstrip(".") if lines else f"it exited with {self._process.returncode}"
 
-    def end(self) -> None:
+    def close(self) -> None:
         """Terminate the command and its children."""
         self.socket.close()
         with contextlib.suppress(ProcessLookupError, PermissionError):
@@ -54,8 +54,8 @@ class ProxyCommand:
             self._process.kill()
             self._process.wait()
 
-    def _listen(self) -> None:
+    def _read_stderr(self) -> None:
         assert self._process.stderr
         with self._process.stderr as stream:
             while block := stream.read1(4096):  # type: ignore[attr-defined]
-                self._said = (self._said + block)[-KEPT:]
+                self._stderr = (self._stderr + block)[-MAX_STDERR_BYTES:]

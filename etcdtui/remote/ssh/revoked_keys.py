@@ -9,15 +9,17 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from etcdtui.config.text_files import decoded, read_bytes
+from etcdtui.config.text_files import decode_text, read_bytes
 from etcdtui.errors import HostKeyChanged
-from etcdtui.remote.ssh.known_hosts import LARGEST
-from etcdtui.text import clean, reason
+from etcdtui.remote.ssh.known_hosts import MAX_FILE_BYTES
+from etcdtui.text import describe_exception, sanitize
 
-KRL = b"SSHKRL\n\0"
+KRL_MAGIC = b"SSHKRL\n\0"
 
 
-def refuse_revoked(file: str, host: str, shown: tuple[str, bytes], keys: Sequence[bytes]) -> None:
+def check_revoked_host_keys(
+    file: str, host: str, presented: tuple[str, bytes], keys: Sequence[bytes]
+) -> None:
     """Raise HostKeyChanged if ``file`` revokes any of the keys that ``host`` presented.
 
     ``presented`` is the type and the bytes of the key or certificate. ``keys`` holds the host's own key and
@@ -25,46 +27,50 @@ def refuse_revoked(file: str, host: str, shown: tuple[str, bytes], keys: Sequenc
     one.
     """
     try:
-        data = read_bytes(Path(file), LARGEST)
-        revoked = _in_krl(file, shown) if data.startswith(KRL) else _in_list(decoded(data), keys)
+        data = read_bytes(Path(file), MAX_FILE_BYTES)
+        revoked = (
+            _is_in_krl(file, presented)
+            if data.startswith(KRL_MAGIC)
+            else _is_in_key_list(decode_text(data), keys)
+        )
     except (OSError, ValueError, subprocess.TimeoutExpired) as exc:
         raise HostKeyChanged(
             f"Cannot check whether the SSH host key of {host} is revoked: RevokedHostKeys {file} cannot be "
-            f"read ({reason(exc)}).",
+            f"read ({describe_exception(exc)}).",
             "Correct that file or its line in ssh_config. Until then, ssh also rejects every host.",
         ) from exc
     if revoked:
         raise HostKeyChanged(
-            f"{host} presented an SSH host key that is revoked by {file}: {shown[0]}.",
+            f"{host} presented an SSH host key that is revoked by {file}: {presented[0]}.",
             "Do not connect: that key may be stolen. Ask the owner of this host.",
         )
 
 
-def _in_list(text: str, keys: Sequence[bytes]) -> bool:
+def _is_in_key_list(text: str, keys: Sequence[bytes]) -> bool:
     revoked = False
-    for number, line in enumerate(text.splitlines(), 1):
-        words = line.split()
-        if not words or words[0].startswith("#"):
+    for line_number, line in enumerate(text.splitlines(), 1):
+        fields = line.split()
+        if not fields or fields[0].startswith("#"):
             continue
         try:
-            revoked = base64.b64decode(words[1], validate=True) in keys or revoked
+            revoked = base64.b64decode(fields[1], validate=True) in keys or revoked
         except (IndexError, binascii.Error) as exc:
-            raise ValueError(f"line {number} is not a public key") from exc
+            raise ValueError(f"line {line_number} is not a public key") from exc
     return revoked
 
 
-def _in_krl(file: str, shown: tuple[str, bytes]) -> bool:
-    with tempfile.NamedTemporaryFile("w", prefix="etcdtui-", suffix=".pub") as key:
-        key.write(f"{shown[0]} {base64.b64encode(shown[1]).decode()}\n")
-        key.flush()
-        done = subprocess.run(
-            ["ssh-keygen", "-Q", "-f", file, key.name],
+def _is_in_krl(file: str, presented: tuple[str, bytes]) -> bool:
+    with tempfile.NamedTemporaryFile("w", prefix="etcdtui-", suffix=".pub") as key_file:
+        key_file.write(f"{presented[0]} {base64.b64encode(presented[1]).decode()}\n")
+        key_file.flush()
+        result = subprocess.run(
+            ["ssh-keygen", "-Q", "-f", file, key_file.name],
             capture_output=True,
             stdin=subprocess.DEVNULL,
             timeout=5.0,
         )
-    if done.returncode == 0:
+    if result.returncode == 0:
         return False
-    if b"REVOKED" in done.stdout:
+    if b"REVOKED" in result.stdout:
         return True
-    raise ValueError(clean(done.stderr.decode("utf-8", "replace").strip(), 200) or "ssh-keygen failed")
+    raise ValueError(sanitize(result.stderr.decode("utf-8", "replace").strip(), 200) or "ssh-keygen failed")

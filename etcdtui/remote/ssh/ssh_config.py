@@ -12,20 +12,20 @@ from pathlib import Path
 
 from etcdtui.config.text_files import read_bytes, read_text
 from etcdtui.errors import ConfigError
-from etcdtui.text import clean, reason
+from etcdtui.text import describe_exception, sanitize
 
-DEFAULT_KEYS = ("~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~/.ssh/id_rsa")
-_SEVERAL_WORDS = frozenset({"userknownhostsfile", "globalknownhostsfile"})
-_NOBODY = "nobody.invalid"  # matches only the patterns that apply to every host
+DEFAULT_IDENTITY_FILES = ("~/.ssh/id_ed25519", "~/.ssh/id_ecdsa", "~/.ssh/id_rsa")
+_MULTI_PATH_KEYS = frozenset({"userknownhostsfile", "globalknownhostsfile"})
+_UNMATCHED_HOST = "nobody.invalid"  # matches only the patterns that apply to every host
 
-Settings = Mapping[str, tuple[str, ...]]
+SshSettings = Mapping[str, tuple[str, ...]]
 """The ssh_config of one host, by lower-case keyword. ``etcdtui-note`` holds messages for the user."""
 
 
 @functools.lru_cache(maxsize=256)
-def read_settings(
+def read_ssh_settings(
     name: str, file: str | None = None, address: str = "", user: str | None = None, port: int | None = None
-) -> Settings:
+) -> SshSettings:
     """Return the settings for ``name`` from ``ssh -G``, or from paramiko's parser if ssh is missing.
 
     The result is cached for the life of the process. Raises ConfigError if ssh rejects the file.
@@ -38,24 +38,24 @@ def read_settings(
     argv += ["-p", str(port)] if port else []
     try:
         # ssh has no terminal here. The 5 s allow for a slow "Match exec".
-        done = subprocess.run([*argv, name], capture_output=True, stdin=subprocess.DEVNULL, timeout=5.0)
+        result = subprocess.run([*argv, name], capture_output=True, stdin=subprocess.DEVNULL, timeout=5.0)
     except FileNotFoundError:
-        return _read_without_ssh(name, file)
+        return _read_with_paramiko(name, file)
     except subprocess.TimeoutExpired:
-        settings = dict(_read_without_ssh(name, file))
+        settings = dict(_read_with_paramiko(name, file))
         return settings | {
             "etcdtui-note": (f"ssh -G {name} gave no answer within 5 s.", *settings["etcdtui-note"])
         }
-    if done.returncode != 0:
-        stderr = clean(done.stderr.decode("utf-8", "replace").strip(), 400).rstrip(".")
+    if result.returncode != 0:
+        stderr = sanitize(result.stderr.decode("utf-8", "replace").strip(), 400).rstrip(".")
         raise ConfigError(
             f"ssh rejected its configuration for {name}: {stderr}.",
-            _marked(Path(file) if file else Path.home() / ".ssh" / "config") or "Correct that file.",
+            _format_bom_hint(Path(file) if file else Path.home() / ".ssh" / "config") or "Correct that file.",
         )
-    return parse_settings(done.stdout.decode("utf-8", "replace"))
+    return parse_settings(result.stdout.decode("utf-8", "replace"))
 
 
-def _marked(path: Path) -> str:
+def _format_bom_hint(path: Path) -> str:
     """Return a hint if the file starts with a byte-order mark, and otherwise an empty string."""
     try:
         start = read_bytes(path)[:3]
@@ -66,70 +66,70 @@ def _marked(path: Path) -> str:
     return ""
 
 
-def parse_settings(text: str) -> Settings:
+def parse_settings(text: str) -> SshSettings:
     """Parse the output of ``ssh -G``."""
-    found: dict[str, tuple[str, ...]] = {}
+    settings: dict[str, tuple[str, ...]] = {}
     for line in text.splitlines():
         key, _, value = line.strip().partition(" ")
         if value:
-            found[key.lower()] = found.get(key.lower(), ()) + _words(key.lower(), value)
-    return found
+            settings[key.lower()] = settings.get(key.lower(), ()) + _split_values(key.lower(), value)
+    return settings
 
 
-def settings_of(
-    ssh_g: Callable[..., Settings],
+def merge_host_settings(
+    settings_reader: Callable[..., SshSettings],
     name: str,
     file: str | None,
     address: str,
     user: str | None,
     port: int | None,
-) -> Settings:
+) -> SshSettings:
     """Return the settings for a host's name, using those for its address where the name has only defaults.
 
     Discovered hosts are known by their node names, while ssh_config often matches addresses.
     """
-    by_name = ssh_g(name, file, address, user, port)
+    by_name = settings_reader(name, file, address, user, port)
     if address == name:
         return by_name
-    by_address = ssh_g(address, file, address, user, port)
-    of_anybody = ssh_g(_NOBODY, file, address, user, port)
+    by_address = settings_reader(address, file, address, user, port)
+    defaults = settings_reader(_UNMATCHED_HOST, file, address, user, port)
     merged = dict(by_name)
     for key in {*by_name, *by_address}:
-        if by_name.get(key) == of_anybody.get(key):
+        if by_name.get(key) == defaults.get(key):
             merged[key] = by_address.get(key, ())
     return merged
 
 
-def _words(key: str, value: str) -> tuple[str, ...]:
+def _split_values(key: str, value: str) -> tuple[str, ...]:
     """Split a list of paths. ``ssh -G`` does not quote them, so a path ends where the next one starts."""
-    if key not in _SEVERAL_WORDS:
+    if key not in _MULTI_PATH_KEYS:
         return (value,)
-    return tuple(word.strip('"') for word in re.split(r'\s+(?="?[/~%$]|none$)', value))
+    return tuple(path.strip('"') for path in re.split(r'\s+(?="?[/~%$]|none$)', value))
 
 
-def _read_without_ssh(name: str, file: str | None) -> Settings:
+def _read_with_paramiko(name: str, file: str | None) -> SshSettings:
     import paramiko
 
-    from etcdtui.remote.ssh.paramiko_internals import confine_match_exec
+    from etcdtui.remote.ssh.paramiko_internals import isolate_match_exec
 
-    confine_match_exec()
+    isolate_match_exec()
     notes = ["The ssh program is missing, so Include and some Match lines in ssh_config are ignored."]
     settings: dict[str, tuple[str, ...]] = {}
     for path in (file,) if file else ("~/.ssh/config", "/etc/ssh/ssh_config"):
-        place = Path(os.path.expanduser(path))
-        if not os.path.exists(place):
+        expanded_path = Path(os.path.expanduser(path))
+        if not os.path.exists(expanded_path):
             if file:
                 raise ConfigError(f"There is no ssh_config {file}.")
             continue
         try:
-            values = paramiko.SSHConfig.from_text(read_text(place)).lookup(name)
+            values = paramiko.SSHConfig.from_text(read_text(expanded_path)).lookup(name)
         except (paramiko.ConfigParseError, paramiko.CouldNotCanonicalize, OSError, ValueError) as exc:
-            notes.append(f"{path} cannot be read: {reason(exc)}.")
+            notes.append(f"{path} cannot be read: {describe_exception(exc)}.")
             continue
         for key, value in dict[str, str | list[str]](values).items():
-            words = tuple(value) if isinstance(value, list) else _words(key, str(value))
+            items = tuple(value) if isinstance(value, list) else _split_values(key, str(value))
             # hostname always has a value; it counts only if it differs from the name.
             if key != "hostname" or str(value) != name:
-                settings.setdefault(key, words)
-    settings.setdefault("identityfile", DEFAULT_KEYS)
+                settings.setdefault(key, items)
+    settings.setdefault("identityfile", DEFAULT_IDENTITY_FILES)
     return settings | {"etcdtui-note": tuple(notes)}

@@ -2,7 +2,7 @@
 # Arguments: restore script, common tools, data, backup folder, host certificates, node, its address, the
 # configuration of corosync.
 
-. ../look/common.sh
+. ../probe/common.sh
 
 script=$1 tools=$2 data=$3 folder=$4 host=$5 node=$6 address=$7
 printf 'etcdtui restore\n'

@@ -8,8 +8,12 @@ from datetime import date, datetime, timedelta
 from etcdtui.model.backups.locations import Backup
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 
-DAYS = 30
-OFF_CLUSTER, WEAK, NONE = ("✓", Role.GOOD), ("▲", Role.WARN), ("·", Role.MUTED)
+CALENDAR_DAYS = 30
+OFF_CLUSTER_SYMBOL, OTHER_BACKUP_SYMBOL, NO_BACKUP_SYMBOL = (
+    ("✓", Role.GOOD),
+    ("▲", Role.WARN),
+    ("·", Role.MUTED),
+)
 LEGEND: Line = (
     ("   ✓", Role.GOOD), (" off the cluster  ", Role.MUTED),
     ("▲", Role.WARN), (" other  ", Role.MUTED),
@@ -17,31 +21,34 @@ LEGEND: Line = (
 )  # fmt: skip
 
 
-def by_day(
-    backups: Sequence[Backup], now: float, ours: Callable[[Backup], bool] = lambda backup: True
+def rate_backups_by_day(
+    backups: Sequence[Backup], now: float, is_own: Callable[[Backup], bool] = lambda backup: True
 ) -> tuple[Span, ...]:
     """Return a symbol for the best backup of each day, oldest day first.
 
     ``backups`` must be sorted newest first. Backups for which ``is_own`` is false are ignored.
     """
     today = datetime.fromtimestamp(now).date()
-    best: dict[date, Span] = {}
+    best_by_day: dict[date, Span] = {}
     for backup in backups:
-        if backup.taken is None or not backup.complete:
+        if backup.taken_at is None or not backup.is_complete:
             continue
-        day = datetime.fromtimestamp(backup.taken).date()
-        if today - day >= timedelta(days=DAYS):
+        day = datetime.fromtimestamp(backup.taken_at).date()
+        if today - day >= timedelta(days=CALENDAR_DAYS):
             break
-        if not ours(backup):
+        if not is_own(backup):
             continue
-        sign = OFF_CLUSTER if backup.off_cluster and not backup.dirty else WEAK
-        if best.get(day) != OFF_CLUSTER:
-            best[day] = sign
-    return tuple(best.get(today - timedelta(days=ago), NONE) for ago in range(DAYS - 1, -1, -1))
+        symbol = OFF_CLUSTER_SYMBOL if backup.is_off_cluster and not backup.dirty else OTHER_BACKUP_SYMBOL
+        if best_by_day.get(day) != OFF_CLUSTER_SYMBOL:
+            best_by_day[day] = symbol
+    return tuple(
+        best_by_day.get(today - timedelta(days=days_ago), NO_BACKUP_SYMBOL)
+        for days_ago in range(CALENDAR_DAYS - 1, -1, -1)
+    )
 
 
-def row(days: Sequence[Span], width: int) -> Line:
+def render_calendar_line(days: Sequence[Span], width: int) -> Line:
     """Render as many days as fit beside the legend."""
-    legend = sum(len(words) for words, _ in LEGEND)
-    shown = days[-max(7, min(DAYS, width - legend - len("  30 days ") - 1)) :]
-    return (f"  {len(shown)} days ", Role.MUTED), *shown, *LEGEND
+    legend_width = sum(len(text) for text, _ in LEGEND)
+    visible_days = days[-max(7, min(CALENDAR_DAYS, width - legend_width - len("  30 days ") - 1)) :]
+    return (f"  {len(visible_days)} days ", Role.MUTED), *visible_days, *LEGEND

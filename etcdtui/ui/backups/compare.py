@@ -10,42 +10,49 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.widgets import Input
 
-from etcdtui.model.backups.contents import key_name
-from etcdtui.model.backups.diff import Difference, Differences, Group, What, filtered, groups
+from etcdtui.model.backups.contents import parse_object_name
+from etcdtui.model.backups.diff import (
+    ChangeType,
+    DifferenceGroup,
+    Differences,
+    ObjectDifference,
+    filter_differences,
+    group_differences,
+)
 from etcdtui.model.backups.locations import Backup
-from etcdtui.procedures.backup.inspect import ReadProgress
-from etcdtui.text import clean, grouped, listed
-from etcdtui.ui import bindings as keys
+from etcdtui.procedures.backup.local_backups import ReadProgress
+from etcdtui.text import format_number, join_with_and, sanitize
+from etcdtui.ui import keys
 from etcdtui.ui.backups.reading_page import BackgroundTask
-from etcdtui.ui.backups.recovering_page import RecoveringPage, Selection
-from etcdtui.ui.backups.symbols import when
-from etcdtui.ui.messages import FindWanted, ObjectChosen
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, wrap
+from etcdtui.ui.backups.recovery_page import RecoveryPage, RecoverySelection
+from etcdtui.ui.backups.symbols import format_backup_time
+from etcdtui.ui.messages import ObjectChosen, SearchRequested
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted_line, wrap_line
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.table import CURSOR, Column, Table
+from etcdtui.ui.widgets.table import CURSOR_WIDTH, Column, SortableTable
 
-SIGNS = {
-    What.ADDED: ("+", "added", Role.GOOD),
-    What.CHANGED: ("~", "changed", Role.ADVICE),
-    What.REMOVED: ("−", "removed", Role.WARN),
+CHANGE_STYLES = {
+    ChangeType.ADDED: ("+", "added", Role.GOOD),
+    ChangeType.CHANGED: ("~", "changed", Role.ADVICE),
+    ChangeType.REMOVED: ("−", "removed", Role.WARN),
 }
-CLUSTER_WIDE = "(none)"  # for resources without a namespace
-MOST_NAMED = 3  # deleted namespaces that the summary names
+NO_NAMESPACE_LABEL = "(none)"  # for resources without a namespace
+MAX_NAMED_NAMESPACES = 3  # deleted namespaces that the summary names
 
 T = TypeVar("T")
 
 
-class MarkedTable(Table[T]):
+class MarkedTable(SortableTable[T]):
     """A table whose rows can be marked. ``marked`` holds the keys of the marked rows."""
 
     marked: Set[str] = frozenset()
 
     @property
-    def lead_in(self) -> int:
-        return CURSOR + 1 if self.marked else CURSOR
+    def prefix_width(self) -> int:
+        return CURSOR_WIDTH + 1 if self.marked else CURSOR_WIDTH
 
-    def sign_of(self, row: T) -> Span:
+    def get_row_symbol(self, row: T) -> Span:
         return ("✓", Role.KEY) if self.row_key(row) in self.marked else (" ", Role.PLAIN)
 
     def show_marks(self, marked: Set[str]) -> None:
@@ -53,49 +60,69 @@ class MarkedTable(Table[T]):
         self.reformat()
 
 
-class GroupTable(MarkedTable[Group]):
+class GroupTable(MarkedTable[DifferenceGroup]):
     """Shows how many objects differ, by namespace and kind."""
 
     def __init__(self) -> None:
-        columns: list[Column[Group]] = [
-            Column("NAMESPACE", _namespace, lambda g: g.namespace, least=10, most=83, comfort=24),
+        columns: list[Column[DifferenceGroup]] = [
             Column(
-                "KIND", lambda g: (clean(g.kind, 200) or "–", Role.PLAIN), lambda g: g.kind, least=16, most=80
+                "NAMESPACE",
+                _format_namespace_cell,
+                lambda group: group.namespace,
+                min_width=10,
+                max_width=83,
+                preferred_width=24,
             ),
-            _counted("ADDED", lambda g: g.added, Role.GOOD),
-            _counted("CHANGED", lambda g: g.changed, Role.ADVICE),
-            _counted("REMOVED", lambda g: g.removed, Role.WARN),
+            Column(
+                "KIND",
+                lambda group: (sanitize(group.kind, 200) or "–", Role.PLAIN),
+                lambda group: group.kind,
+                min_width=16,
+                max_width=80,
+            ),
+            _make_count_column("ADDED", lambda group: group.added, Role.GOOD),
+            _make_count_column("CHANGED", lambda group: group.changed, Role.ADVICE),
+            _make_count_column("REMOVED", lambda group: group.removed, Role.WARN),
         ]
         super().__init__(columns, id="groups", empty="No differences.")
 
-    def row_key(self, row: Group) -> str:
-        return "\0".join(_pair(row))
+    def row_key(self, row: DifferenceGroup) -> str:
+        return "\0".join(_get_group_key(row))
 
 
-class ObjectTable(MarkedTable[Difference]):
+class ObjectTable(MarkedTable[ObjectDifference]):
     """The objects of one group, with the revisions of their last changes."""
 
     def __init__(self) -> None:
-        columns: list[Column[Difference]] = [
-            Column("CHANGE", _what, lambda d: d.what, least=9),
-            Column("NAME", _name, lambda d: d.change.key, least=16, most=120),
+        columns: list[Column[ObjectDifference]] = [
+            Column("CHANGE", _format_change_cell, lambda difference: difference.change_type, min_width=9),
             Column(
-                "BEFORE",
-                lambda d: _revision(d.change.before),
-                lambda d: d.change.before or (0, 0),
-                right=True,
+                "NAME",
+                _format_name_cell,
+                lambda difference: difference.change.key,
+                min_width=16,
+                max_width=120,
             ),
             Column(
-                "AFTER", lambda d: _revision(d.change.after), lambda d: d.change.after or (0, 0), right=True
+                "BEFORE",
+                lambda difference: _format_revision_cell(difference.change.before),
+                lambda difference: difference.change.before or (0, 0),
+                align_right=True,
+            ),
+            Column(
+                "AFTER",
+                lambda difference: _format_revision_cell(difference.change.after),
+                lambda difference: difference.change.after or (0, 0),
+                align_right=True,
             ),
         ]
         super().__init__(columns, id="objects")
 
-    def row_key(self, row: Difference) -> str:
+    def row_key(self, row: ObjectDifference) -> str:
         return row.change.key
 
 
-class CompareScreen(RecoveringPage):
+class CompareScreen(RecoveryPage):
     """Compares ``before`` with ``after``, or with the live cluster if ``after`` is None.
 
     The comparison starts when the screen opens. Enter opens a group or an object. Objects are recovered from
@@ -118,7 +145,7 @@ class CompareScreen(RecoveringPage):
         self,
         before: Backup,
         after: Backup | None,
-        call: Callable[[ReadProgress], Differences],
+        run_comparison: Callable[[ReadProgress], Differences],
         note: str = "",
         *,
         only_removed: bool = False,
@@ -127,70 +154,86 @@ class CompareScreen(RecoveringPage):
         self._note = note
         self._before, self._after, self._only_removed = before, after, only_removed
         # removed objects that match the filter, by group
-        self._removed: dict[tuple[str, str], list[Difference]] = {}
-        self._marked: dict[str, Difference] = {}
-        self._deleted: Sequence[str] = ()
-        self._call = call
-        self._work: BackgroundTask[Differences] | None = None
-        self._group: Group | None = None
-        self.said = Bar(classes="said", most=6)
+        self._removed_by_group: dict[tuple[str, str], list[ObjectDifference]] = {}
+        self._marked: dict[str, ObjectDifference] = {}
+        self._deleted_namespaces: Sequence[str] = ()
+        self._run_comparison = run_comparison
+        self._comparison_task: BackgroundTask[Differences] | None = None
+        self._open_group: DifferenceGroup | None = None
+        self.message_bar = Bar(classes="said", max_lines=6)
         self.groups, self.objects = GroupTable(), ObjectTable()
         self.filter_input = Input(
             compact=True, placeholder="filter by part of the key (Enter to keep, Esc to clear)"
         )
 
-    def parts(self) -> ComposeResult:
-        return self.said, self.groups, self.objects, self.filter_input, self.progress
+    def compose_content(self) -> ComposeResult:
+        return self.message_bar, self.groups, self.objects, self.filter_input, self.progress_bar
 
     def on_mount(self) -> None:
         self.filter_input.display = self.objects.display = False
-        after = when(self._after) if self._after else f"{clean(self.app.cluster.name, 60)} as it is now"
-        self.title_bar.set_line((("Compare  ", Role.STRONG), (f"{when(self._before)} → {after}", Role.PLAIN)))
-        self._work = self.read(self._call, "compare")
-        self.show()
+        after = (
+            format_backup_time(self._after)
+            if self._after
+            else f"{sanitize(self.app.cluster.name, 60)} as it is now"
+        )
+        self.title_bar.set_line(
+            (("Compare  ", Role.STRONG), (f"{format_backup_time(self._before)} → {after}", Role.PLAIN))
+        )
+        self._comparison_task = self.start_task(self._run_comparison, "compare")
+        self.show_results()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         match action:
             case "filter" | "all":
-                return not self.reading
+                return not self.is_reading
             case "mark":
-                return bool(self._find_recoverable()) and not self.app.refuses("recover")
+                return bool(self._find_recoverable()) and not self.app.is_action_disabled("recover")
             case "find":
-                return self._object is not None
+                return self._selected_object is not None
         return super().check_action(action, parameters)
 
-    def find_selection(self) -> Selection | None:
-        row = self._table.current
+    def find_selection(self) -> RecoverySelection | None:
+        row = self._visible_table.current
         if row is None:
             return None
-        chosen = list(self._marked) or [one.change.key for one in self._find_recoverable()]
-        return Selection(self._before, row.namespace, chosen)
+        object_keys = list(self._marked) or [difference.change.key for difference in self._find_recoverable()]
+        return RecoverySelection(self._before, row.namespace, object_keys)
 
-    def _find_recoverable(self) -> Sequence[Difference]:
+    def _find_recoverable(self) -> Sequence[ObjectDifference]:
         """Return the selected object if the backup has it, or the removed objects of the selected group."""
-        if self._group is None:
-            return self._removed.get(_pair(self.groups.current), ()) if self.groups.current else ()
-        return (self._object,) if self._object is not None and self._object.change.before else ()
+        if self._open_group is None:
+            return (
+                self._removed_by_group.get(_get_group_key(self.groups.current), ())
+                if self.groups.current
+                else ()
+            )
+        return (
+            (self._selected_object,)
+            if self._selected_object is not None and self._selected_object.change.before
+            else ()
+        )
 
     def action_mark(self) -> None:
-        here = {one.change.key: one for one in self._find_recoverable()}
-        if here.keys() <= self._marked.keys():
-            self._marked = {key: one for key, one in self._marked.items() if key not in here}
+        selected = {difference.change.key: difference for difference in self._find_recoverable()}
+        if selected.keys() <= self._marked.keys():
+            self._marked = {
+                key: difference for key, difference in self._marked.items() if key not in selected
+            }
         else:
-            self._marked |= here
+            self._marked |= selected
         self.objects.show_marks(set(self._marked))
-        self.groups.show_marks({"\0".join(one.group) for one in self._marked.values()})
-        self.said.set_builder(self._summary)
-        self._table.action_step(1)
+        self.groups.show_marks({"\0".join(difference.group) for difference in self._marked.values()})
+        self.message_bar.set_builder(self._render_summary)
+        self._visible_table.action_step(1)
         self.refresh_bindings()
 
     def action_all(self) -> None:
         self._only_removed = not self._only_removed
-        self.show()
+        self.show_results()
 
     def action_find(self) -> None:
-        if self._object is not None:
-            self.app.post_message(FindWanted(self._object.change.key))
+        if self._selected_object is not None:
+            self.app.post_message(SearchRequested(self._selected_object.change.key))
 
     def action_filter(self) -> None:
         self.filter_input.display = True
@@ -200,93 +243,113 @@ class CompareScreen(RecoveringPage):
         """Close the filter, then the group, then the screen."""
         if self.filter_input.display or self.filter_input.value:
             self.filter_input.value = ""
-            self._end_filter()
-        elif self._group is not None:
-            self._enter(None)
+            self._close_filter()
+        elif self._open_group is not None:
+            self._switch_to_group(None)
         else:
             self.app.pop_screen()
 
     def action_copy(self) -> None:
-        copy_text(self, clean(self._object.change.key, 4000) if self._object else self._table.current_text())
+        copy_text(
+            self,
+            sanitize(self._selected_object.change.key, 4000)
+            if self._selected_object
+            else self._visible_table.get_selected_text(),
+        )
 
     @on(Input.Changed)
-    def _typed(self, event: Input.Changed) -> None:
-        self.show()
+    def _apply_filter(self, event: Input.Changed) -> None:
+        self.show_results()
 
     @on(Input.Submitted)
-    def _kept(self, event: Input.Submitted) -> None:
+    def _keep_filter(self, event: Input.Submitted) -> None:
         event.stop()
-        self._end_filter()
+        self._close_filter()
 
-    def _end_filter(self) -> None:
+    def _close_filter(self) -> None:
         self.filter_input.display = False
-        self.set_focus(self._table)
+        self.set_focus(self._visible_table)
 
-    @on(Table.Chosen)
-    def _chosen(self, event: Table.Chosen) -> None:
+    @on(SortableTable.Chosen)
+    def _open_selected_row(self, event: SortableTable.Chosen) -> None:
         event.stop()
-        if self._group is None:
-            self._enter(self.groups.current)
-        elif self._object is not None:
-            self.app.post_message(ObjectChosen(self._object.change.key, self._before, self._after))
+        if self._open_group is None:
+            self._switch_to_group(self.groups.current)
+        elif self._selected_object is not None:
+            self.app.post_message(ObjectChosen(self._selected_object.change.key, self._before, self._after))
 
     @property
-    def _object(self) -> Difference | None:
-        return None if self._group is None else self.objects.current
+    def _selected_object(self) -> ObjectDifference | None:
+        return None if self._open_group is None else self.objects.current
 
     @property
-    def _table(self) -> Table[Group] | Table[Difference]:
-        return self.groups if self._group is None else self.objects
+    def _visible_table(self) -> SortableTable[DifferenceGroup] | SortableTable[ObjectDifference]:
+        return self.groups if self._open_group is None else self.objects
 
-    def _enter(self, group: Group | None) -> None:
-        self._group = group
+    def _switch_to_group(self, group: DifferenceGroup | None) -> None:
+        self._open_group = group
         self.groups.display, self.objects.display = group is None, group is not None
-        self.show()
+        self.show_results()
         if not self.filter_input.display:
-            self.set_focus(self._table)
+            self.set_focus(self._visible_table)
 
-    def show(self) -> None:
-        result = self._work.result if self._work else None
-        found = filtered(result.found if result else (), self.filter_input.value)
-        removed = [one for one in found if one.what is What.REMOVED]
-        found = removed if self._only_removed else found
-        self._removed = {}
-        for one in removed:
-            self._removed.setdefault(one.group, []).append(one)
-        self._deleted = [namespace for namespace, kind in self._removed if kind == "namespaces"]
-        self.groups.empty = "" if result is None else self._nothing()
+    def show_results(self) -> None:
+        result = self._comparison_task.result if self._comparison_task else None
+        differences = filter_differences(result.entries if result else (), self.filter_input.value)
+        removed = [difference for difference in differences if difference.change_type is ChangeType.REMOVED]
+        differences = removed if self._only_removed else differences
+        self._removed_by_group = {}
+        for difference in removed:
+            self._removed_by_group.setdefault(difference.group, []).append(difference)
+        self._deleted_namespaces = [
+            namespace for namespace, kind in self._removed_by_group if kind == "namespaces"
+        ]
+        self.groups.empty_text = "" if result is None else self._describe_empty_result()
         self.groups.set_rows(
-            sorted(groups(found), key=lambda g: (g.namespace, "namespaces") not in self._removed)
+            sorted(
+                group_differences(differences),
+                key=lambda group: (group.namespace, "namespaces") not in self._removed_by_group,
+            )
         )
-        if self._group is not None:
-            self.objects.empty = self._nothing()
-            self.objects.set_rows([one for one in found if one.group == _pair(self._group)])
-        self.said.set_builder(self._summary)
+        if self._open_group is not None:
+            self.objects.empty_text = self._describe_empty_result()
+            self.objects.set_rows(
+                [
+                    difference
+                    for difference in differences
+                    if difference.group == _get_group_key(self._open_group)
+                ]
+            )
+        self.message_bar.set_builder(self._render_summary)
         self.refresh_bindings()
 
-    def _nothing(self) -> str:
-        words = self.filter_input.value.strip()
-        if words:
-            return f"No difference matches {words!r}. Press Esc to show all."
+    def _describe_empty_result(self) -> str:
+        filter_text = self.filter_input.value.strip()
+        if filter_text:
+            return f"No difference matches {filter_text!r}. Press Esc to show all."
         return "Nothing was removed." if self._only_removed else "No differences."
 
-    def _summary(self, width: int) -> list[Line]:
-        work = self._work
-        if work is None or work.running:
+    def _render_summary(self, width: int) -> list[Line]:
+        task = self._comparison_task
+        if task is None or task.running:
             return []
-        if work.result is None:
-            return [part for p in work.trouble() for part in wrap(p.line, width, p.indent)]
-        counts = work.result.counts()
+        if task.result is None:
+            return [
+                part
+                for paragraph in task.render_failure()
+                for part in wrap_line(paragraph.line, width, paragraph.indent)
+            ]
+        counts = task.result.count_by_type()
         spans: list[Span] = []
-        for what in What:
-            sign, word, role = SIGNS[what]
-            spans += [(f"{sign} {grouped(counts[what])} {word}", role), (" · ", Role.MUTED)]
-        lines: list[Line] = [(*spans, (f"{grouped(work.result.unchanged)} unchanged", Role.PLAIN))]
-        if work.result.revision:
-            revision = grouped(work.result.revision)
-            lines.append(muted(f"Compared with the keys of the cluster at revision {revision}."))
+        for change_kind in ChangeType:
+            symbol, label, role = CHANGE_STYLES[change_kind]
+            spans += [(f"{symbol} {format_number(counts[change_kind])} {label}", role), (" · ", Role.MUTED)]
+        lines: list[Line] = [(*spans, (f"{format_number(task.result.unchanged)} unchanged", Role.PLAIN))]
+        if task.result.revision:
+            revision = format_number(task.result.revision)
+            lines.append(muted_line(f"Compared with the keys of the cluster at revision {revision}."))
         if self._note:
-            lines.append(muted(self._note))
+            lines.append(muted_line(self._note))
         if self._only_removed:
             lines.append(
                 (
@@ -295,58 +358,69 @@ class CompareScreen(RecoveringPage):
                     (" to show all.", Role.MUTED),
                 )
             )
-        if self._deleted and self._group is None:
-            how: Line = ()
-            if not self.app.refuses("recover"):
-                how = (("  Press ", Role.PLAIN), ("n", Role.KEY), (" on its row to recover it.", Role.PLAIN))
-            lines.append((*_name_deleted(self._deleted), *how))
+        if self._deleted_namespaces and self._open_group is None:
+            recover_hint: Line = ()
+            if not self.app.is_action_disabled("recover"):
+                recover_hint = (
+                    ("  Press ", Role.PLAIN),
+                    ("n", Role.KEY),
+                    (" on its row to recover it.", Role.PLAIN),
+                )
+            lines.append((*_render_deleted_namespaces(self._deleted_namespaces), *recover_hint))
         if self._marked:
             lines.append(
-                (("✓ ", Role.KEY), (f"{grouped(len(self._marked))} marked for recovery", Role.PLAIN))
+                (("✓ ", Role.KEY), (f"{format_number(len(self._marked))} marked for recovery", Role.PLAIN))
             )
-        if self._group is not None:
-            place, kind = _namespace(self._group)[0], clean(self._group.kind, 200) or "–"
+        if self._open_group is not None:
+            namespace, kind = (
+                _format_namespace_cell(self._open_group)[0],
+                sanitize(self._open_group.kind, 200) or "–",
+            )
             lines.append(
                 (
-                    (f"{place} · {kind}", Role.STRONG),
+                    (f"{namespace} · {kind}", Role.STRONG),
                     ("  Enter: show the object · o: find it in backups", Role.MUTED),
                 )
             )
-        return [part for line in lines for part in wrap(line, width)]
+        return [part for line in lines for part in wrap_line(line, width)]
 
 
-def _name_deleted(namespaces: Sequence[str]) -> Line:
-    omitted_count = len(namespaces) - MOST_NAMED
-    names = [clean(name, 63) for name in namespaces[:MOST_NAMED]]
+def _render_deleted_namespaces(namespaces: Sequence[str]) -> Line:
+    omitted_count = len(namespaces) - MAX_NAMED_NAMESPACES
+    names = [sanitize(name, 63) for name in namespaces[:MAX_NAMED_NAMESPACES]]
     if omitted_count > 0:
         names.append(f"{omitted_count} more")
     noun = "namespaces" if len(namespaces) > 1 else "namespace"
-    return ((f"▲ Deleted {noun}: {listed(names)}", Role.WARN),)
+    return ((f"▲ Deleted {noun}: {join_with_and(names)}", Role.WARN),)
 
 
-def _pair(group: Group) -> tuple[str, str]:
+def _get_group_key(group: DifferenceGroup) -> tuple[str, str]:
     return group.namespace, group.kind
 
 
-def _namespace(group: Group) -> Span:
-    return (clean(group.namespace, 200), Role.PLAIN) if group.namespace else (CLUSTER_WIDE, Role.MUTED)
+def _format_namespace_cell(group: DifferenceGroup) -> Span:
+    return (
+        (sanitize(group.namespace, 200), Role.PLAIN) if group.namespace else (NO_NAMESPACE_LABEL, Role.MUTED)
+    )
 
 
-def _counted(title: str, number: Callable[[Group], int], role: Role) -> Column[Group]:
-    def cell(group: Group) -> Span:
-        return (grouped(number(group)), role) if number(group) else ("–", Role.MUTED)
+def _make_count_column(
+    title: str, get_count: Callable[[DifferenceGroup], int], role: Role
+) -> Column[DifferenceGroup]:
+    def format_cell(group: DifferenceGroup) -> Span:
+        return (format_number(get_count(group)), role) if get_count(group) else ("–", Role.MUTED)
 
-    return Column(title, cell, lambda g: -number(g), right=True, least=7)
-
-
-def _what(difference: Difference) -> Span:
-    sign, word, role = SIGNS[difference.what]
-    return f"{sign} {word}", role
+    return Column(title, format_cell, lambda group: -get_count(group), align_right=True, min_width=7)
 
 
-def _name(difference: Difference) -> Span:
-    return clean(key_name(difference.change.key).name or difference.change.key, 300), Role.PLAIN
+def _format_change_cell(difference: ObjectDifference) -> Span:
+    symbol, label, role = CHANGE_STYLES[difference.change_type]
+    return f"{symbol} {label}", role
 
 
-def _revision(revision: tuple[int, int] | None) -> Span:
-    return (grouped(revision[0]), Role.PLAIN) if revision else ("–", Role.MUTED)
+def _format_name_cell(difference: ObjectDifference) -> Span:
+    return sanitize(parse_object_name(difference.change.key).name or difference.change.key, 300), Role.PLAIN
+
+
+def _format_revision_cell(revision: tuple[int, int] | None) -> Span:
+    return (format_number(revision[0]), Role.PLAIN) if revision else ("–", Role.MUTED)

@@ -8,21 +8,23 @@ from typing import TYPE_CHECKING
 from textual import on
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.backup_inventory import download_source
-from etcdtui.refusals import Refusal
+from etcdtui.model.cluster.backup_inventory import choose_download_source
 from etcdtui.ui import requests
-from etcdtui.ui.backups.symbols import when
+from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.base import BaseApp
-from etcdtui.ui.messages import BackupChosen, CompareWanted, FindWanted, ObjectChosen
-from etcdtui.ui.read_only import HOW
+from etcdtui.ui.messages import BackupChosen, CompareRequested, ObjectChosen, SearchRequested
+from etcdtui.ui.read_only import READ_ONLY_HINT
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.diff import Differences
 
-RESTORED = "A restore brings back the removed objects and discards what was added or changed since."
-OLDER = "Deleted before this backup? :recover NAMESPACE also searches older backups."
-DOWNLOAD = "Download one first: open it from :backups, then press b."
+RESTORE_EFFECT_NOTE = (
+    "A restore brings back the removed objects and discards what was added or changed since."
+)
+OLDER_BACKUPS_NOTE = "Deleted before this backup? :recover NAMESPACE also searches older backups."
+DOWNLOAD_HINT = "Download one first: open it from :backups, then press b."
 
 
 class BackupActions(BaseApp):
@@ -35,49 +37,59 @@ class BackupActions(BaseApp):
         if self.state is not None:
             self.push_screen(BackupScreen(event.backup, self.state))
 
-    def action_bring(self, stamp: str, host: str) -> None:
+    def action_download(self, stamp: str, host: str) -> None:
         """Plan the download of the backup with this stamp from a host."""
-        self.control.plan(lambda: requests.bring(stamp, host))
+        self.controller.plan(lambda: requests.make_download_request(stamp, host))
 
     def action_fetch(self, stamp: str, store: str) -> None:
         """Plan the download of the backup with this stamp from a store."""
-        self.control.plan(lambda: requests.fetch(stamp, store))
+        self.controller.plan(lambda: requests.make_fetch_request(stamp, store))
 
-    @on(CompareWanted)
-    def _compare_wanted(self, event: CompareWanted) -> None:
+    @on(CompareRequested)
+    def _start_comparison(self, event: CompareRequested) -> None:
         """Open a comparison, first asking what to compare with unless the event names the live cluster."""
-        from etcdtui.procedures.backup.inspect import copy_here
-        from etcdtui.ui.backups.choose_other import CompareWithScreen
+        from etcdtui.procedures.backup.local_backups import find_local_copy
+        from etcdtui.ui.backups.compare_dialog import CompareWithScreen
 
         backup = event.backup
-        if copy_here(backup) is None:
-            words = f"Cannot compare the backup {when(backup)}: it is not on this machine."
-            source = download_source(self.cluster.view(), backup, from_hosts=not self.cluster.read_only)
-            self.tell(NotAllowed(words, "Press Enter, then b, to download it first." if source else HOW))
+        if find_local_copy(backup) is None:
+            message = f"Cannot compare the backup {format_backup_time(backup)}: it is not on this machine."
+            source = choose_download_source(
+                self.cluster.view(), backup, from_hosts=not self.cluster.read_only
+            )
+            self.show_error(
+                NotAllowed(
+                    message, "Press Enter, then b, to download it first." if source else READ_ONLY_HINT
+                )
+            )
             return
         if event.with_cluster:
-            self._compare_with_cluster(backup, RESTORED)
+            self._compare_with_cluster(backup, RESTORE_EFFECT_NOTE)
             return
-        known = self._known_backups()
-        others = [b for b in known if b is not backup and b != backup and copy_here(b) is not None]
+        known_backups = self._get_known_backups()
+        other_backups = [
+            other
+            for other in known_backups
+            if other is not backup and other != backup and find_local_copy(other) is not None
+        ]
 
-        def chosen(other: Backup | str | None) -> None:
+        def compare_with(other: Backup | str | None) -> None:
             if isinstance(other, Backup):
-                older, newer = sorted((backup, other), key=lambda item: (item.taken or 0.0, item.stamp))
-                self._compare(older, newer)
+                older, newer = sorted((backup, other), key=lambda item: (item.taken_at or 0.0, item.stamp))
+                self._compare_backups(older, newer)
             elif other is not None:
                 self._compare_with_cluster(backup)
 
-        self.push_screen(CompareWithScreen(backup, others, self.cluster.name), chosen)
+        self.push_screen(CompareWithScreen(backup, other_backups, self.cluster.name), compare_with)
 
-    @on(FindWanted)
-    def _find_wanted(self, event: FindWanted) -> None:
-        self.action_find(event.words)
+    @on(SearchRequested)
+    def _start_search(self, event: SearchRequested) -> None:
+        self.action_find(event.query)
 
-    def action_find(self, words: str = "") -> None:
+    def action_find(self, query: str = "") -> None:
         from etcdtui.ui.backups.search import SearchScreen
 
-        self.push_screen(SearchScreen(self._known_backups(), words))
+        self.push_screen(SearchScreen(self._get_known_backups(), query))
 
     @on(ObjectChosen)
     def _open_object(self, event: ObjectChosen) -> None:
@@ -85,36 +97,38 @@ class BackupActions(BaseApp):
 
         self.push_screen(ObjectScreen(event.key, event.before, event.after))
 
-    def action_recover(self, words: str = "") -> None:
+    def action_recover(self, namespace: str = "") -> None:
         """Plan the recovery of this namespace; without one, list what was removed since the last backup."""
-        from etcdtui.procedures.backup.inspect import list_own_here
+        from etcdtui.procedures.backup.local_backups import list_own_local_backups
 
-        if words:
-            self.control.plan(partial(requests.recover, "", words))
-        elif backups := list_own_here(self.cluster.view()):
-            self._compare_with_cluster(backups[0], OLDER, only_removed=True)
+        if namespace:
+            self.controller.plan(partial(requests.make_recover_request, "", namespace))
+        elif backups := list_own_local_backups(self.cluster.view()):
+            self._compare_with_cluster(backups[0], OLDER_BACKUPS_NOTE, only_removed=True)
         else:
-            self.tell(
-                NotAllowed("No backup of this cluster is on this machine.", DOWNLOAD, code=Refusal.NO_BACKUP)
+            self.show_error(
+                NotAllowed(
+                    "No backup of this cluster is on this machine.", DOWNLOAD_HINT, code=Refusal.NO_BACKUP
+                )
             )
 
-    def _known_backups(self) -> tuple[Backup, ...]:
+    def _get_known_backups(self) -> tuple[Backup, ...]:
         return self.state.view.known_backups if self.state is not None else ()
 
-    def _compare(self, before: Backup, after: Backup) -> None:
-        from etcdtui.procedures.backup.inspect import compare
+    def _compare_backups(self, before: Backup, after: Backup) -> None:
+        from etcdtui.procedures.backup.local_backups import compare_backups
         from etcdtui.ui.backups.compare import CompareScreen
 
-        call = partial(compare, before, after)
-        self.push_screen(CompareScreen(before, after, call))
+        run_comparison = partial(compare_backups, before, after)
+        self.push_screen(CompareScreen(before, after, run_comparison))
 
     def _compare_with_cluster(self, before: Backup, note: str = "", *, only_removed: bool = False) -> None:
-        from etcdtui.procedures.backup.inspect import ReadProgress, compare_with_live
+        from etcdtui.procedures.backup.local_backups import ReadProgress, compare_with_live
         from etcdtui.ui.backups.compare import CompareScreen
 
         cluster = self.cluster
 
-        def call(look: ReadProgress) -> Differences:
-            return compare_with_live(before, cluster.open_contents, look)
+        def run_comparison(progress: ReadProgress) -> Differences:
+            return compare_with_live(before, cluster.open_contents, progress)
 
-        self.push_screen(CompareScreen(before, None, call, note, only_removed=only_removed))
+        self.push_screen(CompareScreen(before, None, run_comparison, note, only_removed=only_removed))

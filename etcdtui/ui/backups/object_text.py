@@ -6,35 +6,35 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from etcdtui.model.line_diff import Sign, diff_lines
+from etcdtui.model.backups.line_diff import DiffMarker, diff_lines
 from etcdtui.openshift.objects.manifest import dump_yaml, mask_secrets
-from etcdtui.text import clean, counted, grouped, listed
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted, plain
+from etcdtui.text import format_count, format_number, join_with_and, sanitize
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line, plain_line
 
 # Wrapping happens on the event loop, so the page gets a bounded part of a huge object.
-MOST_LINES: Final = 3000
-MOST_CHARACTERS: Final = 100_000
-LONGEST_LINE: Final = 2000
-DEEPEST_INDENT: Final = 30
-MOST_FIELDS: Final = 4
-CHANGED: Final = " (changed)"
-_ROLES: Final = {
-    Sign.SAME: Role.PLAIN,
-    Sign.REMOVED: Role.WARN,
-    Sign.ADDED: Role.GOOD,
-    Sign.FOLDED: Role.MUTED,
+MAX_LINES: Final = 3000
+MAX_CHARACTERS: Final = 100_000
+MAX_LINE_LENGTH: Final = 2000
+MAX_WRAP_INDENT: Final = 30
+MAX_NAMED_FIELDS: Final = 4
+CHANGED_SUFFIX: Final = " (changed)"
+_DIFF_ROLES: Final = {
+    DiffMarker.SAME: Role.PLAIN,
+    DiffMarker.REMOVED: Role.WARN,
+    DiffMarker.ADDED: Role.GOOD,
+    DiffMarker.FOLDED: Role.MUTED,
 }
 
-Body = dict[str, Any]
+ObjectDict = dict[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
-class Version:
+class ObjectVersion:
     """An object in one backup or the cluster. With neither ``body`` nor ``problem``, it is absent there."""
 
-    place: str
-    body: Body | None = None
-    unknown: tuple[str, ...] = ()
+    location: str
+    body: ObjectDict | None = None
+    unknown_fields: tuple[str, ...] = ()
     problem: str = ""
 
 
@@ -45,43 +45,58 @@ class ObjectText:
     source: Line = ()
     notes: Sequence[Line] = ()
     paragraphs: Sequence[Paragraph] = ()
-    whole: str = ""
-    secret: bool = False
+    full_text: str = ""
+    has_secrets: bool = False
     is_difference: bool = False
 
 
-def describe_object(shown: Version, *others: Version, revealed: bool) -> ObjectText:
+def describe_object(version: ObjectVersion, *other_versions: ObjectVersion, revealed: bool) -> ObjectText:
     """Return the YAML of ``version``. For the other versions, only explain what is missing."""
-    notes = list(_explain_gaps(*others, shown))
-    if shown.body is None:
+    notes = list(_explain_missing_data(*other_versions, version))
+    if version.body is None:
         return ObjectText(notes=notes)
-    body = _drop_metadata(shown.body, "managedFields")
+    body = _drop_metadata(version.body, "managedFields")
     masked = mask_secrets(body)
-    whole = dump_yaml(body if revealed else masked)
-    paragraphs, cut = _lay_out([(line, Role.PLAIN) for line in whole.splitlines()])
-    secret = masked != body
-    notes += [*_note_secrets(secret, revealed), *cut]
-    return ObjectText(muted(f"  in {shown.place}"), notes, paragraphs, whole, secret)
+    full_text = dump_yaml(body if revealed else masked)
+    paragraphs, truncation_note = _limit_to_page_size([(line, Role.PLAIN) for line in full_text.splitlines()])
+    has_secrets = masked != body
+    notes += [*_render_secrets_note(has_secrets, revealed), *truncation_note]
+    return ObjectText(muted_line(f"  in {version.location}"), notes, paragraphs, full_text, has_secrets)
 
 
-def describe_difference(before: Version, after: Version, *, revealed: bool) -> ObjectText:
+def describe_difference(before: ObjectVersion, after: ObjectVersion, *, revealed: bool) -> ObjectText:
     """Return the diff of two versions that both have a body, without metadata that changes on every write."""
-    old, new = (_drop_metadata(one.body or {}, "managedFields", "resourceVersion") for one in (before, after))
+    old, new = (
+        _drop_metadata(version.body or {}, "managedFields", "resourceVersion") for version in (before, after)
+    )
     old_masked, new_masked = mask_secrets(old), mask_secrets(new)
-    secret = (old_masked, new_masked) != (old, new)
+    has_secrets = (old_masked, new_masked) != (old, new)
     if not revealed:
         old, new = old_masked, _flag_changes(new_masked, old_masked, new, old)
-    found = diff_lines(dump_yaml(old).splitlines(), dump_yaml(new).splitlines())
-    lines = [(f"{sign} {text}", _ROLES[sign]) for sign, text in found]
-    paragraphs, cut = _lay_out(lines)
-    legend: Line = ((f"- {before.place}", Role.WARN), ("   ", Role.PLAIN), (f"+ {after.place}", Role.GOOD))
-    first = legend if lines else plain(f"It is the same in {before.place} and in {after.place}.")
-    notes = [first, *_explain_gaps(before, after), *_note_secrets(secret, revealed), *cut]
-    whole = "".join(f"{text}\n" for text, _ in lines)
-    return ObjectText(muted("  difference"), notes, paragraphs, whole, secret, is_difference=True)
+    diff = diff_lines(dump_yaml(old).splitlines(), dump_yaml(new).splitlines())
+    lines = [(f"{sign} {text}", _DIFF_ROLES[sign]) for sign, text in diff]
+    paragraphs, truncation_note = _limit_to_page_size(lines)
+    legend: Line = (
+        (f"- {before.location}", Role.WARN),
+        ("   ", Role.PLAIN),
+        (f"+ {after.location}", Role.GOOD),
+    )
+    headline = (
+        legend if lines else plain_line(f"It is the same in {before.location} and in {after.location}.")
+    )
+    notes = [
+        headline,
+        *_explain_missing_data(before, after),
+        *_render_secrets_note(has_secrets, revealed),
+        *truncation_note,
+    ]
+    full_text = "".join(f"{text}\n" for text, _ in lines)
+    return ObjectText(
+        muted_line("  difference"), notes, paragraphs, full_text, has_secrets, is_difference=True
+    )
 
 
-def _drop_metadata(body: Body, *names: str) -> Body:
+def _drop_metadata(body: ObjectDict, *names: str) -> ObjectDict:
     metadata = body.get("metadata")
     if not isinstance(metadata, dict):
         return body
@@ -102,26 +117,26 @@ def _flag_changes(masked: Any, old_masked: Any, new: Any, old: Any) -> Any:
     if all(isinstance(value, list) for value in values):
         flagged = [_flag_changes(*items) for items in zip(*values, strict=False)]
         return flagged + masked[len(flagged) :]
-    return f"{masked}{CHANGED}" if masked == old_masked else masked
+    return f"{masked}{CHANGED_SUFFIX}" if masked == old_masked else masked
 
 
-def _explain_gaps(*versions: Version) -> Iterator[Line]:
-    for one in versions:
-        if one.problem:
-            message = f"Cannot read it from {one.place}. {clean(one.problem, 300)}"
+def _explain_missing_data(*versions: ObjectVersion) -> Iterator[Line]:
+    for version in versions:
+        if version.problem:
+            message = f"Cannot read it from {version.location}. {sanitize(version.problem, 300)}"
             yield ("✗ ", Role.BAD), (message, Role.PLAIN)
-        elif one.body is None:
-            yield ((f"▲ It does not exist in {one.place}.", Role.WARN),)
-        if one.unknown:
-            omitted_count = len(one.unknown) - MOST_FIELDS
-            names = [clean(name, 60) for name in one.unknown[:MOST_FIELDS]]
+        elif version.body is None:
+            yield ((f"▲ It does not exist in {version.location}.", Role.WARN),)
+        if version.unknown_fields:
+            omitted_count = len(version.unknown_fields) - MAX_NAMED_FIELDS
+            names = [sanitize(name, 60) for name in version.unknown_fields[:MAX_NAMED_FIELDS]]
             if omitted_count > 0:
                 names.append(f"{omitted_count} more")
-            yield ((f"▲ Unknown fields in {one.place}, not shown: {listed(names)}", Role.WARN),)
+            yield ((f"▲ Unknown fields in {version.location}, not shown: {join_with_and(names)}", Role.WARN),)
 
 
-def _note_secrets(secret: bool, revealed: bool) -> list[Line]:
-    if not secret:
+def _render_secrets_note(has_secrets: bool, revealed: bool) -> list[Line]:
+    if not has_secrets:
         return []
     if revealed:
         warning = ("▲ Secret values are shown. ", Role.WARN)
@@ -130,21 +145,25 @@ def _note_secrets(secret: bool, revealed: bool) -> list[Line]:
     return [(note, ("s", Role.KEY), (" to show them.", Role.MUTED))]
 
 
-def _lay_out(lines: Sequence[tuple[str, Role]]) -> tuple[list[Paragraph], list[Line]]:
+def _limit_to_page_size(lines: Sequence[tuple[str, Role]]) -> tuple[list[Paragraph], list[Line]]:
     """Return the paragraphs that fit within the limits, and a note if anything was left out."""
     paragraphs: list[Paragraph] = []
-    room = MOST_CHARACTERS
-    for text, role in lines[:MOST_LINES]:
-        shown = clean(text, LONGEST_LINE)
-        room -= len(shown)
-        if room < 0:
+    characters_left = MAX_CHARACTERS
+    for text, role in lines[:MAX_LINES]:
+        visible_text = sanitize(text, MAX_LINE_LENGTH)
+        characters_left -= len(visible_text)
+        if characters_left < 0:
             break
-        indent = len(shown) - len(shown.lstrip("+- ")) + 2
-        paragraphs.append(Paragraph(((shown, role),), min(indent, DEEPEST_INDENT)))
+        indent = len(visible_text) - len(visible_text.lstrip("+- ")) + 2
+        paragraphs.append(Paragraph(((visible_text, role),), min(indent, MAX_WRAP_INDENT)))
     if len(paragraphs) < len(lines):
-        cut = f"The first {grouped(len(paragraphs))} of {counted(len(lines), 'line')} are shown. "
-    elif any(len(text) > LONGEST_LINE for text, _ in lines):
-        cut = "Long lines are shortened. "
+        truncation_note = (
+            f"The first {format_number(len(paragraphs))} of {format_count(len(lines), 'line')} are shown. "
+        )
+    elif any(len(text) > MAX_LINE_LENGTH for text, _ in lines):
+        truncation_note = "Long lines are shortened. "
     else:
         return paragraphs, []
-    return paragraphs, [((f"{cut}Press ", Role.MUTED), ("y", Role.KEY), (" to copy everything.", Role.MUTED))]
+    return paragraphs, [
+        ((f"{truncation_note}Press ", Role.MUTED), ("y", Role.KEY), (" to copy everything.", Role.MUTED))
+    ]

@@ -6,17 +6,17 @@ from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
 from etcdtui.errors import Cancelled, EtcdTuiError
-from etcdtui.procedures.backup.inspect import ReadProgress
-from etcdtui.text import age, clean
-from etcdtui.ui.background import in_background
+from etcdtui.procedures.backup.local_backups import ReadProgress
+from etcdtui.text import format_duration, sanitize
+from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
-from etcdtui.ui.page import Page
-from etcdtui.ui.rendering.document_rows import failure
+from etcdtui.ui.page import BasePage
+from etcdtui.ui.rendering.document_rows import render_error
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role
 from etcdtui.ui.widgets.bar import Bar
 
 T = TypeVar("T")
-EVERY = 0.25  # seconds between updates of the progress
+PROGRESS_INTERVAL = 0.25  # seconds between updates of the progress
 
 
 class BackgroundTask(Generic[T]):
@@ -26,63 +26,66 @@ class BackgroundTask(Generic[T]):
         self,
         app: BaseApp,
         call: Callable[[ReadProgress], T],
-        moved: Callable[[], None],
+        on_finished: Callable[[], None],
         *,
         name: str,
-        doing: str = "reading",
+        activity: str = "reading",
     ) -> None:
-        self.look = ReadProgress()
+        self.progress = ReadProgress()
         self.result: T | None = None
         self.error: EtcdTuiError | None = None
-        self._moved, self._clock, self._doing = moved, app.clock, doing
-        self._began, self.running = app.clock(), True
-        in_background(app, lambda: call(self.look), self._done, self._failed, name=name)
+        self._on_finished, self._clock, self._activity = on_finished, app.clock, activity
+        self._started_at, self.running = app.clock(), True
+        run_in_background(app, lambda: call(self.progress), self._store_result, self._store_error, name=name)
 
     @property
-    def stopped(self) -> bool:
+    def was_cancelled(self) -> bool:
         return isinstance(self.error, Cancelled)
 
     def stop(self) -> None:
         """Request a cancellation; returns at once. Partial results are discarded."""
-        self.look.stop()
+        self.progress.stop()
 
-    def line(self) -> Line:
+    def render_progress(self) -> Line:
         """Render the progress line, which is empty once the task has finished."""
         if not self.running:
             return ()
-        look, seconds = self.look, age(self._clock() - self._began)
-        far = f" {100 * look.done // look.total} %" if look.total else ""
-        if look.stopped():
-            return ("◌ ", Role.ADVICE), (f"stopping · {seconds}", Role.PLAIN)
+        progress, elapsed = self.progress, format_duration(self._clock() - self._started_at)
+        percentage = f" {100 * progress.done // progress.total} %" if progress.total else ""
+        if progress.is_stopped():
+            return ("◌ ", Role.ADVICE), (f"stopping · {elapsed}", Role.PLAIN)
         return (
             ("◌ ", Role.ADVICE),
-            (f"{self._doing} {clean(look.what, 120) or '…'}{far} · {seconds} · ", Role.PLAIN),
+            (
+                f"{self._activity} {sanitize(progress.label, 120) or '…'}{percentage} · {elapsed} · ",
+                Role.PLAIN,
+            ),
             ("x", Role.KEY),
             (" to stop", Role.PLAIN),
         )
 
-    def trouble(self) -> list[Paragraph]:
+    def render_failure(self) -> list[Paragraph]:
         """Explain why there is no result. Return nothing unless the task failed or was cancelled."""
         if self.error is None:
             return []
-        if self.stopped:
+        if self.was_cancelled:
             return [Paragraph((("– ", Role.MUTED), ("Stopped before it finished.", Role.MUTED)), 2)]
-        return failure(self.error.message, self.error.hint)
+        return render_error(self.error.message, self.error.hint)
 
-    def _done(self, result: T) -> None:
+    def _store_result(self, result: T) -> None:
         self.result = result
-        self._ended()
+        self._finish()
 
-    def _failed(self, error: EtcdTuiError) -> None:
+    def _store_error(self, error: EtcdTuiError) -> None:
         self.error = error
-        self._ended()
+        self._finish()
 
-    def _ended(self) -> None:
+    def _finish(self) -> None:
         self.running = False
-        self._moved()
+        self._on_finished()
 
 
-class ReadingPage(Page):
+class ReadingPage(BasePage):
     """A page that shows the progress of its background tasks, and stops them on x or when it closes.
 
     Subclasses include ``progress_bar`` in their layout.
@@ -92,42 +95,46 @@ class ReadingPage(Page):
 
     def __init__(self) -> None:
         super().__init__()
-        self.progress = Bar(classes="progress")
-        self._works: list[BackgroundTask[Any]] = []
+        self.progress_bar = Bar(classes="progress")
+        self._background_tasks: list[BackgroundTask[Any]] = []
 
-    def show(self) -> None:
+    def show_results(self) -> None:
         """Show what has been read."""
         raise NotImplementedError
 
-    def read(self, call: Callable[[ReadProgress], T], name: str, doing: str = "reading") -> BackgroundTask[T]:
-        work = BackgroundTask(self.app, call, self._changed, name=name, doing=doing)
-        self._works = [*(other for other in self._works if other.running), work]
+    def start_task(
+        self, call: Callable[[ReadProgress], T], name: str, activity: str = "reading"
+    ) -> BackgroundTask[T]:
+        task = BackgroundTask(self.app, call, self._handle_task_finished, name=name, activity=activity)
+        self._background_tasks = [*(other for other in self._background_tasks if other.running), task]
         self.refresh_bindings()
-        return work
+        return task
 
     @property
-    def reading(self) -> bool:
-        return any(work.running for work in self._works)
+    def is_reading(self) -> bool:
+        return any(task.running for task in self._background_tasks)
 
     def on_mount(self) -> None:
-        self.set_interval(EVERY, self.show_progress)
+        self.set_interval(PROGRESS_INTERVAL, self.show_progress)
         self.show_progress()
 
     def on_unmount(self) -> None:
         self.action_stop()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return action != "stop" or self.reading
+        return action != "stop" or self.is_reading
 
     def action_stop(self) -> None:
-        for work in self._works:
-            work.stop()
+        for task in self._background_tasks:
+            task.stop()
 
     def show_progress(self) -> None:
-        self.progress.set_lines([work.line() for work in self._works if work.running])
+        self.progress_bar.set_lines(
+            [task.render_progress() for task in self._background_tasks if task.running]
+        )
 
-    def _changed(self) -> None:
+    def _handle_task_finished(self) -> None:
         if self.is_running:
-            self.show()
+            self.show_results()
             self.show_progress()
             self.refresh_bindings()

@@ -9,28 +9,28 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.backups.contents import Summary
+from etcdtui.model.backups.contents import ContentSummary
 from etcdtui.model.backups.locations import Backup, BackupCopy
-from etcdtui.model.cluster.backup_inventory import download_source
-from etcdtui.procedures.backup.inspect import (
+from etcdtui.model.cluster.backup_inventory import choose_download_source
+from etcdtui.procedures.backup.local_backups import (
     Reverification,
-    contents,
-    copy_here,
-    prove_again,
-    rehearse_here,
+    find_local_copy,
+    rehearse_local_backup,
+    reverify_backup,
+    summarise_backup,
 )
-from etcdtui.ui import bindings as keys
-from etcdtui.ui.backups import details as backup_text
+from etcdtui.ui import keys
+from etcdtui.ui.backups import backup_text
 from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
-from etcdtui.ui.backups.symbols import found_again
-from etcdtui.ui.messages import CompareWanted, FindWanted
+from etcdtui.ui.backups.symbols import find_updated_backup
+from etcdtui.ui.messages import CompareRequested, SearchRequested
 from etcdtui.ui.page import TextPage
-from etcdtui.ui.rendering.document_rows import heading
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted
+from etcdtui.ui.rendering.document_rows import make_heading
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line
 from etcdtui.ui.screen_state import ScreenState
 
 if TYPE_CHECKING:
-    from etcdtui.procedures.backup.rehearsal import Rehearsed
+    from etcdtui.procedures.backup.rehearsal import RehearsalResult
 
 
 class BackupScreen(ReadingPage, TextPage):
@@ -49,105 +49,118 @@ class BackupScreen(ReadingPage, TextPage):
         super().__init__()
         self.backup = backup
         self._state = state
-        self._listed: bool | None = None  # None until it has appeared in a listing
-        self._contents: BackgroundTask[Summary] | None = None
-        self._again: BackgroundTask[Reverification] | None = None
-        self._rehearsed: BackgroundTask[Rehearsed] | None = None
+        self._is_listed: bool | None = None  # None until it has appeared in a listing
+        self._contents_task: BackgroundTask[ContentSummary] | None = None
+        self._verification_task: BackgroundTask[Reverification] | None = None
+        self._rehearsal_task: BackgroundTask[RehearsalResult] | None = None
 
-    def parts(self) -> ComposeResult:
-        return self.body, self.progress
+    def compose_content(self) -> ComposeResult:
+        return self.body, self.progress_bar
 
     def on_mount(self) -> None:
-        self._look_inside()
-        self.show()
+        self._start_reading_contents()
+        self.show_results()
 
     def show_state(self, state: ScreenState) -> None:
-        now = found_again(self.backup, state.view.known_backups)
-        self._state, self.backup = state, now or self.backup
-        if now is not None or self._listed:
-            self._listed = now is not None
-        self._look_inside()
-        self.show()
+        updated_backup = find_updated_backup(self.backup, state.view.known_backups)
+        self._state, self.backup = state, updated_backup or self.backup
+        if updated_backup is not None or self._is_listed:
+            self._is_listed = updated_backup is not None
+        self._start_reading_contents()
+        self.show_results()
 
-    def _look_inside(self) -> None:
+    def _start_reading_contents(self) -> None:
         """Start reading the contents as soon as there is a local copy, which may only just have arrived."""
-        if self._contents is None and copy_here(self.backup) is not None:
-            self._contents = self.read(partial(contents, self.backup), "contents")
+        if self._contents_task is None and find_local_copy(self.backup) is not None:
+            self._contents_task = self.start_task(partial(summarise_backup, self.backup), "contents")
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "rehearse":
-            return copy_here(self.backup) is not None
+            return find_local_copy(self.backup) is not None
         if action == "download":
-            return self._to_bring() is not None
+            return self._find_copy_to_download() is not None
         return super().check_action(action, parameters)
 
-    async def action_bring(self) -> None:
-        copy = self._to_bring()
+    async def action_download(self) -> None:
+        copy = self._find_copy_to_download()
         if copy is not None:
-            action = "download" if copy.place.is_host else "fetch"
-            await self.app.run_action(("app", action, (copy.set.stamp, copy.place.name)))
+            action = "download" if copy.location.is_host else "fetch"
+            await self.app.run_action(("app", action, (copy.file_set.stamp, copy.location.name)))
 
-    def _to_bring(self) -> BackupCopy | None:
+    def _find_copy_to_download(self) -> BackupCopy | None:
         """Return a complete remote copy to download, or None if there is a local copy or no such copy."""
-        if copy_here(self.backup) is not None:
+        if find_local_copy(self.backup) is not None:
             return None
-        return download_source(self._state.view, self.backup, from_hosts=not self._state.read_only)
+        return choose_download_source(self._state.view, self.backup, from_hosts=not self._state.read_only)
 
-    def action_prove(self) -> None:
-        if copy_here(self.backup) is None:
-            words = "Cannot verify the backup: it is not on this machine."
-            self.app.tell(NotAllowed(words, "Download it first."))
-        elif self._again is None or not self._again.running:
-            verify = partial(prove_again, self.backup, view=self._state.view)
-            self._again = self.read(verify, "verification")
-            self.show()
+    def action_verify(self) -> None:
+        if find_local_copy(self.backup) is None:
+            message = "Cannot verify the backup: it is not on this machine."
+            self.app.show_error(NotAllowed(message, "Download it first."))
+        elif self._verification_task is None or not self._verification_task.running:
+            verify = partial(reverify_backup, self.backup, view=self._state.view)
+            self._verification_task = self.start_task(verify, "verification")
+            self.show_results()
             self.body.scroll_home(animate=False)
 
     def action_rehearse(self) -> None:
-        if self._rehearsed is None or not self._rehearsed.running:
-            self._rehearsed = self.read(partial(rehearse_here, self.backup), "rehearsal", "rehearsing:")
-            self.show()
+        if self._rehearsal_task is None or not self._rehearsal_task.running:
+            self._rehearsal_task = self.start_task(
+                partial(rehearse_local_backup, self.backup), "rehearsal", "rehearsing:"
+            )
+            self.show_results()
             self.body.scroll_home(animate=False)
 
     def action_compare(self) -> None:
-        self.app.post_message(CompareWanted(self.backup))
+        self.app.post_message(CompareRequested(self.backup))
 
     def action_find(self) -> None:
-        self.app.post_message(FindWanted())
+        self.app.post_message(SearchRequested())
 
-    def show(self) -> None:
+    def show_results(self) -> None:
         view = self._state.view
-        gone: Line = (("  no longer listed", Role.WARN),) if self._listed is False else ()
-        self.title_bar.set_line((*backup_text.title(view, self.backup), *gone, *self._state.badge))
-        parts = backup_text.paragraphs(view, self.backup)
+        missing_note: Line = (("  no longer listed", Role.WARN),) if self._is_listed is False else ()
+        self.title_bar.set_line(
+            (*backup_text.render_title(view, self.backup), *missing_note, *self._state.paused_badge)
+        )
+        details = backup_text.render_details(view, self.backup)
         # The results of a rehearsal or verification come first, because they are the latest information.
-        self.body.set_paragraphs([*self._rehearsal(), *self._proof(), *parts, *self._inside()])
+        self.body.set_paragraphs(
+            [*self._render_rehearsal(), *self._render_verification(), *details, *self._render_contents()]
+        )
 
-    def _rehearsal(self) -> list[Paragraph]:
-        work = self._rehearsed
-        if work is None:
+    def _render_rehearsal(self) -> list[Paragraph]:
+        task = self._rehearsal_task
+        if task is None:
             return []
-        said = backup_text.rehearsed(work.result) if work.result else work.trouble()
-        now = "restoring" if work.running else "the local copy, in a temporary etcd on this machine"
-        return [*heading("Rehearsal", now)[1:], *said, Paragraph(())]
+        result = backup_text.render_rehearsal(task.result) if task.result else task.render_failure()
+        note = "restoring" if task.running else "the local copy, in a temporary etcd on this machine"
+        return [*make_heading("Rehearsal", note)[1:], *result, Paragraph(())]
 
-    def _proof(self) -> list[Paragraph]:
+    def _render_verification(self) -> list[Paragraph]:
         """Render the result of a verification that was started on this page, if there is one."""
-        work = self._again
-        if work is None:
+        task = self._verification_task
+        if task is None:
             return []
-        said = backup_text.again(work.result, self._state.view.openshift) if work.result else work.trouble()
-        note = "reading" if work.running else "every byte of the copy on this machine"
-        head = heading("Verification", note)[1:]
-        return [*head, *said, Paragraph(())]
+        result = (
+            backup_text.render_reverification(task.result, self._state.view.openshift)
+            if task.result
+            else task.render_failure()
+        )
+        note = "reading" if task.running else "every byte of the copy on this machine"
+        section_heading = make_heading("Verification", note)[1:]
+        return [*section_heading, *result, Paragraph(())]
 
-    def _inside(self) -> list[Paragraph]:
-        work = self._contents
-        if work is None:
+    def _render_contents(self) -> list[Paragraph]:
+        task = self._contents_task
+        if task is None:
             return [
-                *heading("Contents"),
-                Paragraph(muted("No readable copy is on this machine.")),
+                *make_heading("Contents"),
+                Paragraph(muted_line("No readable copy is on this machine.")),
             ]
-        if work.result is not None:
-            return [*heading("Contents", "the keys in the local copy"), *backup_text.inside(work.result)]
-        return [*heading("Contents", "reading" if work.running else ""), *work.trouble()]
+        if task.result is not None:
+            return [
+                *make_heading("Contents", "the keys in the local copy"),
+                *backup_text.render_contents(task.result),
+            ]
+        return [*make_heading("Contents", "reading" if task.running else ""), *task.render_failure()]

@@ -12,168 +12,202 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.widgets import Input
 
-from etcdtui.model.backups.contents import key_name
+from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.model.backups.locations import Backup
-from etcdtui.procedures.backup.inspect import ReadProgress, SearchResult, copy_here, search
-from etcdtui.text import clean, counted, grouped
-from etcdtui.ui import bindings as keys
+from etcdtui.procedures.backup.local_backups import (
+    ReadProgress,
+    SearchResult,
+    find_local_copy,
+    search_backups,
+)
+from etcdtui.text import format_count, format_number, sanitize
+from etcdtui.ui import keys
 from etcdtui.ui.backups.reading_page import BackgroundTask
-from etcdtui.ui.backups.recovering_page import RecoveringPage, Selection
-from etcdtui.ui.backups.symbols import key_of, when
+from etcdtui.ui.backups.recovery_page import RecoveryPage, RecoverySelection
+from etcdtui.ui.backups.symbols import format_backup_time, make_backup_row_key
 from etcdtui.ui.messages import ObjectChosen
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted, plain
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, muted_line, plain_line
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.table import Column, Table
+from etcdtui.ui.widgets.table import Column, SortableTable
 
-HOW = "Type a kind and a name (deployment prod/web, ns prod, node NAME), or a full key that starts with /"
+QUERY_HELP = (
+    "Type a kind and a name (deployment prod/web, ns prod, node NAME), or a full key that starts with /"
+)
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
+class SearchRow:
     """One match in a backup, or the status of a backup without matches.
 
     A backup can have several rows. In a status row, ``revision`` is None and ``key`` is empty.
     """
 
     backup: Backup
-    number: int
-    words: str
+    index: int
+    text: str
     role: Role
     revision: int | None = None
     key: str = ""
 
 
-class FoundTable(Table[Row]):
+class SearchResultTable(SortableTable[SearchRow]):
     def __init__(self) -> None:
-        columns: list[Column[Row]] = [
-            Column("BACKUP", lambda r: (when(r.backup), Role.PLAIN), lambda r: r.backup.stamp, least=16),
-            Column("AS OF", _revision, lambda r: r.revision or -1, right=True, least=6),
-            Column("OBJECT", lambda r: (r.words, r.role), lambda r: r.words, least=30, most=400),
+        columns: list[Column[SearchRow]] = [
+            Column(
+                "BACKUP",
+                lambda row: (format_backup_time(row.backup), Role.PLAIN),
+                lambda row: row.backup.stamp,
+                min_width=16,
+            ),
+            Column(
+                "AS OF", _format_revision_cell, lambda row: row.revision or -1, align_right=True, min_width=6
+            ),
+            Column(
+                "OBJECT", lambda row: (row.text, row.role), lambda row: row.text, min_width=30, max_width=400
+            ),
         ]
         super().__init__(columns, id="found", empty="")
 
-    def row_key(self, row: Row) -> str:
-        return f"{key_of(row.backup)}\0{row.number}"
+    def row_key(self, row: SearchRow) -> str:
+        return f"{make_backup_row_key(row.backup)}\0{row.index}"
 
 
-class SearchScreen(RecoveringPage):
+class SearchScreen(RecoveryPage):
     """Searches the local backups for a query, given on opening or typed later. Enter shows the object."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         *keys.RECOVER,
-        keys.CHANGE,
+        keys.NEW_SEARCH,
         keys.STOP,
-        keys.BACK_ESC,
+        keys.BACK_ESC_ONLY,
         keys.COPY,
         keys.HELP,
         keys.COMMAND,
     ]
 
-    def __init__(self, backups: Sequence[Backup], words: str) -> None:
+    def __init__(self, backups: Sequence[Backup], query: str) -> None:
         super().__init__()
         self._backups = tuple(backups)
-        self._here = [backup for backup in self._backups if copy_here(backup) is not None]
-        self._words = words.strip()
-        self._work: BackgroundTask[None] | None = None
-        self._told: dict[str, SearchResult] = {}  # filled by the search thread; replaced for every search
-        self._pointed = False  # whether the cursor has been moved to the newest match
-        self.said = Bar(classes="said", most=4)
-        self.asked = Input(self._words, compact=True, placeholder="deployment prod/web")
-        self.table = FoundTable()
+        self._local_backups = [backup for backup in self._backups if find_local_copy(backup) is not None]
+        self._query_text = query.strip()
+        self._search_task: BackgroundTask[None] | None = None
+        self._results: dict[str, SearchResult] = {}  # filled by the search thread; replaced for every search
+        self._cursor_on_match = False  # whether the cursor has been moved to the newest match
+        self.message_bar = Bar(classes="said", max_lines=4)
+        self.query_input = Input(self._query_text, compact=True, placeholder="deployment prod/web")
+        self.table = SearchResultTable()
 
-    def parts(self) -> ComposeResult:
-        return self.asked, self.said, self.table, self.progress
+    def compose_content(self) -> ComposeResult:
+        return self.query_input, self.message_bar, self.table, self.progress_bar
 
     def on_mount(self) -> None:
         self.title_bar.set_line((("Find an object in the backups", Role.STRONG),))
-        if self._words:
-            self._search()
+        if self._query_text:
+            self._start_search()
         else:
             self.action_change()
 
     def action_copy(self) -> None:
         row = self.table.current
-        copy_text(self, row.words if row else "")
+        copy_text(self, row.text if row else "")
 
-    def find_selection(self) -> Selection | None:
+    def find_selection(self) -> RecoverySelection | None:
         row = self.table.current
-        return Selection(row.backup, key_name(row.key).namespace, (row.key,)) if row and row.key else None
+        return (
+            RecoverySelection(row.backup, parse_object_name(row.key).namespace, (row.key,))
+            if row and row.key
+            else None
+        )
 
-    @on(Table.Chosen)
-    def _chosen(self, event: Table.Chosen) -> None:
+    @on(SortableTable.Chosen)
+    def _open_selected_object(self, event: SortableTable.Chosen) -> None:
         event.stop()
         row = self.table.current
         if row is not None and row.key:
             self.app.post_message(ObjectChosen(row.key, row.backup))
 
     def action_change(self) -> None:
-        self.asked.display = True
-        self.set_focus(self.asked)
-        self.said.set_lines([muted(HOW)], indent=0)
+        self.query_input.display = True
+        self.set_focus(self.query_input)
+        self.message_bar.set_lines([muted_line(QUERY_HELP)], indent=0)
 
     @on(Input.Submitted)
-    def _entered(self, event: Input.Submitted) -> None:
+    def _submit_query(self, event: Input.Submitted) -> None:
         event.stop()
-        words = " ".join(event.value.split())
-        if not words.startswith("/") and " " not in words:
-            self.said.set_line((("✗ ", Role.BAD), (f"{HOW}.", Role.PLAIN)))
+        query = " ".join(event.value.split())
+        if not query.startswith("/") and " " not in query:
+            self.message_bar.set_line((("✗ ", Role.BAD), (f"{QUERY_HELP}.", Role.PLAIN)))
             return
-        self._words = words
-        self._search()
+        self._query_text = query
+        self._start_search()
 
-    def _search(self) -> None:
+    def _start_search(self) -> None:
         self.action_stop()
-        self._told, self._pointed = {}, False
-        self._work = self.read(partial(self._look, self._words, self._told), "search")
+        self._results, self._cursor_on_match = {}, False
+        self._search_task = self.start_task(
+            partial(self._search_backups, self._query_text, self._results), "search"
+        )
         self.set_focus(self.table)
         self.show_progress()
 
-    def _look(self, words: str, told: dict[str, SearchResult], look: ReadProgress) -> None:
+    def _search_backups(self, query: str, results: dict[str, SearchResult], progress: ReadProgress) -> None:
         """Search the local backups and store each result for the screen. Runs in the search thread."""
-        search(self._here, words, look, lambda found: told.update({key_of(found.backup): found}))
+        search_backups(
+            self._local_backups,
+            query,
+            progress,
+            lambda result: results.update({make_backup_row_key(result.backup): result}),
+        )
 
     def show_progress(self) -> None:
         """Show the progress of the latest search only, and its results so far."""
-        self.progress.set_line(self._work.line() if self._work else ())
-        if self.reading:
-            self.show()
+        self.progress_bar.set_line(self._search_task.render_progress() if self._search_task else ())
+        if self.is_reading:
+            self.show_results()
 
-    def show(self) -> None:
-        rows = [row for backup in self._backups for row in self._rows(backup)]
+    def show_results(self) -> None:
+        rows = [row for backup in self._backups for row in self._make_rows(backup)]
         self.table.set_rows(rows)
-        if not self._pointed and (first_match := next((row for row in rows if row.key), None)):
-            self._pointed = True
+        if not self._cursor_on_match and (first_match := next((row for row in rows if row.key), None)):
+            self._cursor_on_match = True
             match_index = self.table.keys.index(self.table.row_key(first_match))
             self.table.action_step(match_index - self.table.cursor)
-        self.said.set_lines(self._summary())
+        self.message_bar.set_lines(self._render_summary())
 
-    def _rows(self, backup: Backup) -> list[Row]:
-        result = self._told.get(key_of(backup))
-        if backup not in self._here:
-            places = clean(" ".join(backup.places), 200)
-            return [Row(backup, 0, f"– not searched: only on {places}", Role.MUTED)]
+    def _make_rows(self, backup: Backup) -> list[SearchRow]:
+        result = self._results.get(make_backup_row_key(backup))
+        if backup not in self._local_backups:
+            locations = sanitize(" ".join(backup.location_labels), 200)
+            return [SearchRow(backup, 0, f"– not searched: only on {locations}", Role.MUTED)]
         if result is None:
-            return [Row(backup, 0, "○ not searched yet", Role.MUTED)]
-        if result.trouble:
-            return [Row(backup, 0, f"✗ {clean(result.trouble)}", Role.BAD)]
+            return [SearchRow(backup, 0, "○ not searched yet", Role.MUTED)]
+        if result.error:
+            return [SearchRow(backup, 0, f"✗ {sanitize(result.error)}", Role.BAD)]
         if not result.entries:
-            return [Row(backup, 0, "– not found", Role.WARN)]
+            return [SearchRow(backup, 0, "– not found", Role.WARN)]
         return [
-            Row(backup, number, f"✓ {clean(entry.text)}", Role.PLAIN, entry.revision[0], entry.text)
-            for number, entry in enumerate(result.entries)
+            SearchRow(backup, index, f"✓ {sanitize(entry.text)}", Role.PLAIN, entry.revision[0], entry.text)
+            for index, entry in enumerate(result.entries)
         ]
 
-    def _summary(self) -> list[Line]:
-        told = list(self._told.values())
-        inside = sum(1 for found in told if found.entries)
-        away = len(self._backups) - len(self._here)
-        words = f"{clean(self._words, 200)}: found in {inside} of {counted(len(told), 'backup')} searched"
-        lines: list[Line] = [plain(words + (f"; {away} not on this machine, not searched." if away else "."))]
-        if self._work is not None and not self._work.running:
-            lines += [p.line for p in self._work.trouble()]
+    def _render_summary(self) -> list[Line]:
+        results = list(self._results.values())
+        matching_count = sum(1 for result in results if result.entries)
+        remote_count = len(self._backups) - len(self._local_backups)
+        summary = (
+            f"{sanitize(self._query_text, 200)}: found in {matching_count} of "
+            f"{format_count(len(results), 'backup')} searched"
+        )
+        lines: list[Line] = [
+            plain_line(
+                summary + (f"; {remote_count} not on this machine, not searched." if remote_count else ".")
+            )
+        ]
+        if self._search_task is not None and not self._search_task.running:
+            lines += [paragraph.line for paragraph in self._search_task.render_failure()]
         return lines
 
 
-def _revision(row: Row) -> Span:
-    return (grouped(row.revision), Role.PLAIN) if row.revision else ("", Role.MUTED)
+def _format_revision_cell(row: SearchRow) -> Span:
+    return (format_number(row.revision), Role.PLAIN) if row.revision else ("", Role.MUTED)

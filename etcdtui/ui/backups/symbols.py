@@ -7,16 +7,16 @@ from datetime import datetime
 
 from etcdtui.model.backups.host_files import Completeness
 from etcdtui.model.backups.locations import Backup, BackupCopy
-from etcdtui.model.backups.verification import Outcome
-from etcdtui.text import clean
+from etcdtui.model.backups.verification import CheckOutcome
+from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Role, Span
 
-OUTCOME = {
-    Outcome.OK: ("✓", Role.GOOD),
-    Outcome.FAILED: ("✗", Role.BAD),
-    Outcome.NOT_APPLICABLE: ("–", Role.MUTED),
+OUTCOME_SYMBOLS = {
+    CheckOutcome.OK: ("✓", Role.GOOD),
+    CheckOutcome.FAILED: ("✗", Role.BAD),
+    CheckOutcome.NOT_APPLICABLE: ("–", Role.MUTED),
 }
-_LACKING = {
+_INCOMPLETE_LABELS = {
     Completeness.ONLY_SNAPSHOT: "✗ no resources",
     Completeness.ONLY_RESOURCES: "✗ no snapshot",
     Completeness.HALF_WRITTEN: "✗ half-written",
@@ -24,87 +24,94 @@ _LACKING = {
 }
 
 
-def key_of(backup: Backup) -> str:
+def make_backup_row_key(backup: Backup) -> str:
     """Return a row key that stays the same as long as the backup's first copy does not move."""
     first = backup.copies[0]
-    parts = (backup.stamp, "dirty" if backup.dirty else "", first.place.kind, first.place.name)
-    return "\0".join((*parts, first.set.directory))
+    parts = (backup.stamp, "dirty" if backup.dirty else "", first.location.kind, first.location.name)
+    return "\0".join((*parts, first.file_set.directory))
 
 
-def same_backup(one: Backup, other: Backup) -> bool:
+def is_same_backup(backup: Backup, other: Backup) -> bool:
     """Return whether ``other`` is a later state of ``backup``. Copies come and go, so one shared copy is
     enough.
     """
-    if (one.stamp, one.dirty) != (other.stamp, other.dirty):
+    if (backup.stamp, backup.dirty) != (other.stamp, other.dirty):
         return False
-    return bool(_homes(one) & _homes(other))
+    return bool(_list_copy_locations(backup) & _list_copy_locations(other))
 
 
-def _homes(backup: Backup) -> set[tuple[str, str, str]]:
-    return {(copy.place.kind, copy.place.name, copy.set.directory) for copy in backup.copies}
+def _list_copy_locations(backup: Backup) -> set[tuple[str, str, str]]:
+    return {(copy.location.kind, copy.location.name, copy.file_set.directory) for copy in backup.copies}
 
 
-def when(backup: Backup) -> str:
+def format_backup_time(backup: Backup) -> str:
     """Format the backup's time as 2026-11-23 02:00, in local time. File names use the host's time instead."""
-    taken = backup.taken
-    return clean(backup.stamp, 20) if taken is None else f"{datetime.fromtimestamp(taken):%Y-%m-%d %H:%M}"
+    taken = backup.taken_at
+    return sanitize(backup.stamp, 20) if taken is None else f"{datetime.fromtimestamp(taken):%Y-%m-%d %H:%M}"
 
 
-def verdict(backup: Backup, foreign: bool | None) -> Span:
+def format_backup_status(backup: Backup, is_foreign: bool | None) -> Span:
     """Return a label that says whether the backup is usable. Problems take precedence."""
-    if not backup.complete:
-        return _incomplete(backup.copies[0])
-    if foreign:
+    if not backup.is_complete:
+        return _format_incomplete_status(backup.copies[0])
+    if is_foreign:
         return "▲ other cluster", Role.WARN
-    words, role = ("✓ verified", Role.GOOD) if backup.proven else unproven(backup)
-    if backup.pre_restore:
-        return (words, role) if role is Role.BAD else ("– pre-restore", Role.MUTED)
+    label, role = ("✓ verified", Role.GOOD) if backup.is_verified else format_unverified_status(backup)
+    if backup.is_pre_restore:
+        return (label, role) if role is Role.BAD else ("– pre-restore", Role.MUTED)
     if backup.dirty:
         return "▲ inconsistent?", Role.WARN
-    return words, role
+    return label, role
 
 
-def _incomplete(copy: BackupCopy) -> Span:
-    kind = copy.set.completeness
-    if kind is Completeness.WRITING:
+def _format_incomplete_status(copy: BackupCopy) -> Span:
+    completeness = copy.file_set.completeness
+    if completeness is Completeness.WRITING:
         return "◌ being written", Role.ADVICE
-    if kind is Completeness.PACKED:
+    if completeness is Completeness.COMPRESSED:
         return "– packed", Role.MUTED
-    return _LACKING.get(kind, "✗ incomplete"), Role.BAD
+    return _INCOMPLETE_LABELS.get(completeness, "✗ incomplete"), Role.BAD
 
 
-def unproven(backup: Backup) -> Span:
+def format_unverified_status(backup: Backup) -> Span:
     """Return a label that says why a complete backup does not count as verified."""
     manifest = backup.manifest
-    if manifest is not None and not manifest.good:
-        failed = [check.name for check in manifest.checks if check.outcome is Outcome.FAILED]
-        return f"✗ {clean(failed[0], 18)}" if failed else "✗ checks failed", Role.BAD
-    if any(copy.trouble for copy in backup.copies):
+    if manifest is not None and not manifest.is_good:
+        failed = [check.name for check in manifest.checks if check.outcome is CheckOutcome.FAILED]
+        return f"✗ {sanitize(failed[0], 18)}" if failed else "✗ checks failed", Role.BAD
+    if any(copy.manifest_error for copy in backup.copies):
         return "✗ manifest", Role.BAD
-    if any(copy.manifest is not None and not copy.fits for copy in backup.copies):
+    if any(copy.manifest is not None and not copy.matches_manifest for copy in backup.copies):
         return "✗ files differ", Role.BAD
-    if any(copy.unread for copy in backup.copies):
+    if any(copy.manifest_unread for copy in backup.copies):
         return "– not read yet", Role.MUTED
     return "– not verified", Role.WARN
 
 
-def copy_state(copy: BackupCopy) -> Span:
+def format_copy_status(copy: BackupCopy) -> Span:
     """Return a label for the state of a single copy."""
-    if not copy.complete:
-        return _incomplete(copy)
-    if copy.proven:
+    if not copy.is_complete:
+        return _format_incomplete_status(copy)
+    if copy.is_verified:
         return ("✓ verified, encrypted" if copy.encrypted else "✓ verified"), Role.GOOD
-    return unproven(Backup(copy.set.stamp, copy.set.dirty, (copy,), copy.manifest if copy.fits else None))
+    return format_unverified_status(
+        Backup(
+            copy.file_set.stamp,
+            copy.file_set.dirty,
+            (copy,),
+            copy.manifest if copy.matches_manifest else None,
+        )
+    )
 
 
-def where(backup: Backup, name: Callable[[BackupCopy], str]) -> Span:
+def format_backup_locations(backup: Backup, format_location: Callable[[BackupCopy], str]) -> Span:
     """List the locations of the copies, as a warning if all of them would be lost with the cluster."""
-    places = " ".join(dict.fromkeys(name(copy) for copy in backup.copies))
-    if backup.complete and all(copy.place.on_cluster for copy in backup.copies):
-        return f"▲ only {places}", Role.WARN
-    return places, Role.PLAIN
+    locations = " ".join(dict.fromkeys(format_location(copy) for copy in backup.copies))
+    if backup.is_complete and all(copy.location.is_on_cluster for copy in backup.copies):
+        return f"▲ only {locations}", Role.WARN
+    return locations, Role.PLAIN
 
 
-def found_again(backup: Backup, known: Iterable[Backup]) -> Backup | None:
+def find_updated_backup(backup: Backup, known_backups: Iterable[Backup]) -> Backup | None:
     """Return the current state of ``backup`` from a new listing, or None if it is gone."""
-    return next((other for other in known if same_backup(backup, other)), None)
+    return next((other for other in known_backups if is_same_backup(backup, other)), None)

@@ -11,195 +11,270 @@ from typing import Any, ClassVar
 from textual import on
 from textual.binding import BindingType
 
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
-from etcdtui.model.cluster.backup_inventory import identity_of
-from etcdtui.model.cluster.view import FRESH_HOST, ClusterView
-from etcdtui.model.problems import Problem
-from etcdtui.model.readings import Reading
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.text import clean, grouped, size
-from etcdtui.ui import bindings as keys
-from etcdtui.ui.backups.calendar import by_day, row
-from etcdtui.ui.backups.symbols import key_of, verdict, when, where
-from etcdtui.ui.messages import BackupChosen, CompareWanted, FindWanted, TroubleChosen
+from etcdtui.model.cluster.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.sources.problems import Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.text import format_number, format_size, sanitize
+from etcdtui.ui import keys
+from etcdtui.ui.backups.calendar import rate_backups_by_day, render_calendar_line
+from etcdtui.ui.backups.symbols import (
+    format_backup_locations,
+    format_backup_status,
+    format_backup_time,
+    make_backup_row_key,
+)
+from etcdtui.ui.messages import BackupChosen, CompareRequested, ProblemChosen, SearchRequested
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
-from etcdtui.ui.rendering.symbols import aged, short_names
-from etcdtui.ui.widgets.table import OPTIONAL, Column, Table
+from etcdtui.ui.rendering.symbols import format_age_if_stale, shorten_host_names
+from etcdtui.ui.widgets.table import OPTIONAL_DROP_RANK, Column, SortableTable
 
 
 @dataclass(frozen=True, slots=True)
-class Unlisted:
+class UnavailableLocation:
     """A location whose backups cannot be listed at the moment. Its row spans the full width."""
 
-    place: str
-    words: str
+    location: str
+    message: str
     problem: Problem | None = None
 
 
-Row = Backup | Unlisted
-CALENDAR = 4  # spare lines, beyond two rows, needed to show the calendar
-RECENT = 40  # the newest backups may show their age in minutes; other ages change hourly
+BackupRow = Backup | UnavailableLocation
+MIN_LINES_FOR_CALENDAR = 4  # spare lines, beyond two rows, needed to show the calendar
+RECENT_BACKUP_COUNT = 40  # the newest backups may show their age in minutes; other ages change hourly
 
 
-class BackupsPane(Table[Row]):
+class BackupsPane(SortableTable[BackupRow]):
     """Shows the locations that cannot be listed, then all backups, newest first."""
 
     BINDINGS: ClassVar[list[BindingType]] = list(keys.BACKUPS)
 
     def __init__(self) -> None:
-        columns: list[Column[Row]] = [
-            Column("TAKEN", _of(self._taken), _by(lambda b: b.taken or 0.0), least=16),
-            Column("AGE", _of(self._age), _by(lambda b: -(b.taken or 0.0)), True, drop=OPTIONAL),
-            Column("SIZE", _of(lambda b: (size(b.size), Role.PLAIN)), _by(lambda b: b.size), True, 5, drop=1),
-            Column("REVISION", _of(_revision), _by(lambda b: b.revision or 0), True, 8, drop=2),
-            Column("VERIFIED", _of(self._verdict), _by(lambda b: self._verdict(b)[0], ""), least=9, most=18),
-            Column("WHERE", _of(lambda b: where(b, self._place)), least=8, most=120),
+        columns: list[Column[BackupRow]] = [
+            Column(
+                "TAKEN",
+                _cell_for_backups(self._format_taken_cell),
+                _sort_key_for_backups(lambda backup: backup.taken_at or 0.0),
+                min_width=16,
+            ),
+            Column(
+                "AGE",
+                _cell_for_backups(self._format_age_cell),
+                _sort_key_for_backups(lambda backup: -(backup.taken_at or 0.0)),
+                True,
+                drop_rank=OPTIONAL_DROP_RANK,
+            ),
+            Column(
+                "SIZE",
+                _cell_for_backups(lambda backup: (format_size(backup.size), Role.PLAIN)),
+                _sort_key_for_backups(lambda backup: backup.size),
+                True,
+                5,
+                drop_rank=1,
+            ),
+            Column(
+                "REVISION",
+                _cell_for_backups(_format_revision_cell),
+                _sort_key_for_backups(lambda backup: backup.revision or 0),
+                True,
+                8,
+                drop_rank=2,
+            ),
+            Column(
+                "VERIFIED",
+                _cell_for_backups(self._format_status_cell),
+                _sort_key_for_backups(lambda backup: self._format_status_cell(backup)[0], ""),
+                min_width=9,
+                max_width=18,
+            ),
+            Column(
+                "WHERE",
+                _cell_for_backups(lambda backup: format_backup_locations(backup, self._format_location)),
+                min_width=8,
+                max_width=120,
+            ),
         ]
         super().__init__(columns, id="backups", classes="pane", empty="No host has been queried yet.")
         self.border_title = "3 Backups"
-        self._known: tuple[Backup, ...] = ()
-        self._unlisted: tuple[Unlisted, ...] = ()
-        self._days: tuple[Span, ...] = ()  # the best backup of each day
+        self._backups: tuple[Backup, ...] = ()
+        self._unavailable: tuple[UnavailableLocation, ...] = ()
+        self._calendar_days: tuple[Span, ...] = ()  # the best backup of each day
         # What the cells depend on, apart from the backup itself
-        self._marks: tuple[object, ...] = ()
-        self._short: dict[str, str] = {}
-        self._old: dict[str, str] = {}  # the age of each host's listing, if it is stale
-        self._now = self._limit = 0.0
+        self._cell_inputs: tuple[object, ...] = ()
+        self._short_names: dict[str, str] = {}
+        self._listing_ages: dict[str, str] = {}  # the age of each host's listing, if it is stale
+        self._now = self._too_old_before = 0.0
         self._cluster = RunningCluster()
 
     @property
-    def count(self) -> tuple[int, int]:
+    def row_counts(self) -> tuple[int, int]:
         """Number of backups shown, and in total."""
-        return sum(isinstance(row, Backup) for row in self._shown), len(self._known)
+        return sum(isinstance(row, Backup) for row in self._visible_rows), len(self._backups)
 
-    def show(self, view: ClusterView) -> None:
+    def show_view(self, view: ClusterView) -> None:
         """Update the table. It may have thousands of rows, so reformat only if backups or ages changed."""
-        known, unlisted = view.known_backups, tuple(_unlisted(view))
-        self._mark(view, known)
-        if known is self._known and unlisted == self._unlisted and self._all:
+        backups, unavailable = view.known_backups, tuple(_find_unavailable_locations(view))
+        self._update_cell_inputs(view, backups)
+        if backups is self._backups and unavailable == self._unavailable and self._all_rows:
             return
-        self._known, self._unlisted = known, unlisted
-        asked = any(host.facts.value is not None for host in view.hosts) or any(p.listed for p in view.places)
-        none = f"No backup found. {WriteKey.BACKUP.to('back up now', view.read_only)}"
-        self.empty = none if asked else "Looking for backups…"
-        self.set_rows((*unlisted, *known))
+        self._backups, self._unavailable = backups, unavailable
+        has_listing = any(host.facts.value is not None for host in view.hosts) or any(
+            location.is_listed for location in view.locations
+        )
+        no_backups_text = (
+            f"No backup found. {WriteKey.BACKUP.format_instruction('back up now', view.read_only)}"
+        )
+        self.empty_text = no_backups_text if has_listing else "Looking for backups…"
+        self.set_rows((*unavailable, *backups))
 
-    def _calendar(self, width: int, most: int) -> list[Line]:
-        return [row(self._days, width)] if self._days and most >= CALENDAR else []
+    def _render_calendar(self, width: int, max_lines: int) -> list[Line]:
+        return (
+            [render_calendar_line(self._calendar_days, width)]
+            if self._calendar_days and max_lines >= MIN_LINES_FOR_CALENDAR
+            else []
+        )
 
-    def _mark(self, view: ClusterView, known: tuple[Backup, ...]) -> None:
-        self._now, self._limit = view.now, view.now - view.max_backup_age
-        self._old = {host.name: aged(host.facts, view.now, FRESH_HOST) for host in view.hosts}
-        self._short = short_names([clean(host.name, 100) for host in view.hosts])
-        self._cluster = identity_of(view)
+    def _update_cell_inputs(self, view: ClusterView, backups: tuple[Backup, ...]) -> None:
+        self._now, self._too_old_before = view.now, view.now - view.max_backup_age
+        self._listing_ages = {
+            host.name: format_age_if_stale(host.facts, view.now, HOST_MAX_AGE_SECONDS) for host in view.hosts
+        }
+        self._short_names = shorten_host_names([sanitize(host.name, 100) for host in view.hosts])
+        self._cluster = get_cluster_identity(view)
         # Backups are sorted newest first, so the number of recent ones identifies them.
-        young = bisect_left(known, -self._limit, key=lambda b: -(b.taken or 0.0))
-        ages = [self._age(backup) for backup in known[:RECENT]]
-        marks = (young, ages, int(view.now) // 3600, self._old, self._short, self._cluster)
-        if marks != self._marks or known is not self._known:
+        recent_count = bisect_left(
+            backups, -self._too_old_before, key=lambda backup: -(backup.taken_at or 0.0)
+        )
+        ages = [self._format_age_cell(backup) for backup in backups[:RECENT_BACKUP_COUNT]]
+        cell_inputs = (
+            recent_count,
+            ages,
+            int(view.now) // 3600,
+            self._listing_ages,
+            self._short_names,
+            self._cluster,
+        )
+        if cell_inputs != self._cell_inputs or backups is not self._backups:
             cluster = self._cluster
-            self._days = by_day(known, view.now, lambda backup: not backup.foreign(cluster)) if known else ()
-            self.set_foot(self._calendar)
-        if marks != self._marks:
-            self._marks = marks
+            self._calendar_days = (
+                rate_backups_by_day(backups, view.now, lambda backup: not backup.is_foreign_to(cluster))
+                if backups
+                else ()
+            )
+            self.set_footer(self._render_calendar)
+        if cell_inputs != self._cell_inputs:
+            self._cell_inputs = cell_inputs
             self.reformat()
 
-    def _taken(self, backup: Backup) -> Span:
-        return when(backup), Role.MUTED if self._too_old(backup) else Role.PLAIN
+    def _format_taken_cell(self, backup: Backup) -> Span:
+        return format_backup_time(backup), Role.MUTED if self._is_too_old(backup) else Role.PLAIN
 
-    def _age(self, backup: Backup) -> Span:
-        old = backup.age(self._now)
-        if old is None:
+    def _format_age_cell(self, backup: Backup) -> Span:
+        age_seconds = backup.age(self._now)
+        if age_seconds is None:
             return "–", Role.MUTED
-        hours, minutes = int(old) // 3600, int(old) // 60
+        hours, minutes = int(age_seconds) // 3600, int(age_seconds) // 60
         if not hours:
-            words = f"{minutes} min"
+            text = f"{minutes} min"
         elif hours < 48:
-            words = f"{hours} h"
+            text = f"{hours} h"
         else:
-            words = f"{hours // 24} d"
-        return (f"{words}, old", Role.MUTED) if self._too_old(backup) else (words, Role.PLAIN)
+            text = f"{hours // 24} d"
+        return (f"{text}, old", Role.MUTED) if self._is_too_old(backup) else (text, Role.PLAIN)
 
-    def _too_old(self, backup: Backup) -> bool:
-        return (backup.taken or 0.0) < self._limit
+    def _is_too_old(self, backup: Backup) -> bool:
+        return (backup.taken_at or 0.0) < self._too_old_before
 
-    def _verdict(self, backup: Backup) -> Span:
-        return verdict(backup, backup.foreign(self._cluster))
+    def _format_status_cell(self, backup: Backup) -> Span:
+        return format_backup_status(backup, backup.is_foreign_to(self._cluster))
 
-    def _place(self, copy: BackupCopy) -> str:
-        name = clean(copy.place.label, 100)
-        if copy.place.kind is not LocationKind.HOST:
+    def _format_location(self, copy: BackupCopy) -> str:
+        name = sanitize(copy.location.label, 100)
+        if copy.location.kind is not LocationKind.HOST:
             return name
-        old, short = self._old.get(copy.place.name), self._short.get(name, name)
-        return f"{short}, seen {old}" if old else short
+        listing_age, short_name = (
+            self._listing_ages.get(copy.location.name),
+            self._short_names.get(name, name),
+        )
+        return f"{short_name}, seen {listing_age}" if listing_age else short_name
 
-    def row_key(self, row: Row) -> str:
-        return key_of(row) if isinstance(row, Backup) else f"place\0{row.place}"
+    def row_key(self, row: BackupRow) -> str:
+        return make_backup_row_key(row) if isinstance(row, Backup) else f"place\0{row.location}"
 
-    def current_text(self) -> str:
+    def get_selected_text(self) -> str:
         row = self.current
-        if isinstance(row, Unlisted):
-            return clean(row.problem.message, 1000) if row.problem is not None else row.words
-        return super().current_text()
+        if isinstance(row, UnavailableLocation):
+            return sanitize(row.problem.message, 1000) if row.problem is not None else row.message
+        return super().get_selected_text()
 
-    def _line(self, row: Row, here: bool) -> Line:
+    def _render_row(self, row: BackupRow, is_selected: bool) -> Line:
         if isinstance(row, Backup):
-            return super()._line(row, here)
-        sign = ("✗ ", Role.BAD) if row.problem else ("○ ", Role.MUTED)
-        return ("▸ " if here else "  ", Role.KEY), sign, (row.words, Role.PLAIN)
+            return super()._render_row(row, is_selected)
+        symbol = ("✗ ", Role.BAD) if row.problem else ("○ ", Role.MUTED)
+        return ("▸ " if is_selected else "  ", Role.KEY), symbol, (row.message, Role.PLAIN)
 
-    @on(Table.Chosen)
-    def _chosen(self, event: Table.Chosen) -> None:
+    @on(SortableTable.Chosen)
+    def _open_selected_row(self, event: SortableTable.Chosen) -> None:
         event.stop()
         row = self.current
         if isinstance(row, Backup):
             self.post_message(BackupChosen(row))
         elif row is not None and row.problem is not None:
-            self.post_message(TroubleChosen(row.problem))
+            self.post_message(ProblemChosen(row.problem))
 
     def action_compare(self) -> None:
         if isinstance(self.current, Backup):
-            self.post_message(CompareWanted(self.current))
+            self.post_message(CompareRequested(self.current))
 
     def action_find(self) -> None:
-        self.post_message(FindWanted())
+        self.post_message(SearchRequested())
 
 
-def _of(cell: Callable[[Backup], Span]) -> Callable[[Row], Span]:
+def _cell_for_backups(format_cell: Callable[[Backup], Span]) -> Callable[[BackupRow], Span]:
     """Wrap a cell formatter so that rows other than backups get an empty cell."""
-    return lambda row: cell(row) if isinstance(row, Backup) else ("", Role.PLAIN)
+    return lambda row: format_cell(row) if isinstance(row, Backup) else ("", Role.PLAIN)
 
 
-def _by(order: Callable[[Backup], Any], first: Any = -1.0) -> Callable[[Row], Any]:
+def _sort_key_for_backups(
+    sort_key: Callable[[Backup], Any], default: Any = -1.0
+) -> Callable[[BackupRow], Any]:
     """Wrap a sort key so that the unavailable locations stay together."""
-    return lambda row: order(row) if isinstance(row, Backup) else first
+    return lambda row: sort_key(row) if isinstance(row, Backup) else default
 
 
-def _revision(backup: Backup) -> Span:
-    return grouped(backup.revision), Role.PLAIN if backup.revision else Role.MUTED
+def _format_revision_cell(backup: Backup) -> Span:
+    return format_number(backup.revision), Role.PLAIN if backup.revision else Role.MUTED
 
 
-def _unlisted(view: ClusterView) -> Iterator[Unlisted]:
+def _find_unavailable_locations(view: ClusterView) -> Iterator[UnavailableLocation]:
     """Yield the locations that cannot be listed: hosts first, then stores and this machine.
 
     The messages give a start time instead of a duration, so that the rows do not keep changing.
     """
     for host in view.hosts:
         if host.facts.problem is not None:
-            yield _cannot(clean(host.name, 60), host.facts, host.facts.problem)
-    for seen in view.places:
-        place = clean(seen.place.label, 60)
-        place = f"“{place}”" if seen.place.kind is LocationKind.STORE else place
-        if seen.place.is_host:
+            yield _make_unavailable_row(sanitize(host.name, 60), host.facts, host.facts.problem)
+    for listing in view.locations:
+        location = sanitize(listing.location.label, 60)
+        location = f"“{location}”" if listing.location.kind is LocationKind.STORE else location
+        if listing.location.is_host:
             # This entry only covers the host's manifests; the host itself was handled above
             continue
-        if seen.sets.problem is not None:
-            yield _cannot(place, seen.sets, seen.sets.problem)
-        elif seen.sets.value is None and seen.place.kind is LocationKind.STORE:
-            yield Unlisted(place, f"{place} has not been listed yet.")
+        if listing.copies.problem is not None:
+            yield _make_unavailable_row(location, listing.copies, listing.copies.problem)
+        elif listing.copies.value is None and listing.location.kind is LocationKind.STORE:
+            yield UnavailableLocation(location, f"{location} has not been listed yet.")
 
 
-def _cannot(place: str, reading: Reading[Any], problem: Problem) -> Unlisted:
-    since = f" since {time.strftime('%H:%M', time.localtime(reading.since))}" if reading.since else ""
-    return Unlisted(place, f"Backups on {place} unavailable{since} · Enter for details", problem)
+def _make_unavailable_row(location: str, reading: Reading[Any], problem: Problem) -> UnavailableLocation:
+    since = (
+        f" since {time.strftime('%H:%M', time.localtime(reading.failing_since))}"
+        if reading.failing_since
+        else ""
+    )
+    return UnavailableLocation(
+        location, f"Backups on {location} unavailable{since} · Enter for details", problem
+    )

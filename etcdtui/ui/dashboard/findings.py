@@ -8,51 +8,59 @@ from collections.abc import Sequence
 from textual import on
 
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.text import clean
-from etcdtui.ui.finding_text import item
+from etcdtui.text import sanitize
+from etcdtui.ui.finding_text import make_finding_entry
 from etcdtui.ui.messages import FindingChosen
-from etcdtui.ui.rendering.styled_text import Line, Role, wrap
-from etcdtui.ui.rendering.symbols import SEVERITY
-from etcdtui.ui.widgets.item_list import Listing
+from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
+from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
+from etcdtui.ui.widgets.item_list import ItemList
 
 
-class FindingsPane(Listing):
+class FindingsPane(ItemList):
     """Findings, the most severe first."""
 
     def __init__(self) -> None:
         empty = "Querying the cluster. The first results take a few seconds."
-        super().__init__(id="findings", classes="pane", empty=empty, top_first=True)
+        super().__init__(id="findings", classes="pane", empty=empty, stick_to_top=True)
         self.border_title = "4 Findings"
         self._urgent: list[Finding] = []
 
-    def show(self, findings: Sequence[Finding]) -> None:
-        self._urgent = [one for one in findings if one.severity in (Severity.CRITICAL, Severity.WARNING)]
-        self.set_items([item(finding) for finding in findings])
-        told = tally(findings)
-        if self.border_subtitle != told:
-            self.border_subtitle = told
+    def show_findings(self, findings: Sequence[Finding]) -> None:
+        self._urgent = [
+            finding for finding in findings if finding.severity in (Severity.CRITICAL, Severity.WARNING)
+        ]
+        self.set_items([make_finding_entry(finding) for finding in findings])
+        subtitle = format_severity_counts(findings)
+        if self.border_subtitle != subtitle:
+            self.border_subtitle = subtitle
 
-    def urgent_lines(self, width: int) -> int:
+    def count_urgent_lines(self, width: int) -> int:
         """Return the number of lines that critical findings and warnings need at this width."""
-        return sum(len(wrap(p.line, width, p.indent)) for one in self._urgent for p in item(one).paragraphs)
+        return sum(
+            len(wrap_line(paragraph.line, width, paragraph.indent))
+            for finding in self._urgent
+            for paragraph in make_finding_entry(finding).paragraphs
+        )
 
-    @on(Listing.Chosen)
-    def _chosen(self, event: Listing.Chosen) -> None:
+    @on(ItemList.Chosen)
+    def _open_selected_finding(self, event: ItemList.Chosen) -> None:
         event.stop()
         self.post_message(FindingChosen(event.key))
 
 
-def tally(findings: Sequence[Finding]) -> str:
+def format_severity_counts(findings: Sequence[Finding]) -> str:
     """Count all findings by severity, including those scrolled out of view, as in "✗ 2  ▲ 1"."""
     counts = Counter(finding.severity for finding in findings)
-    return "  ".join(f"{SEVERITY[kind][0]} {counts[kind]}" for kind in Severity if counts[kind])
+    return "  ".join(
+        f"{SEVERITY_SYMBOLS[severity][0]} {counts[severity]}" for severity in Severity if counts[severity]
+    )
 
 
-def one_line(findings: Sequence[Finding]) -> Line:
+def render_worst_finding(findings: Sequence[Finding]) -> Line:
     """Render the most severe finding, for when only one line is available."""
     if not findings:
         return ()
-    sign, role = SEVERITY[findings[0].severity]
-    more = sum(1 for f in findings[1:] if f.severity is findings[0].severity)
-    tail = f"  +{more} more (press 4)" if more else ""
-    return (f"{sign} ", role), (clean(findings[0].sentence, 200), Role.PLAIN), (tail, Role.MUTED)
+    symbol, role = SEVERITY_SYMBOLS[findings[0].severity]
+    more_count = sum(1 for finding in findings[1:] if finding.severity is findings[0].severity)
+    more_hint = f"  +{more_count} more (press 4)" if more_count else ""
+    return (f"{symbol} ", role), (sanitize(findings[0].summary, 200), Role.PLAIN), (more_hint, Role.MUTED)

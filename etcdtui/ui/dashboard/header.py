@@ -2,56 +2,58 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.health import ClusterHealth, Level, MemberState
-from etcdtui.model.cluster.operator_status import difference_to_etcd
-from etcdtui.model.cluster.topology import tolerance
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState
+from etcdtui.model.cluster.operator_status import count_operator_discrepancy
+from etcdtui.model.cluster.topology import describe_fault_tolerance
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import headline
-from etcdtui.monitoring.readiness import members_asked, settled
-from etcdtui.text import age, clean
-from etcdtui.ui.read_only import BADGE
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, spread, wrap
-from etcdtui.ui.rendering.symbols import LEVEL, aged
+from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
+from etcdtui.text import format_duration, sanitize
+from etcdtui.ui.read_only import READ_ONLY_BADGE
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
+from etcdtui.ui.rendering.symbols import LEVEL_SYMBOLS, format_age_if_stale
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
 
-LIVE = 2.5  # younger data is labelled "live", so that the header does not flicker
-PATIENCE = 6.0  # missing responses count as a problem only after this time
+LIVE_DATA_SECONDS = 2.5  # younger data is labelled "live", so that the header does not flicker
+STARTUP_GRACE_SECONDS = 6.0  # missing responses count as a problem only after this time
 
 
 class HeaderBar(Bar):
     """Shows the cluster's name, versions and badges, then its health, quorum and data age."""
 
-    def show(self, state: ScreenState) -> None:
-        self.set_builder(lambda width: header(state, width))
+    def show_header(self, state: ScreenState) -> None:
+        self.set_builder(lambda width: render_header(state, width))
 
 
 class Banner(Bar):
     """Shows a critical problem and its next step for as long as the problem lasts."""
 
-    def show(self, state: ScreenState) -> None:
-        self.set_builder(lambda width: banner(state, width))
+    def show_banner(self, state: ScreenState) -> None:
+        self.set_builder(lambda width: render_banner(state, width))
 
 
-def header(state: ScreenState, width: int) -> list[Line]:
+def render_header(state: ScreenState, width: int) -> list[Line]:
     """Render the cluster's identity and health on one or two lines, wrapping instead of truncating."""
-    lines = spread(identity(state), verdict(state), width - 1)
-    return [part for line in lines for part in wrap(line, width, 1)]
+    lines = align_left_and_right(render_identity(state), render_health(state), width - 1)
+    return [part for line in lines for part in wrap_line(line, width, 1)]
 
 
-def identity(state: ScreenState) -> Line:
+def render_identity(state: ScreenState) -> Line:
     """Render the name, badges and versions, as in "prod · OpenShift 4.16.3 · etcd 3.5.14"."""
     view = state.view
-    spans: list[Span] = [(f" {clean(view.name, 40)} ", Role.BADGE)]
+    spans: list[Span] = [(f" {sanitize(view.name, 40)} ", Role.BADGE)]
     if state.read_only or view.read_only:
-        spans += BADGE
-    spans += state.badge
+        spans += READ_ONLY_BADGE
+    spans += state.paused_badge
     api = view.api.value
     if api is not None and api.version:
-        old = aged(view.api, view.now, FRESH_API)
-        spans.append((f" · OpenShift {clean(api.version, 20)}", Role.MUTED if old else Role.PLAIN))
-    versions = sorted({clean(r.status.version, 20) for r in state.health.members if r.current and r.status})
+        stale_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
+        spans.append((f" · OpenShift {sanitize(api.version, 20)}", Role.MUTED if stale_age else Role.PLAIN))
+    versions = sorted(
+        {sanitize(row.status.version, 20) for row in state.health.members if row.is_current and row.status}
+    )
     if versions:
         spans.append(
             (f" · etcd {' and '.join(versions[:3])}", Role.PLAIN if len(versions) == 1 else Role.WARN)
@@ -59,103 +61,105 @@ def identity(state: ScreenState) -> Line:
     return tuple(spans)
 
 
-def verdict(state: ScreenState) -> Line:
+def render_health(state: ScreenState) -> Line:
     """Render the health summary, as in "● HEALTHY  3/3 healthy · tolerates 1 failure · live"."""
     health = state.health
-    if state.first_look:
-        answered = sum(1 for row in health.members if row.current)
-        words = f"  {answered} of {len(health.members)} members responded" if health.members else ""
-        waited = f" · {age(state.view.now - state.view.started)}"
-        return (" ○ CONNECTING", Role.MUTED), (words, Role.PLAIN), (waited, Role.MUTED)
-    word, level = headline(health, state.findings)
-    sign, role = LEVEL[level]
-    known = health.quorum.voters > 0
-    spans: list[Span] = [(f" {sign} {word}", role)]
+    if state.is_connecting:
+        responded_count = sum(1 for row in health.members if row.is_current)
+        text = f"  {responded_count} of {len(health.members)} members responded" if health.members else ""
+        waited = f" · {format_duration(state.view.now - state.view.started)}"
+        return (" ○ CONNECTING", Role.MUTED), (text, Role.PLAIN), (waited, Role.MUTED)
+    label, level = choose_status_label(health, state.findings)
+    symbol, role = LEVEL_SYMBOLS[level]
+    has_voters = health.quorum.voters > 0
+    spans: list[Span] = [(f" {symbol} {label}", role)]
     if health.source == "operator":
-        words = f"  etcd operator: {health.quorum.healthy}/{health.quorum.voters} available"
-        spans.append((words, Role.PLAIN))
-    elif known and health.level is not Level.UNKNOWN:
+        text = f"  etcd operator: {health.quorum.healthy}/{health.quorum.voters} available"
+        spans.append((text, Role.PLAIN))
+    elif has_voters and health.level is not HealthLevel.UNKNOWN:
         spans.append((f"  {health.quorum.healthy}/{health.quorum.voters} healthy", Role.PLAIN))
         spans.append((" · ", Role.MUTED))
-        if health.level is Level.NO_QUORUM:
+        if health.level is HealthLevel.NO_QUORUM:
             spans.append((f"{health.quorum.needed} needed", Role.BAD))
         else:
-            words = tolerance(state.view, health.quorum)
-            spans.append((words, Role.PLAIN if health.quorum.tolerance else Role.WARN))
+            text = describe_fault_tolerance(state.view, health.quorum)
+            spans.append((text, Role.PLAIN if health.quorum.fault_tolerance else Role.WARN))
     spans.append((" · ", Role.MUTED))
-    spans.append(_freshness(state))
-    return (*spans, *second_way(state))
+    spans.append(_format_data_age(state))
+    return (*spans, *render_operator_count(state))
 
 
-def second_way(state: ScreenState) -> Line:
+def render_operator_count(state: ScreenState) -> Line:
     """Render the operator's count of available members if etcd's own count differs or is unknown."""
     view, health = state.view, state.health
-    word = view.api.value.word if view.api.value else None
-    if word is None or health.source == "operator":
+    operator_status = view.api.value.member_report if view.api.value else None
+    if operator_status is None or health.source == "operator":
         return ()
-    operator = f"operator says {word.available}/{word.members}"
-    old = aged(view.api, view.now, FRESH_API)
-    if health.level is Level.UNKNOWN:
-        suffix = f" {old}" if old else ""
-        return ((f" · {operator}{suffix}", Role.PLAIN),)
-    if not difference_to_etcd(word, health):
+    text = f"operator says {operator_status.available}/{operator_status.members}"
+    stale_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
+    if health.level is HealthLevel.UNKNOWN:
+        suffix = f" {stale_age}" if stale_age else ""
+        return ((f" · {text}{suffix}", Role.PLAIN),)
+    if not count_operator_discrepancy(operator_status, health):
         return ()
-    if old:
-        return ((f" · {operator} {old}", Role.MUTED),)
-    return (" · ", Role.MUTED), (f"▲ {operator}", Role.WARN)
+    if stale_age:
+        return ((f" · {text} {stale_age}", Role.MUTED),)
+    return (" · ", Role.MUTED), (f"▲ {text}", Role.WARN)
 
 
-def _freshness(state: ScreenState) -> Span:
+def _format_data_age(state: ScreenState) -> Span:
     seconds = state.health.age
     if seconds is None:
         waited = state.view.now - state.view.started if state.view.started else 0.0
-        return f"no data for {age(waited)}", Role.MUTED
-    seconds += state.held or 0.0
-    if seconds < LIVE and state.held is None:
+        return f"no data for {format_duration(waited)}", Role.MUTED
+    seconds += state.paused_seconds or 0.0
+    if seconds < LIVE_DATA_SECONDS and state.paused_seconds is None:
         return "live", Role.MUTED
-    return f"{age(seconds)} old", Role.MUTED if seconds < 10 else Role.WARN
+    return f"{format_duration(seconds)} old", Role.MUTED if seconds < 10 else Role.WARN
 
 
-def first_look(view: ClusterView, health: ClusterHealth) -> bool:
+def is_connecting(view: ClusterView, health: ClusterHealth) -> bool:
     """Return whether etcdtui has just started and has too little data to judge the cluster's health."""
-    if health.level is Level.HEALTHY or members_asked(view) or settled(view):
+    if health.level is HealthLevel.HEALTHY or are_members_queried(view) or is_view_complete(view):
         return False
-    return bool(view.started) and view.now - view.started < PATIENCE
+    return bool(view.started) and view.now - view.started < STARTUP_GRACE_SECONDS
 
 
-def trouble(state: ScreenState) -> bool:
+def needs_banner(state: ScreenState) -> bool:
     """Return whether there is a critical problem that belongs in the banner."""
     worst = state.findings[0] if state.findings else None
     if worst is None or worst.severity is not Severity.CRITICAL:
         return False
     view, health = state.view, state.health
-    if health.level is Level.UNKNOWN:
-        waited = view.now - view.started if view.started else PATIENCE
-        return health.age is not None or waited >= PATIENCE
-    return health.level is Level.NO_QUORUM or any(row.state is MemberState.ALARM for row in health.members)
+    if health.level is HealthLevel.UNKNOWN:
+        waited = view.now - view.started if view.started else STARTUP_GRACE_SECONDS
+        return health.age is not None or waited >= STARTUP_GRACE_SECONDS
+    return health.level is HealthLevel.NO_QUORUM or any(
+        row.state is MemberState.ALARM for row in health.members
+    )
 
 
-def beside_the_banner(state: ScreenState) -> tuple[Finding, ...]:
+def list_findings_outside_banner(state: ScreenState) -> tuple[Finding, ...]:
     """Return the findings other than the one in the banner.
 
     While the first responses are still missing, critical findings are left out.
     """
-    if trouble(state):
+    if needs_banner(state):
         return state.findings[1:]
-    if state.health.level is Level.UNKNOWN:
-        return tuple(f for f in state.findings if f.severity is not Severity.CRITICAL)
+    if state.health.level is HealthLevel.UNKNOWN:
+        return tuple(finding for finding in state.findings if finding.severity is not Severity.CRITICAL)
     return state.findings
 
 
-def banner(state: ScreenState, width: int) -> list[Line]:
+def render_banner(state: ScreenState, width: int) -> list[Line]:
     """Render the first critical finding, its next step, and the number of other critical findings."""
-    if not trouble(state):
+    if not needs_banner(state):
         return []
     worst = state.findings[0]
-    critical = sum(1 for f in state.findings if f.severity is Severity.CRITICAL)
-    more = f"  (+{critical - 1} more)" if critical > 1 else ""
-    head: Line = ((" ✗ ", Role.BAD), (clean(worst.sentence), Role.BAD), (more, Role.PLAIN))
-    lines = wrap(head, width - 1, 3)
+    critical_count = sum(1 for finding in state.findings if finding.severity is Severity.CRITICAL)
+    more_note = f"  (+{critical_count - 1} more)" if critical_count > 1 else ""
+    first_line: Line = ((" ✗ ", Role.BAD), (sanitize(worst.summary), Role.BAD), (more_note, Role.PLAIN))
+    lines = wrap_line(first_line, width - 1, 3)
     if worst.next_step:
-        lines += wrap((("   → ", Role.KEY), (clean(worst.next_step), Role.PLAIN)), width - 1, 5)
+        lines += wrap_line((("   → ", Role.KEY), (sanitize(worst.next_step), Role.PLAIN)), width - 1, 5)
     return lines

@@ -6,22 +6,36 @@ from typing import ClassVar
 
 from textual.binding import Binding, BindingType
 
-from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, is_slow
-from etcdtui.model.cluster.measurements.latency import COMMIT_ADVICE, COMMIT_ALERT, FSYNC_ADVICE, FSYNC_ALERT
-from etcdtui.model.cluster.member_state import SLOW_READ
-from etcdtui.model.cluster.view import ClusterView, Transport
-from etcdtui.text import clean, milliseconds
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, is_latency_slow
+from etcdtui.model.cluster.measurements.latency import (
+    COMMIT_ALERT_SECONDS,
+    COMMIT_RECOMMENDED_SECONDS,
+    FSYNC_ALERT_SECONDS,
+    FSYNC_RECOMMENDED_SECONDS,
+)
+from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
+from etcdtui.model.cluster.view import ClusterView, EndpointTransport
+from etcdtui.text import format_milliseconds, sanitize
 from etcdtui.ui.messages import LatencyChosen
-from etcdtui.ui.rendering.latency_bars import NO_LATENCY, SCALE, spark
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit, muted, width_of, wrap
-from etcdtui.ui.rendering.symbols import short_names
-from etcdtui.ui.widgets.text_view import Lines
+from etcdtui.ui.rendering.latency_bars import ETCDCTL_LATENCY_NOTE, SCALE_LEGEND, render_sparkline
+from etcdtui.ui.rendering.styled_text import (
+    Line,
+    Paragraph,
+    Role,
+    Span,
+    fit_to_width,
+    measure_width,
+    muted_line,
+    wrap_line,
+)
+from etcdtui.ui.rendering.symbols import shorten_host_names
+from etcdtui.ui.widgets.text_view import TextView
 
-NUMBER = 6
-BY_ETCDCTL = "via etcdctl"
+NUMBER_WIDTH = 6
+ETCDCTL_LABEL = "via etcdctl"
 
 
-class LatencyPane(Lines):
+class LatencyPane(TextView):
     """Latency of linearizable reads, by member."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "explain", "Details", show=True)]
@@ -29,13 +43,13 @@ class LatencyPane(Lines):
     def __init__(self) -> None:
         super().__init__(id="latency", classes="pane")
         self.border_title = "2 Latency (linearizable read, ms)"
-        self.border_subtitle = SCALE
-        self._last: tuple[ClusterView, ClusterHealth] | None = None
+        self.border_subtitle = SCALE_LEGEND
+        self._latest: tuple[ClusterView, ClusterHealth] | None = None
         # Cached, because each update needs the lines twice.
-        self._rendered: dict[int, list[Line]] = {}
+        self._lines_by_width: dict[int, list[Line]] = {}
 
-    def show(self, view: ClusterView, health: ClusterHealth) -> None:
-        self._last, self._rendered = (view, health), {}
+    def show_latencies(self, view: ClusterView, health: ClusterHealth) -> None:
+        self._latest, self._lines_by_width = (view, health), {}
         if self.display:
             self._rewrap()
 
@@ -43,89 +57,111 @@ class LatencyPane(Lines):
         """Catch up on the updates that were skipped while the pane was hidden."""
         self._rewrap()
 
-    def wanted(self, width: int) -> int:
+    def count_lines(self, width: int) -> int:
         """Return the number of lines that the pane needs at this width."""
-        if self._last is None:
+        if self._latest is None:
             return 1
-        return sum(len(wrap(line, width)) for line in self._made_for(self._last[1], width))
+        return sum(len(wrap_line(line, width)) for line in self._get_cached_lines(self._latest[1], width))
 
-    def _made_for(self, health: ClusterHealth, width: int) -> list[Line]:
-        if width not in self._rendered:
-            self._rendered[width] = render(health, width)
-        return self._rendered[width]
+    def _get_cached_lines(self, health: ClusterHealth, width: int) -> list[Line]:
+        if width not in self._lines_by_width:
+            self._lines_by_width[width] = render_latency_table(health, width)
+        return self._lines_by_width[width]
 
-    def _lines_at(self, width: int) -> list[tuple[int, Line]]:
+    def _wrap_paragraphs(self, width: int) -> list[tuple[int, Line]]:
         """Render the lines for this width instead of wrapping them, so that the bars fill the free space."""
-        lines = self._made_for(self._last[1], width) if self._last else []
+        lines = self._get_cached_lines(self._latest[1], width) if self._latest else []
         self._paragraphs = tuple(Paragraph(line) for line in lines)
-        return super()._lines_at(width)
+        return super()._wrap_paragraphs(width)
 
     def action_explain(self) -> None:
         self.post_message(LatencyChosen())
 
 
-def render(health: ClusterHealth, width: int) -> list[Line]:
+def render_latency_table(health: ClusterHealth, width: int) -> list[Line]:
     """Render a header, one row for each member, and the disk latencies below."""
     rows = [row for row in health.members if row.endpoint is not None]
     if not rows:
-        return [muted("No member has responded yet.")]
-    short = short_names([clean(row.member.label, 200) for row in rows])
+        return [muted_line("No member has responded yet.")]
+    short_labels = shorten_host_names([sanitize(row.member.label, 200) for row in rows])
     titles = ["last", "p50", "p99"] + (["local"] if width >= 48 else [])
-    numbers = len(titles) * (NUMBER + 1)
-    name = min(max(len(short_label) for short_label in short.values()), max(8, width - numbers - 10))
-    bars = max(0, width - name - numbers - 2)
-    head = " " * (name + 1 + bars + 1) + "".join(" " + fit(t, NUMBER, right=True) for t in titles)
-    lines = [muted(head)]
+    numbers_width = len(titles) * (NUMBER_WIDTH + 1)
+    name_width = min(
+        max(len(short_label) for short_label in short_labels.values()), max(8, width - numbers_width - 10)
+    )
+    bars_width = max(0, width - name_width - numbers_width - 2)
+    header = " " * (name_width + 1 + bars_width + 1) + "".join(
+        " " + fit_to_width(title, NUMBER_WIDTH, align_right=True) for title in titles
+    )
+    lines = [muted_line(header)]
     for row in rows:
         assert row.endpoint is not None
-        series, alone = row.endpoint.linearizable, row.endpoint.serializable
-        values = [series.last, series.percentile(0.5), series.percentile(0.99), alone.last]
-        label = short[clean(row.member.label, 200)]
+        series, local_series = row.endpoint.linearizable, row.endpoint.serializable
+        values = [series.last, series.percentile(0.5), series.percentile(0.99), local_series.last]
+        label = short_labels[sanitize(row.member.label, 200)]
         # If there are no samples, show the reason in place of the bars.
-        plot = (
-            muted(fit(BY_ETCDCTL, bars))
-            if row.endpoint.way is Transport.ETCDCTL and not series.samples
+        placeholder = (
+            muted_line(fit_to_width(ETCDCTL_LABEL, bars_width))
+            if row.endpoint.transport is EndpointTransport.ETCDCTL and not series.samples
             else ()
         )
         lines.append(
             (
-                (fit(label, name) + " ", Role.WARN if is_slow(alone) else Role.PLAIN),
-                *(plot or spark(series, bars)),
+                (
+                    fit_to_width(label, name_width) + " ",
+                    Role.WARN if is_latency_slow(local_series) else Role.PLAIN,
+                ),
+                *(placeholder or render_sparkline(series, bars_width)),
                 (" ", Role.PLAIN),
-                *(_number(value, first=n == 0) for n, value in enumerate(values[: len(titles)])),
+                *(
+                    _format_latency_cell(value, is_latest=i == 0)
+                    for i, value in enumerate(values[: len(titles)])
+                ),
             )
         )
-    if any(row.endpoint and row.endpoint.way is Transport.ETCDCTL for row in rows):
-        lines.append(muted(NO_LATENCY))
-    return [*lines, *_disks(rows, width)]
+    if any(row.endpoint and row.endpoint.transport is EndpointTransport.ETCDCTL for row in rows):
+        lines.append(muted_line(ETCDCTL_LATENCY_NOTE))
+    return [*lines, *_render_disk_latencies(rows, width)]
 
 
-def _number(value: float | None, *, first: bool) -> Span:
-    role = Role.STRONG if first else Role.PLAIN
-    if value is not None and value > SLOW_READ:
+def _format_latency_cell(value: float | None, *, is_latest: bool) -> Span:
+    role = Role.STRONG if is_latest else Role.PLAIN
+    if value is not None and value > SLOW_READ_SECONDS:
         role = Role.WARN
-    return " " + fit(milliseconds(value), NUMBER, right=True), role if value is not None else Role.MUTED
+    return " " + fit_to_width(
+        format_milliseconds(value), NUMBER_WIDTH, align_right=True
+    ), role if value is not None else Role.MUTED
 
 
-def _disks(rows: list[MemberHealth], width: int) -> list[Line]:
+def _render_disk_latencies(rows: list[MemberHealth], width: int) -> list[Line]:
     """Render the disk latencies in row order, as in "fsync p99  4.1 · 3.9 ms   commit p99  7.0 · 6.1 ms"."""
-    metrics = [row.endpoint.metrics.value if row.endpoint and row.current else None for row in rows]
+    metrics = [row.endpoint.metrics.value if row.endpoint and row.is_current else None for row in rows]
     if not any(metrics):
         return []
-    fsync = _series([m.fsync_p99 if m else None for m in metrics], "fsync p99  ", FSYNC_ADVICE, FSYNC_ALERT)
-    commit = _series(
-        [m.commit_p99 if m else None for m in metrics], "commit p99  ", COMMIT_ADVICE, COMMIT_ALERT
+    fsync = _render_latency_values(
+        [disk.fsync_p99 if disk else None for disk in metrics],
+        "fsync p99  ",
+        FSYNC_RECOMMENDED_SECONDS,
+        FSYNC_ALERT_SECONDS,
     )
-    if width_of(fsync) + width_of(commit) + 3 <= width:
+    commit = _render_latency_values(
+        [disk.commit_p99 if disk else None for disk in metrics],
+        "commit p99  ",
+        COMMIT_RECOMMENDED_SECONDS,
+        COMMIT_ALERT_SECONDS,
+    )
+    if measure_width(fsync) + measure_width(commit) + 3 <= width:
         return [(*fsync, ("   ", Role.PLAIN), *commit)]
     return [fsync, commit]
 
 
-def _series(values: list[float | None], title: str, advice: float, alert: float) -> Line:
+def _render_latency_values(
+    values: list[float | None], title: str, warning_limit: float, alert_limit: float
+) -> Line:
     spans: list[Span] = [(title, Role.MUTED)]
-    for n, value in enumerate(values):
+    for i, value in enumerate(values):
         role = Role.PLAIN if value is not None else Role.MUTED
-        if value is not None and value > advice:
-            role = Role.BAD if value > alert else Role.WARN
-        spans += [(" · " if n else "", Role.MUTED), (milliseconds(value), role)]
+        if value is not None and value > warning_limit:
+            role = Role.BAD if value > alert_limit else Role.WARN
+        spans += [(" · " if i else "", Role.MUTED), (format_milliseconds(value), role)]
     return (*spans, (" ms", Role.MUTED))

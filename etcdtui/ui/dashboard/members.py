@@ -9,20 +9,25 @@ from textual import on
 from textual.binding import Binding, BindingType
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.text import clean, size
-from etcdtui.ui import bindings as keys
-from etcdtui.ui.members.marks import SIGN, foot
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.text import format_size, sanitize
+from etcdtui.ui import keys
+from etcdtui.ui.members.marks import MARK_SYMBOL, render_mark_verdicts
 from etcdtui.ui.messages import MemberChosen
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
-from etcdtui.ui.rendering.symbols import STATE, aged, short_names, state_words
+from etcdtui.ui.rendering.symbols import (
+    MEMBER_STATE_SYMBOLS,
+    describe_member_state,
+    format_age_if_stale,
+    shorten_host_names,
+)
 from etcdtui.ui.screen_state import Mark
-from etcdtui.ui.widgets.table import CURSOR, Column, Table
+from etcdtui.ui.widgets.table import CURSOR_WIDTH, Column, SortableTable
 
-COMFORT = 18  # cells
+PREFERRED_NAME_WIDTH = 18  # cells
 
 
-class MembersPane(Table[MemberHealth]):
+class MembersPane(SortableTable[MemberHealth]):
     """Members and their states."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -34,136 +39,173 @@ class MembersPane(Table[MemberHealth]):
         self._marks: tuple[Mark, ...] = ()
         self._now = 0.0
         self._api_age = ""  # age of outdated API data
-        self._short: dict[str, str] = {}
-        self._moved = False  # the user has chosen a row
+        self._short_names: dict[str, str] = {}
+        self._cursor_pinned = False  # the user has chosen a row
         columns: list[Column[MemberHealth]] = [
-            Column("NAME", self._name_cell, lambda r: r.member.label, least=8, comfort=COMFORT),
-            Column("STATE", self._state_cell, lambda r: list(MemberState).index(r.state), most=24),
-            Column("ROLE", _role, lambda r: r.role, least=8, drop=2),
-            Column("DB / IN USE", _database, lambda r: r.status.db_size if r.status else -1, least=9),
-            Column("LAG", _lag, lambda r: -1 if r.lag is None else r.lag, right=True, drop=3),
-            Column("PODS", self._pods_cell, _pod_order, most=16, drop=4),
-            Column("VERSION", _version, lambda r: r.status.version if r.status else "", drop=5),
-            Column("TERM", _term, lambda r: r.status.raft_term if r.status else -1, right=True, drop=6),
+            Column(
+                "NAME",
+                self._format_name_cell,
+                lambda row: row.member.label,
+                min_width=8,
+                preferred_width=PREFERRED_NAME_WIDTH,
+            ),
+            Column(
+                "STATE", self._format_state_cell, lambda row: list(MemberState).index(row.state), max_width=24
+            ),
+            Column("ROLE", _format_role_cell, lambda row: row.role, min_width=8, drop_rank=2),
+            Column(
+                "DB / IN USE",
+                _format_database_cell,
+                lambda row: row.status.db_size if row.status else -1,
+                min_width=9,
+            ),
+            Column(
+                "LAG",
+                _format_lag_cell,
+                lambda row: -1 if row.lag is None else row.lag,
+                align_right=True,
+                drop_rank=3,
+            ),
+            Column("PODS", self._format_pods_cell, _count_ready_containers, max_width=16, drop_rank=4),
+            Column(
+                "VERSION",
+                _format_version_cell,
+                lambda row: row.status.version if row.status else "",
+                drop_rank=5,
+            ),
+            Column(
+                "TERM",
+                _format_term_cell,
+                lambda row: row.status.raft_term if row.status else -1,
+                align_right=True,
+                drop_rank=6,
+            ),
         ]
         super().__init__(columns, id="members", classes="pane", empty="No member list yet.")
         self.border_title = "1 Members"
 
-    def show(self, view: ClusterView, health: ClusterHealth, marks: tuple[Mark, ...] = ()) -> None:
-        self._now, self._api_age = view.now, aged(view.api, view.now, FRESH_API)
-        names = [clean(row.member.label, 200) for row in health.members]
-        self._short = short_names(names)
+    def show_members(self, view: ClusterView, health: ClusterHealth, marks: tuple[Mark, ...] = ()) -> None:
+        self._now, self._api_age = view.now, format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
+        names = [sanitize(row.member.label, 200) for row in health.members]
+        self._short_names = shorten_host_names(names)
         # Addresses that distinguish members of the same name are not
         # shortened: other columns are dropped first.
-        apart = [
-            len(self._short[name])
+        disambiguated_widths = [
+            len(self._short_names[name])
             for name, row in zip(names, health.members, strict=True)
             if row.member.apart
         ]
-        name_column, *others = self._columns
-        self._columns = (replace(name_column, comfort=max([COMFORT, *apart])), *others)
+        name_column, *other_columns = self._columns
+        self._columns = (
+            replace(name_column, preferred_width=max([PREFERRED_NAME_WIDTH, *disambiguated_widths])),
+            *other_columns,
+        )
         problem = view.members.problem
-        self.empty = clean(problem.message) if problem else "No member list yet."
-        turned = [mark.member_id for mark in marks] != [mark.member_id for mark in self._marks]
+        self.empty_text = sanitize(problem.message) if problem else "No member list yet."
+        marks_changed = [mark.member_id for mark in marks] != [mark.member_id for mark in self._marks]
         self._marks = marks
-        if health.members and not self._moved and not marks:
+        if health.members and not self._cursor_pinned and not marks:
             # On a tie the cursor stays where it is, so that a key acts on the member the user just saw.
-            worst = min(health.members, key=lambda row: (_urgency(row), self.row_key(row) != self.cursor_key))
-            self.point_at(self.row_key(worst))
+            worst = min(
+                health.members, key=lambda row: (_rank_by_urgency(row), self.row_key(row) != self.cursor_key)
+            )
+            self.move_cursor_to(self.row_key(worst))
         self.set_rows(health.members)
-        if turned:
+        if marks_changed:
             self.reformat()
-        self.set_foot(self._verdicts)
+        self.set_footer(self._render_mark_verdicts)
 
-    def keep_cursor(self) -> None:
+    def pin_cursor(self) -> None:
         """Stop moving the cursor automatically, so that the next key acts on the same member."""
-        self._moved = True
+        self._cursor_pinned = True
 
-    def lines(self, width: int) -> int:
+    def count_lines(self, width: int) -> int:
         """Return the number of lines that the rows and verdicts need at this width."""
-        return max(self.count[1], 1) + len(self._verdicts(width, 99))
+        return max(self.row_counts[1], 1) + len(self._render_mark_verdicts(width, 99))
 
-    def sign_of(self, row: MemberHealth) -> Span:
+    def get_row_symbol(self, row: MemberHealth) -> Span:
         marked = any(mark.member_id == row.member.id for mark in self._marks)
-        return (SIGN, Role.WARN) if marked else (" ", Role.PLAIN)
+        return (MARK_SYMBOL, Role.WARN) if marked else (" ", Role.PLAIN)
 
     @property
-    def lead_in(self) -> int:
-        return CURSOR + 1 if self._marks else CURSOR
+    def prefix_width(self) -> int:
+        return CURSOR_WIDTH + 1 if self._marks else CURSOR_WIDTH
 
-    def _verdicts(self, width: int, most: int) -> list[Line]:
-        return foot(self._marks, width, most) if self._marks else []
+    def _render_mark_verdicts(self, width: int, max_lines: int) -> list[Line]:
+        return render_mark_verdicts(self._marks, width, max_lines) if self._marks else []
 
     def row_key(self, row: MemberHealth) -> str:
         return f"{row.member.id:016x}"
 
-    @on(Table.Moved)
-    def _user_moved(self) -> None:
-        self._moved = True
+    @on(SortableTable.Moved)
+    def _handle_cursor_moved(self) -> None:
+        self._cursor_pinned = True
 
-    @on(Table.Chosen)
-    def _chosen(self, event: Table.Chosen) -> None:
+    @on(SortableTable.Chosen)
+    def _open_selected_member(self, event: SortableTable.Chosen) -> None:
         event.stop()
-        self._moved = True
+        self._cursor_pinned = True
         self.post_message(MemberChosen(int(event.key, 16)))
 
-    def _name_cell(self, row: MemberHealth) -> Span:
-        name = clean(row.member.label, 200)
-        return self._short.get(name, name), Role.STRONG if row.role == "leader" else Role.PLAIN
+    def _format_name_cell(self, row: MemberHealth) -> Span:
+        name = sanitize(row.member.label, 200)
+        return self._short_names.get(name, name), Role.STRONG if row.role == "leader" else Role.PLAIN
 
-    def _state_cell(self, row: MemberHealth) -> Span:
-        sign, role = STATE[row.state]
-        return f"{sign} {state_words(row, self._now)}", role
+    def _format_state_cell(self, row: MemberHealth) -> Span:
+        symbol, role = MEMBER_STATE_SYMBOLS[row.state]
+        return f"{symbol} {describe_member_state(row, self._now)}", role
 
-    def _pods_cell(self, row: MemberHealth) -> Span:
+    def _format_pods_cell(self, row: MemberHealth) -> Span:
         if row.pod is None:
             return "–", Role.MUTED
         ready = f"{row.pod.ready}/{row.pod.containers}"
         if self._api_age:
             return f"{ready} {self._api_age}", Role.MUTED
-        whole = row.pod.ready == row.pod.containers and row.pod.containers > 0
-        return ready, Role.PLAIN if whole else Role.WARN
+        all_ready = row.pod.ready == row.pod.containers and row.pod.containers > 0
+        return ready, Role.PLAIN if all_ready else Role.WARN
 
 
-def _urgency(row: MemberHealth) -> int:
+def _rank_by_urgency(row: MemberHealth) -> int:
     """Rank a member for the initial cursor position; the lowest rank wins.
 
     The order is: stopped members on reachable hosts, unresponsive members on reachable hosts, members on
     unreachable hosts, other failures, slow members, and the rest.
     """
-    if row.well or row.state in (MemberState.UNKNOWN, MemberState.LEARNER):
+    if row.is_healthy or row.state in (MemberState.UNKNOWN, MemberState.LEARNER):
         return 4 if row.state is MemberState.SLOW else 5
-    if row.current:
+    if row.is_current:
         return 3
-    host_answers = row.host is not None and row.host.link.problem is None
-    if not host_answers:
+    host_responds = row.host is not None and row.host.link.problem is None
+    if not host_responds:
         return 2
     return 0 if row.state is MemberState.DOWN else 1
 
 
-def _role(row: MemberHealth) -> Span:
+def _format_role_cell(row: MemberHealth) -> Span:
     if not row.role:
         return "–", Role.MUTED
     return row.role, Role.STRONG if row.role == "leader" else Role.PLAIN
 
 
-def _database(row: MemberHealth) -> Span:
-    if row.status is None or not row.current:
+def _format_database_cell(row: MemberHealth) -> Span:
+    if row.status is None or not row.is_current:
         return "–", Role.MUTED
-    return f"{size(row.status.db_size)} / {size(row.status.db_in_use)}", Role.PLAIN
+    return f"{format_size(row.status.db_size)} / {format_size(row.status.db_in_use)}", Role.PLAIN
 
 
-def _lag(row: MemberHealth) -> Span:
+def _format_lag_cell(row: MemberHealth) -> Span:
     return ("–", Role.MUTED) if row.lag is None else (str(row.lag), Role.PLAIN)
 
 
-def _pod_order(row: MemberHealth) -> int:
+def _count_ready_containers(row: MemberHealth) -> int:
     return row.pod.ready if row.pod else -1
 
 
-def _version(row: MemberHealth) -> Span:
-    return (clean(row.status.version, 20), Role.PLAIN) if row.status and row.current else ("–", Role.MUTED)
+def _format_version_cell(row: MemberHealth) -> Span:
+    return (
+        (sanitize(row.status.version, 20), Role.PLAIN) if row.status and row.is_current else ("–", Role.MUTED)
+    )
 
 
-def _term(row: MemberHealth) -> Span:
-    return (str(row.status.raft_term), Role.PLAIN) if row.status and row.current else ("–", Role.MUTED)
+def _format_term_cell(row: MemberHealth) -> Span:
+    return (str(row.status.raft_term), Role.PLAIN) if row.status and row.is_current else ("–", Role.MUTED)

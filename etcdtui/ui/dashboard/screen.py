@@ -12,32 +12,32 @@ from textual.containers import Container
 from textual.widget import Widget
 from textual.widgets import Input
 
-from etcdtui.model.cluster.backup_inventory import owed_anywhere
-from etcdtui.ui import bindings as keys
+from etcdtui.model.cluster.backup_inventory import find_all_pending_uploads
+from etcdtui.ui import keys
 from etcdtui.ui.base import BaseScreen
 from etcdtui.ui.dashboard.backups import BackupsPane
-from etcdtui.ui.dashboard.findings import FindingsPane, one_line
-from etcdtui.ui.dashboard.header import Banner, HeaderBar, beside_the_banner
+from etcdtui.ui.dashboard.findings import FindingsPane, render_worst_finding
+from etcdtui.ui.dashboard.header import Banner, HeaderBar, list_findings_outside_banner
 from etcdtui.ui.dashboard.latency import LatencyPane
 from etcdtui.ui.dashboard.layout import (
     FINDINGS,
     GRAPHS,
     MEMBERS,
-    Arrangement,
-    arrange,
-    members_width,
-    pane_width,
+    PaneLayout,
+    arrange_panes,
+    calculate_latency_width,
+    calculate_members_width,
 )
 from etcdtui.ui.dashboard.members import MembersPane
 from etcdtui.ui.graphs.pane import GraphsPane
 from etcdtui.ui.messages import ViewChanged
-from etcdtui.ui.rendering.styled_text import Line, wrap
-from etcdtui.ui.rendering.symbols import asked_through
+from etcdtui.ui.rendering.styled_text import Line, wrap_line
+from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
-from etcdtui.ui.widgets.bar import Bar, Builder
+from etcdtui.ui.widgets.bar import Bar, LineBuilder
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.footer import KeyLine
-from etcdtui.ui.widgets.table import Table
+from etcdtui.ui.widgets.footer import KeyFooter
+from etcdtui.ui.widgets.table import SortableTable
 
 
 class DashboardScreen(BaseScreen):
@@ -50,10 +50,10 @@ class DashboardScreen(BaseScreen):
 
     def __init__(self, colour: str = "") -> None:
         super().__init__()
-        self.header, self.banner = HeaderBar(id="header", most=4), Banner(id="banner", most=9)
+        self.header, self.banner = HeaderBar(id="header", max_lines=4), Banner(id="banner", max_lines=9)
         self.members, self.latency = MembersPane(), LatencyPane()
         self.backups, self.findings = BackupsPane(), FindingsPane()
-        self.running, self.worst = Bar(id="running", most=1), Bar(id="worst", most=2)
+        self.run_bar, self.worst_finding_bar = Bar(id="running", max_lines=1), Bar(id="worst", max_lines=2)
         self.filter_input = Input(
             id="filter", compact=True, placeholder="filter (Enter to keep, Esc to clear)"
         )
@@ -61,52 +61,52 @@ class DashboardScreen(BaseScreen):
         self.panes: dict[int, Widget] = dict(
             enumerate((self.members, self.latency, self.backups, self.findings, self.graphs), 1)
         )
-        self._box = Container(*self.panes.values(), id="panes")
-        self._selected, self._grown = FINDINGS, 0
-        self._arrangement: Arrangement | None = None
+        self._pane_container = Container(*self.panes.values(), id="panes")
+        self._selected_pane, self._maximised_pane = FINDINGS, 0
+        self._pane_layout: PaneLayout | None = None
         self._state: ScreenState | None = None
-        self._owed = False  # a store lacks a verified backup
-        self._filtered: Table[object] | None = None
+        self._upload_pending = False  # a store lacks a verified backup
+        self._filtered_table: SortableTable[object] | None = None
         if colour:
             self.add_class(f"-cluster-{colour}")
 
     def compose(self) -> ComposeResult:
         yield self.header
         yield self.banner
-        yield self._box
-        yield self.running
-        yield self.worst
+        yield self._pane_container
+        yield self.run_bar
+        yield self.worst_finding_bar
         yield self.filter_input
-        yield KeyLine()
+        yield KeyFooter()
 
     def on_mount(self) -> None:
         self.filter_input.display = False
-        for bar in (self.banner, self.running, self.worst):
+        for bar in (self.banner, self.run_bar, self.worst_finding_bar):
             bar.set_line(())
 
     def show_state(self, state: ScreenState) -> None:
         self._state = state
         with self.app.batch_update():
-            self.header.show(state)
-            self.banner.show(state)
-            self.members.show(state.view, state.health, state.marks)
-            self.backups.show(state.view)
-            self.findings.show(beside_the_banner(state))
-            self.worst.set_builder(self._worst)
-            self.latency.show(state.view, state.health)
-            self._rearrange()
-            self.graphs.show(state)
-            self._subtitles()
-        if self._owed != bool(owed_anywhere(state.view)):
-            self._owed = not self._owed
+            self.header.show_header(state)
+            self.banner.show_banner(state)
+            self.members.show_members(state.view, state.health, state.marks)
+            self.backups.show_view(state.view)
+            self.findings.show_findings(list_findings_outside_banner(state))
+            self.worst_finding_bar.set_builder(self._render_worst_finding)
+            self.latency.show_latencies(state.view, state.health)
+            self._rearrange_panes()
+            self.graphs.show_graphs(state)
+            self._update_subtitles()
+        if self._upload_pending != bool(find_all_pending_uploads(state.view)):
+            self._upload_pending = not self._upload_pending
             self.refresh_bindings()
 
-    def show_running(self, build: Builder) -> None:
+    def show_run_progress(self, build: LineBuilder) -> None:
         """Show the progress of the running procedure. The bar is hidden if there is none."""
-        before = len(self.running.lines)
-        self.running.set_builder(build)
-        if len(self.running.lines) != before:
-            self._rearrange()
+        previous_height = len(self.run_bar.lines)
+        self.run_bar.set_builder(build)
+        if len(self.run_bar.lines) != previous_height:
+            self._rearrange_panes()
 
     def on_screen_resume(self) -> None:
         """Update the panes, because the view may have changed while another screen was on top."""
@@ -114,142 +114,148 @@ class DashboardScreen(BaseScreen):
 
     def on_descendant_focus(self) -> None:
         """Remember the focused pane, so that it stays visible if the terminal shrinks."""
-        number = self._focused_pane()
+        number = self._get_focused_pane_number()
         # members are always shown, and graphs only if all panes fit
         if number not in (MEMBERS, GRAPHS):
-            self._selected = number
+            self._selected_pane = number
 
     def on_resize(self, event: events.Resize) -> None:
-        self.call_after_refresh(self._rearrange)
+        self.call_after_refresh(self._rearrange_panes)
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
         """The active bindings. The upload key always works, but is shown only when a store lacks a backup."""
-        found = super().active_bindings
-        if not self._owed:
-            for key, active in found.items():
+        bindings = super().active_bindings
+        if not self._upload_pending:
+            for key, active in bindings.items():
                 if active.binding.action == "app.upload":
-                    found[key] = active._replace(binding=replace(active.binding, show=False))
-        return found
+                    bindings[key] = active._replace(binding=replace(active.binding, show=False))
+        return bindings
 
-    def list_explained(self) -> list[Binding]:
+    def list_explained_bindings(self) -> list[Binding]:
         return [*keys.DASHBOARD, *(keys.MEMBERS if self.members.has_focus else ())]
 
     def action_pane(self, number: int) -> None:
         """Focus a pane. The graphs open at full size, and the next number key restores the other panes."""
-        self._grown = number if number == GRAPHS or self._grown not in (0, GRAPHS) else 0
+        self._maximised_pane = number if number == GRAPHS or self._maximised_pane not in (0, GRAPHS) else 0
         if number not in (MEMBERS, GRAPHS):
-            self._selected = number
-        self._go_to(number)
+            self._selected_pane = number
+        self._focus_pane(number)
 
-    def action_grow(self) -> None:
-        number = self._grown or self._focused_pane()
-        self._grown = 0 if self._grown else number
-        self._go_to(number)
+    def action_toggle_maximised(self) -> None:
+        number = self._maximised_pane or self._get_focused_pane_number()
+        self._maximised_pane = 0 if self._maximised_pane else number
+        self._focus_pane(number)
 
-    def _go_to(self, number: int) -> None:
-        self._rearrange()
-        shown = self._arrangement.shown if self._arrangement else (number,)
-        self.set_focus(self.panes[number if number in shown else shown[0]])
+    def _focus_pane(self, number: int) -> None:
+        self._rearrange_panes()
+        visible_panes = self._pane_layout.visible_panes if self._pane_layout else (number,)
+        self.set_focus(self.panes[number if number in visible_panes else visible_panes[0]])
 
     def action_filter(self) -> None:
-        pane = self.panes[self._focused_pane()]
-        if not isinstance(pane, Table):
+        pane = self.panes[self._get_focused_pane_number()]
+        if not isinstance(pane, SortableTable):
             self.notify("Only members and backups can be filtered.", markup=False)
             return
-        self._filtered = pane
+        self._filtered_table = pane
         self.filter_input.value = pane.filter
         self.filter_input.display = True
         self.set_focus(self.filter_input)
 
     def action_back(self) -> None:
         if self.filter_input.display:
-            self._end_filter(keep=False)
+            self._close_filter(keep=False)
             return
-        pane = self.panes[self._focused_pane()]
-        if self._grown:
-            self.action_grow()
-        elif isinstance(pane, Table) and pane.filter:
+        pane = self.panes[self._get_focused_pane_number()]
+        if self._maximised_pane:
+            self.action_toggle_maximised()
+        elif isinstance(pane, SortableTable) and pane.filter:
             pane.set_filter("")
-            self._subtitles()
+            self._update_subtitles()
 
     def action_copy(self) -> None:
-        pane = self.panes[self._focused_pane()]
+        pane = self.panes[self._get_focused_pane_number()]
         text = pane.text if isinstance(pane, LatencyPane | GraphsPane) else ""
-        if isinstance(pane, Table | FindingsPane):
-            text = pane.current_text()
+        if isinstance(pane, SortableTable | FindingsPane):
+            text = pane.get_selected_text()
         copy_text(self, text)
 
     @on(Input.Changed, "#filter")
-    def _typed(self, event: Input.Changed) -> None:
-        if self._filtered is not None and self.filter_input.display:
-            self._filtered.set_filter(event.value)
-            self._subtitles()
+    def _apply_filter(self, event: Input.Changed) -> None:
+        if self._filtered_table is not None and self.filter_input.display:
+            self._filtered_table.set_filter(event.value)
+            self._update_subtitles()
 
     @on(Input.Submitted, "#filter")
-    def _kept(self, event: Input.Submitted) -> None:
+    def _keep_filter(self, event: Input.Submitted) -> None:
         event.stop()
-        self._end_filter(keep=True)
+        self._close_filter(keep=True)
 
-    def _end_filter(self, *, keep: bool) -> None:
-        pane, self._filtered = self._filtered, None
+    def _close_filter(self, *, keep: bool) -> None:
+        pane, self._filtered_table = self._filtered_table, None
         self.filter_input.display = False
         if pane is not None:
             if not keep:
                 pane.set_filter("")
             self.set_focus(pane)
-        self._subtitles()
+        self._update_subtitles()
 
-    def _focused_pane(self) -> int:
+    def _get_focused_pane_number(self) -> int:
         for number, pane in self.panes.items():
-            if pane.has_focus or pane is self._filtered:
+            if pane.has_focus or pane is self._filtered_table:
                 return number
         return 1
 
-    def _worst(self, width: int) -> list[Line]:
+    def _render_worst_finding(self, width: int) -> list[Line]:
         """Render the most severe finding on one line if the findings pane is hidden."""
-        state, arrangement = self._state, self._arrangement
-        if state is None or arrangement is None or FINDINGS in arrangement.shown:
+        state, layout = self._state, self._pane_layout
+        if state is None or layout is None or FINDINGS in layout.visible_panes:
             return []
-        line = one_line(beside_the_banner(state))
-        return wrap(line, width, 2) if line else []
+        line = render_worst_finding(list_findings_outside_banner(state))
+        return wrap_line(line, width, 2) if line else []
 
-    def _subtitles(self) -> None:
+    def _update_subtitles(self) -> None:
         for pane in (self.members, self.backups):
-            shown, all_of_them = pane.count
-            words = [f"/{pane.filter}  {shown} of {all_of_them}"] if pane.filter else []
+            visible_count, total_count = pane.row_counts
+            parts = [f"/{pane.filter}  {visible_count} of {total_count}"] if pane.filter else []
             if pane is self.members and self._state is not None:
-                words.append(asked_through(self._state.view))
-            if pane is self.backups and all_of_them and not pane.filter:
-                words.append(str(all_of_them))
-            title = "  ".join(word for word in words if word)
+                parts.append(describe_query_host(self._state.view))
+            if pane is self.backups and total_count and not pane.filter:
+                parts.append(str(total_count))
+            title = "  ".join(part for part in parts if part)
             if pane.border_subtitle != title.replace("[", r"\["):
                 pane.border_subtitle = title.replace("[", r"\[")
 
-    def _rearrange(self) -> None:
-        space = self.size
-        rows = self.members.lines(members_width(space.width) - 3) if self._state else 3
-        bars = [self.header, self.banner, self.running, self.worst]
-        used = 1 + sum(len(bar.lines) for bar in bars)
-        new = arrange(
-            space.width,
-            space.height - used,
-            members=rows,
-            latency=self.latency.wanted(pane_width(space.width) - 4),
-            selected=self._selected,
-            grown=self._grown,
-            count=len(self._state.health.members) if self._state else 0,
-            urgent=self.findings.urgent_lines(pane_width(space.width) - 4),
+    def _rearrange_panes(self) -> None:
+        screen_size = self.size
+        member_lines = (
+            self.members.count_lines(calculate_members_width(screen_size.width) - 3) if self._state else 3
         )
-        if new == self._arrangement:
+        bars = [self.header, self.banner, self.run_bar, self.worst_finding_bar]
+        reserved_lines = 1 + sum(len(bar.lines) for bar in bars)
+        layout = arrange_panes(
+            screen_size.width,
+            screen_size.height - reserved_lines,
+            member_lines=member_lines,
+            latency_lines=self.latency.count_lines(calculate_latency_width(screen_size.width) - 4),
+            selected=self._selected_pane,
+            maximised=self._maximised_pane,
+            member_count=len(self._state.health.members) if self._state else 0,
+            urgent_lines=self.findings.count_urgent_lines(calculate_latency_width(screen_size.width) - 4),
+        )
+        if layout == self._pane_layout:
             return
-        self._arrangement = new
-        self._box.set_class(new.square, "-square")
+        self._pane_layout = layout
+        self._pane_container.set_class(layout.is_grid, "-square")
         for number, pane in self.panes.items():
-            pane.display = number in new.shown
-            pane.styles.height = "1fr" if new.square or new.height(number) is None else new.height(number)
-        if new.square:
-            self._box.styles.grid_rows = f"{new.height(MEMBERS)} 1fr {new.height(GRAPHS) or 0}"
-        self.worst.set_builder(self._worst)
+            pane.display = number in layout.visible_panes
+            pane.styles.height = (
+                "1fr" if layout.is_grid or layout.get_height(number) is None else layout.get_height(number)
+            )
+        if layout.is_grid:
+            self._pane_container.styles.grid_rows = (
+                f"{layout.get_height(MEMBERS)} 1fr {layout.get_height(GRAPHS) or 0}"
+            )
+        self.worst_finding_bar.set_builder(self._render_worst_finding)
         if self.focused is None or not self.focused.display:
-            self.set_focus(self.panes[new.shown[0]])
+            self.set_focus(self.panes[layout.visible_panes[0]])

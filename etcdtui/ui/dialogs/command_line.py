@@ -12,13 +12,19 @@ from textual.containers import Horizontal, Vertical
 from textual.suggester import SuggestFromList
 from textual.widgets import Input, Label
 
-from etcdtui.ui.commands import COMMANDS, Command, find_command, find_name, unknown
+from etcdtui.ui.commands import (
+    COMMANDS,
+    AppCommand,
+    describe_unknown_command,
+    find_command_by_name,
+    parse_command_line,
+)
 from etcdtui.ui.rendering.styled_text import Role
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.dialog import DialogScreen
 
 
-class CommandLineScreen(DialogScreen[tuple[Command, str] | None]):
+class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
     """Reads a command and returns it with its argument.
 
     The right arrow accepts the suggestion, and Tab completes the name. An unknown command shows an error and
@@ -32,7 +38,7 @@ class CommandLineScreen(DialogScreen[tuple[Command, str] | None]):
         Binding("tab", "complete", "Complete", priority=True),
     ]
 
-    def __init__(self, commands: Sequence[Command] = COMMANDS) -> None:
+    def __init__(self, commands: Sequence[AppCommand] = COMMANDS) -> None:
         super().__init__()
         self._commands = commands
         suggester = SuggestFromList([command.name for command in commands], case_sensitive=False)
@@ -50,25 +56,25 @@ class CommandLineScreen(DialogScreen[tuple[Command, str] | None]):
         self.query_one("#said").display = False
 
     def action_complete(self) -> None:
-        command = find_name(self.field.value)
+        command = find_command_by_name(self.field.value)
         if command is not None:
-            self.field.value = f"{command.name} " if command.takes else command.name
+            self.field.value = f"{command.name} " if command.example_argument else command.name
             self.field.cursor_position = len(self.field.value)
 
     @on(Input.Changed)
-    def _typed(self) -> None:
+    def _clear_error(self) -> None:
         self.query_one("#said", Bar).set_line(())
 
     @on(Input.Submitted)
-    def _entered(self, event: Input.Submitted) -> None:
+    def _submit_command(self, event: Input.Submitted) -> None:
         event.stop()
         if not event.value.strip(" :"):
             self.dismiss(None)
             return
-        command = find_command(event.value)
+        command = parse_command_line(event.value)
         if command is not None:
             self.dismiss(command)
             return
-        words = unknown(event.value, self._commands)
-        self.query_one("#said", Bar).set_line((("✗ ", Role.BAD), (words, Role.PLAIN)))
+        message = describe_unknown_command(event.value, self._commands)
+        self.query_one("#said", Bar).set_line((("✗ ", Role.BAD), (message, Role.PLAIN)))
         self.field.action_select_all()  # the next typed command replaces it

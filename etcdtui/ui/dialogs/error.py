@@ -10,13 +10,13 @@ from textual.containers import Horizontal
 from textual.widgets import Button
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
-from etcdtui.text import clean_lines
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, plain
+from etcdtui.text import sanitize_lines
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, plain_line
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.dialog import Body, Dialog, DialogScreen
+from etcdtui.ui.widgets.dialog import Dialog, DialogBody, DialogScreen
 
 
-class Notice(DialogScreen[None]):
+class ErrorScreen(DialogScreen[None]):
     """Shows an error message and its next step."""
 
     AUTO_FOCUS = "Button"
@@ -30,20 +30,20 @@ class Notice(DialogScreen[None]):
         self.error = error
 
     def compose(self) -> ComposeResult:
-        text = [Paragraph(plain(line)) for line in clean_lines(self.error.message)]
+        paragraphs = [Paragraph(plain_line(line)) for line in sanitize_lines(self.error.message)]
         if self.error.hint:
-            hint = " ".join(clean_lines(self.error.hint))
-            text += [Paragraph(()), Paragraph((("→ ", Role.KEY), (hint, Role.PLAIN)), 2)]
-        title, kind = "Failed", "-bad"
+            hint = " ".join(sanitize_lines(self.error.hint))
+            paragraphs += [Paragraph(()), Paragraph((("→ ", Role.KEY), (hint, Role.PLAIN)), 2)]
+        title, css_class = "Failed", "-bad"
         if isinstance(self.error, NothingToDo):
-            title, kind = "Nothing to do", ""
+            title, css_class = "Nothing to do", ""
         elif isinstance(self.error, NotAllowed):
-            title, kind = "Not possible", "-warn"
+            title, css_class = "Not possible", "-warn"
         yield Dialog(
-            Body(text),
+            DialogBody(paragraphs),
             Horizontal(Button("Close  esc", id="close", compact=True), classes="buttons"),
             title=title,
-            kind=kind,
+            css_class=css_class,
         )
 
     def on_button_pressed(self, event: Button.Pressed) -> None:

@@ -11,12 +11,12 @@ from textual.containers import Horizontal
 from textual.widgets import Button, Input
 
 from etcdtui.errors import HostKeyUnknown
-from etcdtui.text import clean
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, plain
-from etcdtui.ui.widgets.dialog import Body, Dialog
+from etcdtui.text import sanitize
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, plain_line
+from etcdtui.ui.widgets.dialog import Dialog, DialogBody
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 
-WORD = "trust"
+CONFIRMATION_WORD = "trust"
 
 
 class HostKeyScreen(DebouncedDialog[bool]):
@@ -33,56 +33,56 @@ class HostKeyScreen(DebouncedDialog[bool]):
 
     def compose(self) -> ComposeResult:
         key = self.key
-        host = clean(key.host, 200) if key.port == 22 else f"{clean(key.host, 200)}  port {key.port}"
+        host = sanitize(key.host, 200) if key.port == 22 else f"{sanitize(key.host, 200)}  port {key.port}"
         lines: list[Line] = [
-            plain("This host's SSH key is not in any known_hosts file."),
+            plain_line("This host's SSH key is not in any known_hosts file."),
             (),
             (("Host         ", Role.MUTED), (host, Role.STRONG)),
-            (("Key type     ", Role.MUTED), (clean(key.key_type, 60), Role.PLAIN)),
-            (("Fingerprint  ", Role.MUTED), (clean(key.fingerprint, 200), Role.STRONG)),
+            (("Key type     ", Role.MUTED), (sanitize(key.key_type, 60), Role.PLAIN)),
+            (("Fingerprint  ", Role.MUTED), (sanitize(key.fingerprint, 200), Role.STRONG)),
             (),
-            plain("On the host's console, this must print the same fingerprint:"),
+            plain_line("On the host's console, this must print the same fingerprint:"),
             (
                 ("  $ ", Role.MUTED),
-                (f"ssh-keygen -lf /etc/ssh/ssh_host_{_algorithm(key)}_key.pub", Role.STRONG),
+                (f"ssh-keygen -lf /etc/ssh/ssh_host_{_get_algorithm_name(key)}_key.pub", Role.STRONG),
             ),
-            plain("If it differs, another machine is responding. Do not trust the key."),
+            plain_line("If it differs, another machine is responding. Do not trust the key."),
             (),
             (
                 ("To add it to known_hosts, type ", Role.PLAIN),
-                (WORD, Role.KEY),
+                (CONFIRMATION_WORD, Role.KEY),
                 (". To decide later, use :trust.", Role.PLAIN),
             ),
         ]
         yield Dialog(
-            Body(map(Paragraph, lines)),
-            Input(placeholder=f"type {WORD} here", compact=True, id="word"),
+            DialogBody(map(Paragraph, lines)),
+            Input(placeholder=f"type {CONFIRMATION_WORD} here", compact=True, id="word"),
             Horizontal(
                 Button("Not now  esc", id="cancel", compact=True),
                 Button("Trust this key", id="trust", compact=True, disabled=True, classes="-danger"),
                 classes="buttons",
             ),
             title="Unknown SSH host key",
-            kind="-warn",
+            css_class="-warn",
         )
 
     @on(Input.Changed)
-    def _typed(self, event: Input.Changed) -> None:
-        self.query_one("#trust", Button).disabled = event.value != WORD
+    def _update_trust_button(self, event: Input.Changed) -> None:
+        self.query_one("#trust", Button).disabled = event.value != CONFIRMATION_WORD
 
     @on(Input.Submitted)
-    def _entered(self, event: Input.Submitted) -> None:
+    def _focus_trust_button(self, event: Input.Submitted) -> None:
         """Move the focus to the button, so that Enter in the field does not trust the key by itself."""
         event.stop()
-        if event.value == WORD:
+        if event.value == CONFIRMATION_WORD:
             self.set_focus(self.query_one("#trust", Button))
 
     def on_button_pressed(self, event: Button.Pressed) -> None:
         event.stop()
-        trusted = event.button.id == "trust" and self.query_one("#word", Input).value == WORD
+        trusted = event.button.id == "trust" and self.query_one("#word", Input).value == CONFIRMATION_WORD
         self.dismiss(trusted)
 
 
-def _algorithm(key: HostKeyUnknown) -> str:
+def _get_algorithm_name(key: HostKeyUnknown) -> str:
     """Return the algorithm as it appears in the name of the key file on the host."""
     return next((name for name in ("ed25519", "ecdsa") if name in key.key_type), "rsa")

@@ -9,14 +9,14 @@ from textual import on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 from etcdtui.ui.ports import MenuEntry
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted
-from etcdtui.ui.widgets.dialog import Body, Dialog, DialogScreen
-from etcdtui.ui.widgets.table import Column, Table
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line
+from etcdtui.ui.widgets.dialog import Dialog, DialogBody, DialogScreen
+from etcdtui.ui.widgets.table import Column, SortableTable
 
 
-class MenuTable(Table[MenuEntry]):
+class MenuTable(SortableTable[MenuEntry]):
     def row_key(self, row: MenuEntry) -> str:
         return row.name
 
@@ -28,32 +28,46 @@ class MenuScreen(DialogScreen[str | None]):
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,q", "dismiss(None)", "Close", key_display="esc")]
 
     def __init__(
-        self, title: str, heads: tuple[str, str], entries: Sequence[MenuEntry], notes: Sequence[str] = ()
+        self,
+        title: str,
+        column_titles: tuple[str, str],
+        entries: Sequence[MenuEntry],
+        notes: Sequence[str] = (),
     ) -> None:
         super().__init__()
         self._title, self._entries, self._notes = title, entries, notes
         self.table = MenuTable(
             [
-                Column(heads[0], _show_name, least=20, most=66),
-                Column(heads[1], lambda entry: (clean(entry.words), Role.MUTED), most=66, drop=1, comfort=20),
+                Column(column_titles[0], _format_name_cell, min_width=20, max_width=66),
+                Column(
+                    column_titles[1],
+                    lambda entry: (sanitize(entry.description), Role.MUTED),
+                    max_width=66,
+                    drop_rank=1,
+                    preferred_width=20,
+                ),
             ]
         )
 
     def compose(self) -> ComposeResult:
-        notes = [Body(Paragraph(muted(clean(note, 600))) for note in self._notes)] if self._notes else []
+        notes = (
+            [DialogBody(Paragraph(muted_line(sanitize(note, 600))) for note in self._notes)]
+            if self._notes
+            else []
+        )
         yield Dialog(self.table, *notes, title=f"{self._title} (enter, esc)")
 
     def on_mount(self) -> None:
         self.table.set_rows(self._entries)
         for entry in self._entries:
             if entry.current:
-                self.table.point_at(entry.name)
+                self.table.move_cursor_to(entry.name)
 
-    @on(Table.Chosen)
-    def _chosen(self, event: Table.Chosen) -> None:
+    @on(SortableTable.Chosen)
+    def _dismiss_with_selection(self, event: SortableTable.Chosen) -> None:
         event.stop()
         self.dismiss(event.key)
 
 
-def _show_name(entry: MenuEntry) -> tuple[str, Role]:
-    return (f"● {clean(entry.name)}", Role.GOOD) if entry.current else (clean(entry.name), Role.PLAIN)
+def _format_name_cell(entry: MenuEntry) -> tuple[str, Role]:
+    return (f"● {sanitize(entry.name)}", Role.GOOD) if entry.current else (sanitize(entry.name), Role.PLAIN)

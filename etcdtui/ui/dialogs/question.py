@@ -12,29 +12,29 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.widgets import Button
 
-from etcdtui.text import clean
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted, plain
-from etcdtui.ui.widgets.dialog import Body, Dialog
+from etcdtui.text import sanitize
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line, plain_line
+from etcdtui.ui.widgets.dialog import Dialog, DialogBody
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 
-WIDE = 80  # on narrower screens the buttons are stacked
+SIDE_BY_SIDE_MIN_COLUMNS = 80  # on narrower screens the buttons are stacked
 
 
 @dataclass(frozen=True, slots=True)
-class Option:
+class AnswerOption:
     """One possible answer. The dialog returns its ``name`` when its ``key`` or button is pressed."""
 
     name: str
     key: str
-    words: str
+    label: str
     dangerous: bool = False
 
 
-class AskScreen(DebouncedDialog[str | None]):
+class QuestionScreen(DebouncedDialog[str | None]):
     """Returns the name of the chosen option, or None on Esc."""
 
     AUTO_FOCUS = "Button"
-    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (WIDE, "-normal")]  # noqa: RUF012
+    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (SIDE_BY_SIDE_MIN_COLUMNS, "-normal")]  # noqa: RUF012
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss(None)", "Close", key_display="esc"),
         Binding("left", "app.focus_previous", "Previous", show=False),
@@ -44,40 +44,42 @@ class AskScreen(DebouncedDialog[str | None]):
     def __init__(
         self,
         question: str,
-        sentences: Sequence[str],
-        options: Sequence[Option],
+        messages: Sequence[str],
+        options: Sequence[AnswerOption],
         details: Sequence[str] = (),
         title: str = "Are you sure?",
     ) -> None:
         super().__init__()
         self.heading = title
-        self.question, self.sentences, self.options, self.details = question, sentences, options, details
+        self.question, self.messages, self.options, self.details = question, messages, options, details
 
     @property
-    def around(self) -> int:
-        return super().around + (len(self.options) - 1 if self.app.size.width < WIDE else 0)
+    def reserved_lines(self) -> int:
+        return super().reserved_lines + (
+            len(self.options) - 1 if self.app.size.width < SIDE_BY_SIDE_MIN_COLUMNS else 0
+        )
 
     def compose(self) -> ComposeResult:
-        lines: list[Line] = [((clean(self.question), Role.STRONG),)]
-        for sentence in self.sentences:
-            lines += [(), plain(clean(sentence, 1000))]
+        lines: list[Line] = [((sanitize(self.question), Role.STRONG),)]
+        for message in self.messages:
+            lines += [(), plain_line(sanitize(message, 1000))]
         if self.details:
-            lines += [(), *(muted(clean(line)) for line in self.details)]
+            lines += [(), *(muted_line(sanitize(line)) for line in self.details)]
         buttons = [
             Button(
-                f"{o.words}  {o.key}",
-                id=f"option-{o.name}",
+                f"{option.label}  {option.key}",
+                id=f"option-{option.name}",
                 compact=True,
-                classes="-danger" if o.dangerous else "",
+                classes="-danger" if option.dangerous else "",
             )
-            for o in self.options
+            for option in self.options
         ]
         dangerous = any(option.dangerous for option in self.options)
         yield Dialog(
-            Body(map(Paragraph, lines)),
+            DialogBody(map(Paragraph, lines)),
             Horizontal(*buttons, classes="buttons"),
             title=self.heading,
-            kind="-warn" if dangerous else "",
+            css_class="-warn" if dangerous else "",
         )
 
     def on_key(self, event: events.Key) -> None:

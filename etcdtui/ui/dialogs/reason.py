@@ -9,9 +9,9 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.widgets import Input
 
-from etcdtui.text import clean
-from etcdtui.ui.rendering.styled_text import Paragraph, muted, plain
-from etcdtui.ui.widgets.dialog import Body, Dialog
+from etcdtui.text import sanitize
+from etcdtui.ui.rendering.styled_text import Paragraph, muted_line, plain_line
+from etcdtui.ui.widgets.dialog import Dialog, DialogBody
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 
 
@@ -21,21 +21,21 @@ class ReasonScreen(DebouncedDialog[str | None]):
     AUTO_FOCUS = "Input"
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss(None)", "Back", key_display="esc")]
 
-    def __init__(self, question: str, about: str) -> None:
+    def __init__(self, question: str, subject: str) -> None:
         super().__init__()
-        self.question, self.about = question, about
+        self.question, self.subject = question, subject
 
     def compose(self) -> ComposeResult:
-        lines = plain(clean(self.about)), (), muted("The reason is recorded.")
+        lines = plain_line(sanitize(self.subject)), (), muted_line("The reason is recorded.")
         yield Dialog(
-            Body(map(Paragraph, lines)),
+            DialogBody(map(Paragraph, lines)),
             Input(compact=True, placeholder="in a few words"),
             title=self.question,
-            kind="-warn",
+            css_class="-warn",
         )
 
     @on(Input.Submitted)
-    def _entered(self, event: Input.Submitted) -> None:
+    def _submit_reason(self, event: Input.Submitted) -> None:
         event.stop()
         if event.value.strip():
             self.dismiss(event.value.strip())

@@ -8,20 +8,20 @@ from typing import Any, ClassVar
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from etcdtui.ui import bindings as keys
-from etcdtui.ui.commands import COMMANDS, Command
+from etcdtui.ui import keys
+from etcdtui.ui.commands import COMMANDS, AppCommand
 from etcdtui.ui.page import TextPage
-from etcdtui.ui.read_only import NOTICE, refuses
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit
+from etcdtui.ui.read_only import READ_ONLY_NOTICE, is_write_action
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
 
-SIGNS: tuple[Line, ...] = (
+SYMBOL_LEGEND: tuple[Line, ...] = (
     (("● ", Role.GOOD), ("healthy", Role.PLAIN)),
     (("▲ ", Role.WARN), ("slow, or a warning", Role.PLAIN)),
     (("✗ ", Role.BAD), ("failed, or critical", Role.PLAIN)),
     (("◆ ", Role.ADVICE), ("learner, or advice", Role.PLAIN)),
     (("○ ", Role.MUTED), ("unknown, or pending", Role.PLAIN)),
 )
-Rows = Sequence[tuple[str, str]]
+HelpRows = Sequence[tuple[str, str]]
 
 
 class HelpScreen(TextPage):
@@ -29,59 +29,70 @@ class HelpScreen(TextPage):
 
     BINDINGS: ClassVar[list[BindingType]] = [keys.MANUAL, keys.BACK, keys.COMMAND]
 
-    def __init__(self, here: Rows = ()) -> None:
+    def __init__(self, page_keys: HelpRows = ()) -> None:
         super().__init__()
-        self._here = here
+        self._page_keys = page_keys
 
     def on_mount(self) -> None:
         read_only = self.app.cluster.read_only
-        notice = NOTICE if read_only else ()
+        notice = READ_ONLY_NOTICE if read_only else ()
         self.title_bar.set_line((("Help", Role.STRONG), (" · etcdtui", Role.PLAIN), *notice))
-        self.body.set_paragraphs(help_paragraphs(self._here, read_only=read_only))
+        self.body.set_paragraphs(render_help(self._page_keys, read_only=read_only))
 
 
-def keys_of(screen: Screen[Any]) -> Rows:
+def list_active_keys(screen: Screen[Any]) -> HelpRows:
     """Return the keys that currently work on this screen, except those that all lists share."""
-    found: dict[str, list[str]] = {}
+    keys_by_tooltip: dict[str, list[str]] = {}
     for key, active in screen.active_bindings.items():
         if active.tooltip and active.node is not screen.app:
-            found.setdefault(active.tooltip, []).append(keys.NAMES.get(key, key))
-    return [(" ".join(shown), words) for words, shown in found.items()]
+            keys_by_tooltip.setdefault(active.tooltip, []).append(keys.KEY_NAMES.get(key, key))
+    return [(" ".join(key_names), description) for description, key_names in keys_by_tooltip.items()]
 
 
-def help_paragraphs(here: Rows = (), *, read_only: bool = False) -> list[Paragraph]:
+def render_help(page_keys: HelpRows = (), *, read_only: bool = False) -> list[Paragraph]:
     """Render the keys by section, then the commands and the symbols.
 
     In read-only mode, disabled keys and commands are left out.
     """
-    out: list[Paragraph] = []
+    paragraphs: list[Paragraph] = []
 
-    def told(bindings: Sequence[Binding]) -> Rows:
-        allowed = [one for one in bindings if not (read_only and refuses(one.action))]
-        return [(keys.shown(one), one.tooltip or one.description) for one in allowed]
+    def describe_bindings(bindings: Sequence[Binding]) -> HelpRows:
+        allowed = [binding for binding in bindings if not (read_only and is_write_action(binding.action))]
+        return [(keys.format_keys(binding), binding.tooltip or binding.description) for binding in allowed]
 
-    def section(title: str, rows: Rows) -> None:
-        out.append(Paragraph(((title, Role.STRONG),)))
-        for key, words in rows:
-            out.append(Paragraph((("  ", Role.PLAIN), (fit(key, 16), Role.KEY), (words, Role.PLAIN)), 18))
-        out.append(Paragraph(()))
+    def add_section(title: str, rows: HelpRows) -> None:
+        paragraphs.append(Paragraph(((title, Role.STRONG),)))
+        for key, description in rows:
+            paragraphs.append(
+                Paragraph(
+                    (("  ", Role.PLAIN), (fit_to_width(key, 16), Role.KEY), (description, Role.PLAIN)), 18
+                )
+            )
+        paragraphs.append(Paragraph(()))
 
-    if here:
-        section("On this page", here)
-    section("Everywhere on the dashboard", told(keys.DASHBOARD))
-    section("In every list", keys.LISTS)
-    section("In the list of members", told(keys.MEMBERS))
-    section("In the list of backups and on a backup's page", told(keys.BACKUP))
-    section("In the graphs", told(keys.GRAPHS))
+    if page_keys:
+        add_section("On this page", page_keys)
+    add_section("Everywhere on the dashboard", describe_bindings(keys.DASHBOARD))
+    add_section("In every list", keys.LISTS)
+    add_section("In the list of members", describe_bindings(keys.MEMBERS))
+    add_section("In the list of backups and on a backup's page", describe_bindings(keys.BACKUP))
+    add_section("In the graphs", describe_bindings(keys.GRAPHS))
     if not read_only:
-        section("On the restore pages", told([*keys.RESTORE, *keys.RESTORE_BACKUP, *keys.RESTORE_HOST]))
-    section("While a procedure is shown", told(keys.PROCEDURE))
+        add_section(
+            "On the restore pages",
+            describe_bindings([*keys.RESTORE, *keys.RESTORE_BACKUP, *keys.RESTORE_HOST]),
+        )
+    add_section("While a procedure is shown", describe_bindings(keys.PROCEDURE))
     allowed = [command for command in COMMANDS if not (read_only and command.changes_cluster)]
-    section("Commands", [(f":{command.name}", _meaning(command)) for command in allowed])
-    out.append(Paragraph((("Symbols", Role.STRONG),)))
-    out.extend(Paragraph((("  ", Role.PLAIN), *line)) for line in SIGNS)
-    return out
+    add_section("Commands", [(f":{command.name}", _describe_command(command)) for command in allowed])
+    paragraphs.append(Paragraph((("Symbols", Role.STRONG),)))
+    paragraphs.extend(Paragraph((("  ", Role.PLAIN), *line)) for line in SYMBOL_LEGEND)
+    return paragraphs
 
 
-def _meaning(command: Command) -> str:
-    return f"{command.help} (:{command.name} {command.takes})" if command.takes else command.help
+def _describe_command(command: AppCommand) -> str:
+    return (
+        f"{command.help} (:{command.name} {command.example_argument})"
+        if command.example_argument
+        else command.help
+    )

@@ -9,37 +9,39 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
-from etcdtui.manual.pages import page, pages
-from etcdtui.ui import bindings as keys
+from etcdtui.manual.pages import find_page, list_pages
+from etcdtui.ui import keys
 from etcdtui.ui.documents.page_text import PageText
-from etcdtui.ui.page import Page
-from etcdtui.ui.read_only import NOTICE
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, fit
+from etcdtui.ui.page import BasePage
+from etcdtui.ui.read_only import READ_ONLY_NOTICE
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, fit_to_width
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.item_list import Item, Listing
+from etcdtui.ui.widgets.item_list import ItemList, ListEntry
 
 
-class ManualScreen(Page):
+class ManualScreen(BasePage):
     """Lists all pages of the manual. Enter opens the selected one."""
 
     AUTO_FOCUS = "ItemList"
     BINDINGS: ClassVar[list[BindingType]] = [keys.BACK, keys.COMMAND]
 
-    def parts(self) -> ComposeResult:
+    def compose_content(self) -> ComposeResult:
         self.title_bar.set_line(
             (("Manual", Role.STRONG), (" · press Enter to open a page, or use :help TOPIC", Role.PLAIN))
         )
-        listing = Listing(classes="text")
-        listing.set_items([_item(each.topic, each.title) for each in pages()])
-        yield listing
+        page_list = ItemList(classes="text")
+        page_list.set_items(
+            [_make_page_entry(manual_page.topic, manual_page.title) for manual_page in list_pages()]
+        )
+        yield page_list
 
-    @on(Listing.Chosen)
-    def _chosen(self, event: Listing.Chosen) -> None:
+    @on(ItemList.Chosen)
+    def _open_selected_page(self, event: ItemList.Chosen) -> None:
         event.stop()
-        self.app.push_screen(PageScreen(event.key))
+        self.app.push_screen(ManualPageScreen(event.key))
 
 
-class PageScreen(Page):
+class ManualPageScreen(BasePage):
     """Shows one page of the manual, scrolled to ``section``. Links work with the mouse."""
 
     CSS_PATH = "../styles/manual.tcss"
@@ -57,26 +59,26 @@ class PageScreen(Page):
 
     def __init__(self, topic: str, section: str = "") -> None:
         super().__init__()
-        self.page, self.section = page(topic), section
+        self.page, self.section = find_page(topic), section
 
-    def parts(self) -> ComposeResult:
-        notice = NOTICE if self.app.cluster.read_only else ()
+    def compose_content(self) -> ComposeResult:
+        notice = READ_ONLY_NOTICE if self.app.cluster.read_only else ()
         self.title_bar.set_line((("Manual", Role.STRONG), (f" · {self.page.topic}", Role.PLAIN), *notice))
         with VerticalScroll():
             yield PageText(self.page.text)
 
-    def action_scroll(self, where: str) -> None:
-        getattr(self.query_one(VerticalScroll), f"action_scroll_{where}")()
+    def action_scroll(self, direction: str) -> None:
+        getattr(self.query_one(VerticalScroll), f"action_scroll_{direction}")()
 
     def action_copy(self) -> None:
         copy_text(self, self.page.text, "The whole page.")
 
     def on_mount(self) -> None:
         if self.section:
-            self.call_after_refresh(self._go_to, self.section)
+            self.call_after_refresh(self._scroll_to_section, self.section)
 
     @on(PageText.Followed)
-    def _followed(self, event: PageText.Followed) -> None:
+    def _follow_link(self, event: PageText.Followed) -> None:
         """Open a link to another page, or copy a web address, since this machine may have no browser."""
         event.stop()
         if "://" in event.link:
@@ -84,15 +86,15 @@ class PageScreen(Page):
             return
         topic, _, section = event.link.partition("#")
         if topic:
-            self.app.push_screen(PageScreen(topic, section))
+            self.app.push_screen(ManualPageScreen(topic, section))
         else:
-            self._go_to(section)
+            self._scroll_to_section(section)
 
-    def _go_to(self, section: str) -> None:
-        line = self.query_one(PageText).line_of(section)
+    def _scroll_to_section(self, section: str) -> None:
+        line = self.query_one(PageText).find_section_line(section)
         self.query_one(VerticalScroll).scroll_to(y=line, animate=False)
 
 
-def _item(topic: str, title: str) -> Item:
-    line = ((fit(topic, 14), Role.KEY), (title, Role.PLAIN))
-    return Item(topic, (Paragraph(line, 14),))
+def _make_page_entry(topic: str, title: str) -> ListEntry:
+    line = ((fit_to_width(topic, 14), Role.KEY), (title, Role.PLAIN))
+    return ListEntry(topic, (Paragraph(line, 14),))

@@ -19,10 +19,10 @@ from textual.style import Style
 from textual.visual import RenderOptions, Visual
 from textual.widgets import Static
 
-LEAST = 20  # cells; a page on a narrower screen is cut off
-GAP = 3  # cells between the columns of a table
-NARROW = 8  # cells
-_MARKS = {"code_inline": ".page--code", "strong": "bold", "em": "italic"}
+MIN_PAGE_WIDTH = 20  # cells; a page on a narrower screen is cut off
+COLUMN_GAP = 3  # cells between the columns of a table
+MIN_COLUMN_WIDTH = 8  # cells
+_INLINE_STYLES = {"code_inline": ".page--code", "strong": "bold", "em": "italic"}
 
 Highlight = Callable[[str, str], Content]
 
@@ -47,21 +47,21 @@ class PageText(Static):
         link: str
 
     def __init__(self, markdown: str) -> None:
-        self._page = PageLayout(markdown, self._highlighted)
-        super().__init__(self._page)
+        self._page_layout = PageLayout(markdown, self._highlight_code)
+        super().__init__(self._page_layout)
 
-    def line_of(self, anchor: str) -> int:
+    def find_section_line(self, anchor: str) -> int:
         """Return the line at which the section with this anchor starts, or 0 if there is none."""
-        self._page.at(self.size.width)
-        return self._page.sections.get(anchor, 0)
+        self._page_layout.lay_out(self.size.width)
+        return self._page_layout.sections.get(anchor, 0)
 
     def action_link(self, link: str) -> None:
         self.post_message(self.Followed(link))
 
     def get_selection(self, selection: Selection) -> tuple[str, str]:
-        return selection.extract(self._page.at(self.size.width).plain), "\n"
+        return selection.extract(self._page_layout.lay_out(self.size.width).plain), "\n"
 
-    def _highlighted(self, code: str, language: str) -> Content:
+    def _highlight_code(self, code: str, language: str) -> Content:
         from textual import highlight  # loads slowly, and not every page has an example
 
         theme = highlight.HighlightTheme
@@ -80,15 +80,15 @@ class PageLayout(Visual):
         self._width, self._text = 0, Content()
         self.sections: dict[str, int] = {}  # the first line of each section, by anchor
 
-    def at(self, width: int) -> Content:
+    def lay_out(self, width: int) -> Content:
         """Return the whole text, laid out for this width."""
         if width != self._width:
             lines: list[Content] = []
             self.sections = {}
             for block in self._blocks:
                 if block.type == "heading":
-                    self.sections.setdefault(_anchor(block), len(lines))
-                lines += [*_lines(block, max(width, LEAST), self._highlight), Content()]
+                    self.sections.setdefault(_make_anchor(block), len(lines))
+                lines += [*_render_block(block, max(width, MIN_PAGE_WIDTH), self._highlight), Content()]
             self._width, self._text = width, Content("\n").join(lines[:-1])
         return self._text
 
@@ -96,74 +96,76 @@ class PageLayout(Visual):
         return container_width
 
     def get_height(self, rules: RulesMap, width: int) -> int:
-        return self.at(width).plain.count("\n") + 1
+        return self.lay_out(width).plain.count("\n") + 1
 
     def render_strips(
         self, width: int, height: int | None, style: Style, options: RenderOptions
     ) -> list[Strip]:
-        return self.at(width).render_strips(width, height, style, options)
+        return self.lay_out(width).render_strips(width, height, style, options)
 
 
-def _lines(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
+def _render_block(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
     match block.type:
         case "heading":
-            return _content(block).stylize(f".page--heading-{min(len(block.markup), 3)}").wrap(width)
+            return _render_inline(block).stylize(f".page--heading-{min(len(block.markup), 3)}").wrap(width)
         case "bullet_list" | "ordered_list":
-            return _items(block, width, highlight)
+            return _render_list(block, width, highlight)
         case "table":
-            return _rows(block, width)
+            return _render_table(block, width)
         case "fence":
-            return _example(highlight(block.content.rstrip("\n"), block.info), width)
-    return _content(block).wrap(width)
+            return _render_code_block(highlight(block.content.rstrip("\n"), block.info), width)
+    return _render_inline(block).wrap(width)
 
 
-def _content(node: SyntaxTreeNode) -> Content:
+def _render_inline(node: SyntaxTreeNode) -> Content:
     """Return the styled text of a node and its children."""
     if node.type == "softbreak":
         return Content(" ")
-    text = Content().join(map(_content, node.children)) if node.children else Content(node.content)
+    text = Content().join(map(_render_inline, node.children)) if node.children else Content(node.content)
     if node.type == "link":
         return text.stylize(Style.from_meta({"@click": f"link({node.attrs['href']!r})"}))
-    return text.stylize(_MARKS.get(node.type, ""))
+    return text.stylize(_INLINE_STYLES.get(node.type, ""))
 
 
-def _anchor(heading: SyntaxTreeNode) -> str:
+def _make_anchor(heading: SyntaxTreeNode) -> str:
     """Return the name by which links refer to a heading, as on GitHub."""
-    return re.sub(r"[^\w -]", "", _content(heading).plain).lower().replace(" ", "-")
+    return re.sub(r"[^\w -]", "", _render_inline(heading).plain).lower().replace(" ", "-")
 
 
-def _items(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
+def _render_list(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
     """Render each item of a list beside its bullet or number."""
     markers = [f"{item.info}." if item.info else "•" for item in block.children]
     indent = max(map(len, markers)) + 1
     lines: list[Content] = []
     for marker, item in zip(markers, block.children, strict=True):
-        first, *others = [line for part in item.children for line in _lines(part, width - indent, highlight)]
-        lines.append(Content.styled(f"{marker:>{indent - 1}} ", ".page--marker") + first)
-        lines += [line.pad_left(indent) for line in others]
+        first_line, *other_lines = [
+            line for part in item.children for line in _render_block(part, width - indent, highlight)
+        ]
+        lines.append(Content.styled(f"{marker:>{indent - 1}} ", ".page--marker") + first_line)
+        lines += [line.pad_left(indent) for line in other_lines]
     return lines
 
 
-def _rows(block: SyntaxTreeNode, width: int) -> list[Content]:
+def _render_table(block: SyntaxTreeNode, width: int) -> list[Content]:
     """Render a table. If the columns are too wide together, the widest ones wrap."""
-    table = [[_content(cell) for cell in row.children] for row in block.walk() if row.type == "tr"]
+    table = [[_render_inline(cell) for cell in row.children] for row in block.walk() if row.type == "tr"]
     table[0] = [title.stylize(".page--columns") for title in table[0]]
     widths = [max(cell.cell_length for cell in column) for column in zip(*table, strict=True)]
-    while sum(widths) + GAP * (len(widths) - 1) > width and max(widths) > NARROW:
+    while sum(widths) + COLUMN_GAP * (len(widths) - 1) > width and max(widths) > MIN_COLUMN_WIDTH:
         widths[widths.index(max(widths))] -= 1
     lines: list[Content] = []
     for row in table:
-        wrapped = [cell.wrap(wide) for cell, wide in zip(row, widths, strict=True)]
+        wrapped = [cell.wrap(column_width) for cell, column_width in zip(row, widths, strict=True)]
         for parts in zip_longest(*wrapped, fillvalue=Content()):
             cells = [
-                part.pad_right(wide + GAP - part.cell_length)
-                for part, wide in zip(parts, widths, strict=True)
+                part.pad_right(column_width + COLUMN_GAP - part.cell_length)
+                for part, column_width in zip(parts, widths, strict=True)
             ]
             lines.append(Content().join(cells).rstrip())
     return lines
 
 
-def _example(code: Content, width: int) -> list[Content]:
+def _render_code_block(code: Content, width: int) -> list[Content]:
     """Render code on its own background, which spans the full width."""
     wrapped = [part for line in code.split(allow_blank=True) for part in line.wrap(width - 2)]
     return [line.pad(1, width - 1 - line.cell_length).stylize_before(".page--example") for line in wrapped]

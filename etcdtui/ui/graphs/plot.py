@@ -9,27 +9,31 @@ from dataclasses import dataclass
 from functools import lru_cache
 from math import ceil, floor, log10
 
-from etcdtui.model.cluster.measurements.figures import LATENCY_LIMITS, Limit, format_value
 from etcdtui.model.cluster.measurements.history import (
-    FAILED,
-    MISSED,
-    Event,
-    Figure,
+    FAILED_READ,
+    MAX_MISSED_STEPS,
+    GraphMetric,
     Point,
     Series,
+    TimelineEvent,
     find_peaks,
+)
+from etcdtui.model.cluster.measurements.metric_display import (
+    LATENCY_THRESHOLDS,
+    Threshold,
+    format_metric_value,
 )
 from etcdtui.ui.rendering.styled_text import Line, Role
 
-COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE, Role.PLAIN, Role.KEY)
-SIGNS = "123456789abcdefghijklmnopqrstuvwyz"
-LABEL = 5  # cells; the same in all graphs, so that their time axes line up
-TICKS = (30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200)  # seconds
-ALERT = ("A", Role.WARN)
+MEMBER_COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE, Role.PLAIN, Role.KEY)
+MEMBER_SYMBOLS = "123456789abcdefghijklmnopqrstuvwyz"
+AXIS_LABEL_WIDTH = 5  # cells; the same in all graphs, so that their time axes line up
+TICK_INTERVALS = (30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200)  # seconds
+ALERT_MARKER = ("A", Role.WARN)
 
 # plotext is given a role's number as its colour, which is read back from its output.
 _ROLES = tuple(Role)
-_COLOURED = re.compile(r"(?:\x1b\[38;5;(\d+)m)?([^\x1b]+)|\x1b\[0m")
+_COLOURED_TEXT_PATTERN = re.compile(r"(?:\x1b\[38;5;(\d+)m)?([^\x1b]+)|\x1b\[0m")
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,40 +45,42 @@ class Graph:
     times at which the firing alerts started.
     """
 
-    figure: Figure
+    metric: GraphMetric
     lines: tuple[tuple[int, Series], ...]
-    limits: tuple[Limit, ...]
-    events: tuple[Event, ...]
+    limits: tuple[Threshold, ...]
+    events: tuple[TimelineEvent, ...]
     start: float
     end: float
-    dots: bool
-    earlier: tuple[tuple[int, Series], ...] = ()
+    use_braille: bool
+    prometheus_lines: tuple[tuple[int, Series], ...] = ()
     alerts: tuple[float, ...] = ()
 
 
-def style_member(place: int) -> tuple[str, Role]:
-    return SIGNS[place % len(SIGNS)], COLOURS[place % len(COLOURS)]
+def get_member_style(member_index: int) -> tuple[str, Role]:
+    return MEMBER_SYMBOLS[member_index % len(MEMBER_SYMBOLS)], MEMBER_COLOURS[
+        member_index % len(MEMBER_COLOURS)
+    ]
 
 
-def style_event(event: Event) -> tuple[str, Role]:
-    return ("E", Role.WARN) if event.election else ("P", Role.STRONG)
+def get_event_style(event: TimelineEvent) -> tuple[str, Role]:
+    return ("E", Role.WARN) if event.is_election else ("P", Role.STRONG)
 
 
-@lru_cache(maxsize=2 * len(Figure))  # most graphs change only every ten seconds
-def draw(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
+@lru_cache(maxsize=2 * len(GraphMetric))  # most graphs change only every ten seconds
+def draw_graph(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
     import plotext  # not needed for the first frame
 
-    ticks = _choose_values(graph)
+    ticks = _choose_value_ticks(graph)
     low, high = ticks[0], ticks[-1]
 
     def scale(value: float) -> float:
         value = max(low, min(high, value))
-        return log10(value) if graph.figure in LATENCY_LIMITS else value
+        return log10(value) if graph.metric in LATENCY_THRESHOLDS else value
 
-    def write(text: str, at: float, value: float, role: Role) -> None:
-        plotext.text(text, at - graph.start, scale(value), color=_ROLES.index(role), alignment="left")
+    def write_label(text: str, timestamp: float, value: float, role: Role) -> None:
+        plotext.text(text, timestamp - graph.start, scale(value), color=_ROLES.index(role), alignment="left")
 
-    span, columns = graph.end - graph.start, width - LABEL - 2
+    span, columns = graph.end - graph.start, width - AXIS_LABEL_WIDTH - 2
     plotext.clear_figure()
     plotext.limit_size(False, False)
     plotext.plot_size(width, height)
@@ -82,67 +88,83 @@ def draw(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
     plotext.ticks_color(_ROLES.index(Role.MUTED))
     plotext.xlim(0, span)
     plotext.ylim(scale(low), scale(high))
-    plotext.yticks([scale(t) for t in ticks], [format_value(graph.figure, t).rjust(LABEL) for t in ticks])
-    plotext.xticks(*zip(*_choose_times(graph, columns), strict=True))
+    plotext.yticks(
+        [scale(tick) for tick in ticks],
+        [format_metric_value(graph.metric, tick).rjust(AXIS_LABEL_WIDTH) for tick in ticks],
+    )
+    plotext.xticks(*zip(*_choose_time_ticks(graph, columns), strict=True))
     for name, value in graph.limits:
         if value <= high:
             plotext.horizontal_line(scale(value), _ROLES.index(Role.MUTED))
-            write(f"{name} {format_value(graph.figure, value)} ", graph.start, value, Role.WARN)
-    marks = [(event.at, *style_event(event)) for event in graph.events]
-    marks += [(at, *ALERT) for at in graph.alerts]
-    for at, _, role in marks:
-        plotext.vertical_line(at - graph.start, _ROLES.index(role))
-    lines = (*graph.earlier, *graph.lines)
-    last = dict(sorted((place, series.points[-1]) for place, series in lines))
+            write_label(f"{name} {format_metric_value(graph.metric, value)} ", graph.start, value, Role.WARN)
+    markers = [(event.at, *get_event_style(event)) for event in graph.events]
+    markers += [(timestamp, *ALERT_MARKER) for timestamp in graph.alerts]
+    for timestamp, _, role in markers:
+        plotext.vertical_line(timestamp - graph.start, _ROLES.index(role))
+    lines = (*graph.prometheus_lines, *graph.lines)
+    last_points = dict(sorted((member_index, series.points[-1]) for member_index, series in lines))
     # The highest line is drawn last: where lines meet, it is the one that matters.
-    for place, series in sorted(lines, key=lambda line: max(value for _, value in line[1].points)):
-        sign, role = style_member(place)
-        for failed, marker in ((False, "braille" if graph.dots else sign), (True, "×")):
-            peaks = find_peaks((p for p in series.points if (p[1] == FAILED) is failed), span / columns)
-            for run in _split_at_gaps(peaks, max(MISSED * series.step, 2 * span / columns)):
-                times, values = [at - graph.start for at, _ in run], [scale(value) for _, value in run]
+    for member_index, series in sorted(lines, key=lambda line: max(value for _, value in line[1].points)):
+        symbol, role = get_member_style(member_index)
+        for failed, marker in ((False, "braille" if graph.use_braille else symbol), (True, "×")):
+            peaks = find_peaks(
+                (point for point in series.points if (point[1] == FAILED_READ) is failed), span / columns
+            )
+            for segment in _split_at_gaps(peaks, max(MAX_MISSED_STEPS * series.step, 2 * span / columns)):
+                times, values = (
+                    [timestamp - graph.start for timestamp, _ in segment],
+                    [scale(value) for _, value in segment],
+                )
                 plotext.plot(times, values, marker=marker, color=_ROLES.index(role))
-        write(sign, *last[place], role)
-    for at, sign, role in marks:
-        write(sign, at, low, role)
+        write_label(symbol, *last_points[member_index], role)
+    for timestamp, symbol, role in markers:
+        write_label(symbol, timestamp, low, role)
     return tuple(_parse_line(line) for line in plotext.build().splitlines())
 
 
-def _choose_values(graph: Graph) -> list[float]:
+def _choose_value_ticks(graph: Graph) -> list[float]:
     """Return the ticks of the value axis, which always includes the first limit.
 
     Latencies use powers of ten from 1 ms, because one member at 800 ms would otherwise flatten the others.
     """
-    lines = (*graph.earlier, *graph.lines)
-    values = [value for _, series in lines for _, value in series.points if value != FAILED]
+    lines = (*graph.prometheus_lines, *graph.lines)
+    values = [value for _, series in lines for _, value in series.points if value != FAILED_READ]
     limit = graph.limits[0][1] if graph.limits else 0.0
-    most = max([*values, limit])
-    if graph.figure in LATENCY_LIMITS:
-        return [10.0**power for power in range(-3, ceil(log10(max(most, limit * 2))) + 1)]
+    highest = max([*values, limit])
+    if graph.metric in LATENCY_THRESHOLDS:
+        return [10.0**power for power in range(-3, ceil(log10(max(highest, limit * 2))) + 1)]
     if not limit:
-        unit = 10 ** floor(log10(max(most, 1)))
-        most = next(unit * times for times in (1, 2, 4, 6, 10) if unit * times >= most)
-    return [0, most / 2, most]
+        unit = 10 ** floor(log10(max(highest, 1)))
+        highest = next(unit * factor for factor in (1, 2, 4, 6, 10) if unit * factor >= highest)
+    return [0, highest / 2, highest]
 
 
-def _choose_times(graph: Graph, columns: int) -> Iterator[tuple[float, str]]:
+def _choose_time_ticks(graph: Graph, columns: int) -> Iterator[tuple[float, str]]:
     """Yield round clock times that are far enough apart for their labels."""
-    apart = next((tick for tick in TICKS if tick * columns >= 12 * (graph.end - graph.start)), TICKS[-1])
-    zone = time.localtime(graph.end).tm_gmtoff
-    for at in range(ceil((graph.start + zone) / apart) * apart - zone, int(graph.end) + 1, apart):
-        yield at - graph.start, time.strftime("%H:%M:%S" if apart < 60 else "%H:%M", time.localtime(at))
+    interval = next(
+        (tick for tick in TICK_INTERVALS if tick * columns >= 12 * (graph.end - graph.start)),
+        TICK_INTERVALS[-1],
+    )
+    utc_offset = time.localtime(graph.end).tm_gmtoff
+    for timestamp in range(
+        ceil((graph.start + utc_offset) / interval) * interval - utc_offset, int(graph.end) + 1, interval
+    ):
+        yield (
+            timestamp - graph.start,
+            time.strftime("%H:%M:%S" if interval < 60 else "%H:%M", time.localtime(timestamp)),
+        )
 
 
-def _split_at_gaps(points: list[Point], longest: float) -> list[list[Point]]:
+def _split_at_gaps(points: list[Point], max_gap: float) -> list[list[Point]]:
     """Split the points into segments, so that no line is drawn through a period without data."""
-    runs: list[list[Point]] = []
+    segments: list[list[Point]] = []
     for point in points:
-        if not runs or point[0] - runs[-1][-1][0] > longest:
-            runs.append([])
-        runs[-1].append(point)
-    return runs
+        if not segments or point[0] - segments[-1][-1][0] > max_gap:
+            segments.append([])
+        segments[-1].append(point)
+    return segments
 
 
 def _parse_line(line: str) -> Line:
-    found = _COLOURED.findall(line)
-    return tuple((text, _ROLES[int(number)] if number else Role.PLAIN) for number, text in found if text)
+    matches = _COLOURED_TEXT_PATTERN.findall(line)
+    return tuple((text, _ROLES[int(number)] if number else Role.PLAIN) for number, text in matches if text)

@@ -13,21 +13,21 @@ from textual.binding import BindingType
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.journal.reader import RunRecord
-from etcdtui.procedures.reports.run_text import how, in_full
+from etcdtui.procedures.reports.run_text import describe_run_state, format_run_details
 from etcdtui.procedures.states import Ending
-from etcdtui.text import age, clean, counted
-from etcdtui.ui import bindings as keys
-from etcdtui.ui.background import in_background
+from etcdtui.text import format_count, format_duration, sanitize
+from etcdtui.ui import keys
+from etcdtui.ui.background import run_in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
-from etcdtui.ui.messages import UndoWanted
-from etcdtui.ui.page import Page
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, plain, wrap
-from etcdtui.ui.rendering.symbols import ENDING
+from etcdtui.ui.messages import UndoRequested
+from etcdtui.ui.page import BasePage
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, plain_line, wrap_line
+from etcdtui.ui.rendering.symbols import ENDING_SYMBOLS
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.table import Column, Table
+from etcdtui.ui.widgets.table import Column, SortableTable
 
-OTHER = {
+UNFINISHED_SYMBOLS = {
     "running": ("●", Role.ADVICE),
     "interrupted": ("⏸", Role.WARN),
     "abandoned": ("–", Role.MUTED),
@@ -35,47 +35,58 @@ OTHER = {
 
 
 @dataclass(frozen=True, slots=True)
-class Row:
+class JournalRow:
     """A run and its status. The status is computed once, because checking for a live process is expensive."""
 
     run: RunRecord
-    how: str
+    status: str
 
     @property
-    def sign(self) -> Span:
-        if self.how in OTHER:
-            return OTHER[self.how]
-        return ENDING[Ending(self.how)]
+    def symbol(self) -> Span:
+        if self.status in UNFINISHED_SYMBOLS:
+            return UNFINISHED_SYMBOLS[self.status]
+        return ENDING_SYMBOLS[Ending(self.status)]
 
 
-class JournalTable(Table[Row]):
+class JournalTable(SortableTable[JournalRow]):
     def __init__(self) -> None:
-        columns: list[Column[Row]] = [
-            Column("STARTED", _began, lambda r: r.run.began, least=16),
-            Column("STATUS", _how, lambda r: r.how, least=13),
+        columns: list[Column[JournalRow]] = [
+            Column("STARTED", _format_started_cell, lambda row: row.run.started_at, min_width=16),
+            Column("STATUS", _format_status_cell, lambda row: row.status, min_width=13),
             Column(
                 "PROCEDURE",
-                lambda r: (clean(r.run.title, 120), Role.PLAIN),
-                lambda r: r.run.title,
-                least=16,
-                most=80,
+                lambda row: (sanitize(row.run.title, 120), Role.PLAIN),
+                lambda row: row.run.title,
+                min_width=16,
+                max_width=80,
             ),
-            Column("TOOK", _took, lambda r: r.run.last - r.run.began, right=True, drop=2),
-            Column("BY", lambda r: (clean(str(r.run.who), 60), Role.MUTED), lambda r: str(r.run.who), drop=3),
+            Column(
+                "TOOK",
+                _format_duration_cell,
+                lambda row: row.run.updated_at - row.run.started_at,
+                align_right=True,
+                drop_rank=2,
+            ),
+            Column(
+                "BY",
+                lambda row: (sanitize(str(row.run.who), 60), Role.MUTED),
+                lambda row: str(row.run.who),
+                drop_rank=3,
+            ),
         ]
         super().__init__(columns, id="journal", empty="No procedure has run on this cluster yet.")
 
-    def row_key(self, row: Row) -> str:
+    def row_key(self, row: JournalRow) -> str:
         return row.run.id
 
 
-class JournalScreen(Page):
+class JournalScreen(BasePage):
     """Reads the journal when opened, when resumed, and on r."""
 
     AUTO_FOCUS = "#journal"
     BINDINGS: ClassVar[list[BindingType]] = [
-        keys.AGAIN,
-        keys.PUT_BACK,
+        keys.RELOAD,
+        keys.UNDO_RESTORE,
         keys.EXPORT,
         keys.BACK,
         keys.COPY,
@@ -85,29 +96,29 @@ class JournalScreen(Page):
 
     def __init__(self) -> None:
         super().__init__()
-        self._reading = False
+        self._is_reading = False
         self.table = JournalTable()
-        self.said = Bar(classes="said", most=6)
+        self.message_bar = Bar(classes="said", max_lines=6)
 
-    def parts(self) -> ComposeResult:
-        return self.table, self.said
+    def compose_content(self) -> ComposeResult:
+        return self.table, self.message_bar
 
     def on_mount(self) -> None:
-        self.said.set_line(())
+        self.message_bar.set_line(())
         self.title_bar.set_line((("Journal", Role.STRONG), (" · loading", Role.PLAIN)))
 
     def on_screen_resume(self) -> None:
-        self.action_again()
+        self.action_reload()
 
-    def action_again(self) -> None:
-        if not self._reading:
-            self._reading = True
-            runs = self.app.procedures.runs
-            in_background(
+    def action_reload(self) -> None:
+        if not self._is_reading:
+            self._is_reading = True
+            list_runs = self.app.procedures.list_runs
+            run_in_background(
                 self.app,
-                lambda: [Row(run, how(run)) for run in runs()],
-                self._came,
-                self._failed,
+                lambda: [JournalRow(run, describe_run_state(run)) for run in list_runs()],
+                self._show_rows,
+                self._handle_error,
                 name="journal",
             )
 
@@ -117,75 +128,75 @@ class JournalScreen(Page):
             return (
                 row is not None
                 and row.run.kind in ("restore", "quorum-restore")
-                and not self.app.refuses(action)
+                and not self.app.is_action_disabled(action)
             )
         return True
 
-    def action_put_back(self) -> None:
+    def action_undo_restore(self) -> None:
         row = self.table.current
         if row is not None:
-            self.app.post_message(UndoWanted(row.run.id))
+            self.app.post_message(UndoRequested(row.run.id))
 
     def action_copy(self) -> None:
         row = self.table.current
-        copy_text(self, "\n".join(self._in_full(row.run)) if row else "", row.run.title if row else "")
+        copy_text(self, "\n".join(self._format_run(row.run)) if row else "", row.run.title if row else "")
 
-    def _in_full(self, run: RunRecord) -> list[str]:
-        return in_full(run, read_only=self.app.cluster.read_only)
+    def _format_run(self, run: RunRecord) -> list[str]:
+        return format_run_details(run, read_only=self.app.cluster.read_only)
 
-    def _came(self, rows: list[Row]) -> None:
-        self._reading = False
+    def _show_rows(self, rows: list[JournalRow]) -> None:
+        self._is_reading = False
         if self.is_running:
             self.table.set_rows(rows)
             self.title_bar.set_line(
-                (("Journal", Role.STRONG), (f" · {counted(len(rows), 'run')}", Role.PLAIN))
+                (("Journal", Role.STRONG), (f" · {format_count(len(rows), 'run')}", Role.PLAIN))
             )
-            self._explain()
+            self._show_selected_outcome()
 
-    def _failed(self, error: EtcdTuiError) -> None:
-        self._reading = False
-        self.app.tell(error)
+    def _handle_error(self, error: EtcdTuiError) -> None:
+        self._is_reading = False
+        self.app.show_error(error)
 
-    @on(Table.Moved)
-    def _explain(self) -> None:
+    @on(SortableTable.Moved)
+    def _show_selected_outcome(self) -> None:
         row = self.table.current
-        self.said.set_builder(lambda width: _last_word(row, width) if row else [])
+        self.message_bar.set_builder(lambda width: _render_outcome(row, width) if row else [])
         self.refresh_bindings()
 
-    @on(Table.Chosen)
-    def _chosen(self, event: Table.Chosen) -> None:
+    @on(SortableTable.Chosen)
+    def _open_selected_run(self, event: SortableTable.Chosen) -> None:
         event.stop()
         if row := self.table.current:
-            document = run_document(row, self._in_full(row.run))
+            document = make_run_document(row, self._format_run(row.run))
             self.app.push_screen(DocumentScreen(lambda _: document))
 
 
-def run_document(row: Row, lines: Sequence[str]) -> Document:
+def make_run_document(row: JournalRow, lines: Sequence[str]) -> Document:
     """Return a document with every journal entry of a run."""
-    sign, role = row.sign
-    title: Line = ((f"{sign} {row.how}  ", role), (clean(row.run.title, 200), Role.STRONG))
-    return Document(title, tuple(Paragraph(plain(line), _indent(line)) for line in lines))
+    symbol, role = row.symbol
+    title: Line = ((f"{symbol} {row.status}  ", role), (sanitize(row.run.title, 200), Role.STRONG))
+    return Document(title, tuple(Paragraph(plain_line(line), _choose_wrap_indent(line)) for line in lines))
 
 
-def _indent(line: str) -> int:
+def _choose_wrap_indent(line: str) -> int:
     return len(line) - len(line.lstrip(" ")) + 2
 
 
-def _began(row: Row) -> Span:
-    return time.strftime("%Y-%m-%d %H:%M", time.localtime(row.run.began)), Role.PLAIN
+def _format_started_cell(row: JournalRow) -> Span:
+    return time.strftime("%Y-%m-%d %H:%M", time.localtime(row.run.started_at)), Role.PLAIN
 
 
-def _how(row: Row) -> Span:
-    sign, role = row.sign
-    return f"{sign} {row.how}", role
+def _format_status_cell(row: JournalRow) -> Span:
+    symbol, role = row.symbol
+    return f"{symbol} {row.status}", role
 
 
-def _took(row: Row) -> Span:
-    return age(row.run.last - row.run.began), Role.PLAIN
+def _format_duration_cell(row: JournalRow) -> Span:
+    return format_duration(row.run.updated_at - row.run.started_at), Role.PLAIN
 
 
-def _last_word(row: Row, width: int) -> list[Line]:
+def _render_outcome(row: JournalRow, width: int) -> list[Line]:
     """Render the run's final message, or the reason why it was abandoned."""
-    sign, role = row.sign
-    words = row.run.abandoned if row.how == "abandoned" else row.run.sentence
-    return wrap(((f"{sign} ", role), (clean(words, 1000) or row.how, Role.PLAIN)), width, 2)
+    symbol, role = row.symbol
+    message = row.run.abandon_reason if row.status == "abandoned" else row.run.last_message
+    return wrap_line(((f"{symbol} ", role), (sanitize(message, 1000) or row.status, Role.PLAIN)), width, 2)

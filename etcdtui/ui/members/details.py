@@ -8,27 +8,46 @@ from functools import partial
 from typing import Any
 
 from etcdtui import text
-from etcdtui.model.advice.database_growth import growth
-from etcdtui.model.cluster.certificate_expiry import is_due
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.database_growth import estimate_growth
+from etcdtui.model.cluster.certificate_expiry import is_due_for_renewal
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.platform import Certificate, DiskSpace
-from etcdtui.model.cluster.view import FRESH_API, FRESH_HOST, ClusterView, EndpointView, Transport
-from etcdtui.model.members import DiskMetrics
-from etcdtui.model.problems import Fault
-from etcdtui.model.readings import Reading
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.text import clean
+from etcdtui.model.cluster.view import (
+    API_MAX_AGE_SECONDS,
+    HOST_MAX_AGE_SECONDS,
+    ClusterView,
+    EndpointTransport,
+    EndpointView,
+)
+from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.readings import Reading
+from etcdtui.text import sanitize
 from etcdtui.ui.documents.document import Document
-from etcdtui.ui.finding_text import in_full
-from etcdtui.ui.members.database_chart import history, quota_bar
+from etcdtui.ui.finding_text import render_full_finding
+from etcdtui.ui.members.database_chart import render_quota_bar, render_size_history
 from etcdtui.ui.messages import FindingChosen, LatencyChosen
-from etcdtui.ui.rendering.document_rows import TITLES, failure, heading, titled, titled_each
-from etcdtui.ui.rendering.latency_bars import NO_LATENCY, SCALE, spark
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit
-from etcdtui.ui.rendering.symbols import SEVERITY, STATE, aged, asked_through, state_words, why_etcdctl
+from etcdtui.ui.rendering.document_rows import (
+    TITLE_WIDTH,
+    make_heading,
+    make_titled_row,
+    make_titled_rows,
+    render_error,
+)
+from etcdtui.ui.rendering.latency_bars import ETCDCTL_LATENCY_NOTE, SCALE_LEGEND, render_sparkline
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit_to_width
+from etcdtui.ui.rendering.symbols import (
+    MEMBER_STATE_SYMBOLS,
+    SEVERITY_SYMBOLS,
+    describe_member_state,
+    describe_query_host,
+    explain_etcdctl_fallback,
+    format_age_if_stale,
+)
 from etcdtui.ui.screen_state import ScreenState
 
-WHAT_LATENCY_MEANS = (
+LATENCY_EXPLANATIONS = (
     ("quorum read", "confirmed by a quorum, like the API server's reads"),
     ("local", "answered by the member alone"),
     ("both slow", "suspect that member; if only quorum reads are slow, suspect the leader or the network"),
@@ -36,169 +55,206 @@ WHAT_LATENCY_MEANS = (
 )
 
 
-def describer(chosen: FindingChosen | LatencyChosen) -> Callable[[ScreenState], Document | None]:
+def choose_document_builder(event: FindingChosen | LatencyChosen) -> Callable[[ScreenState], Document | None]:
     """Return the function that builds the document for the chosen subject from a screen state."""
-    if isinstance(chosen, FindingChosen):
-        return partial(finding_document, key=chosen.key)
-    return latency_document
+    if isinstance(event, FindingChosen):
+        return partial(make_finding_document, key=event.key)
+    return make_latency_document
 
 
-def member_document(state: ScreenState, member_id: int) -> Document | None:
+def make_member_document(state: ScreenState, member_id: int) -> Document | None:
     """Return the details of a member, or None if it is no longer in the member list."""
-    row = state.health.member(member_id)
+    row = state.health.find_member(member_id)
     if row is None:
         return None
-    sign, role = STATE[row.state]
-    at_least = f" {row.lasted(state.view.now)}".rstrip() if row.found_so else ""
+    symbol, role = MEMBER_STATE_SYMBOLS[row.state]
+    min_duration = (
+        f" {row.format_problem_duration(state.view.now)}".rstrip() if row.predates_monitoring else ""
+    )
     title: Line = (
-        (clean(row.member.label, 200), Role.STRONG),
-        (f"  {sign} {state_words(row, state.view.now)}{at_least}", role),
+        (sanitize(row.member.label, 200), Role.STRONG),
+        (f"  {symbol} {describe_member_state(row, state.view.now)}{min_duration}", role),
         (f"  {row.role}" if row.role else "", Role.PLAIN),
     )
     problem = row.problem
-    trouble = [*failure(problem.message, problem.hint), Paragraph(())] if problem is not None else []
-    parts = [
-        *trouble,
-        *_identity(row),
-        *_status(row, state),
-        *heading("Latency"),
-        *_latency(row),
-        *_host(row, state),
+    error_paragraphs = (
+        [*render_error(problem.message, problem.hint), Paragraph(())] if problem is not None else []
+    )
+    paragraphs = [
+        *error_paragraphs,
+        *_render_identity(row),
+        *_render_status(row, state),
+        *make_heading("Latency"),
+        *_render_latency(row),
+        *_render_pod_and_host(row, state),
     ]
-    return Document(title, tuple(parts))
+    return Document(title, tuple(paragraphs))
 
 
-def finding_document(state: ScreenState, key: str) -> Document | None:
+def make_finding_document(state: ScreenState, key: str) -> Document | None:
     """Return the details of a finding, or None if it no longer exists."""
-    finding = next((f for f in state.findings if f.key == key), None)
+    finding = next((candidate for candidate in state.findings if candidate.key == key), None)
     if finding is None:
         return None
-    sign, role = SEVERITY[finding.severity]
-    subject = f"  {clean(finding.subject)}" if finding.subject else ""
+    symbol, role = SEVERITY_SYMBOLS[finding.severity]
+    subject = f"  {sanitize(finding.subject)}" if finding.subject else ""
     paragraphs: list[Paragraph] = []
-    for paragraph in in_full(finding):
+    for paragraph in render_full_finding(finding):
         paragraphs += [paragraph, Paragraph(())]
-    return Document(((f"{sign} {finding.severity.value}", role), (subject, Role.PLAIN)), tuple(paragraphs))
+    return Document(((f"{symbol} {finding.severity.value}", role), (subject, Role.PLAIN)), tuple(paragraphs))
 
 
-def latency_document(state: ScreenState) -> Document:
+def make_latency_document(state: ScreenState) -> Document:
     """Return the latency page, with longer bars, all percentiles and an explanation."""
-    parts = [Paragraph(((SCALE, Role.MUTED),)), *_seen_from(state.view), Paragraph(())]
+    paragraphs = [
+        Paragraph(((SCALE_LEGEND, Role.MUTED),)),
+        *_render_query_host_note(state.view),
+        Paragraph(()),
+    ]
     for row in state.health.members:
         if row.endpoint is not None:
-            parts += [
-                Paragraph(((clean(row.member.label, 100), Role.STRONG),)),
-                *_latency(row),
+            paragraphs += [
+                Paragraph(((sanitize(row.member.label, 100), Role.STRONG),)),
+                *_render_latency(row),
                 Paragraph(()),
             ]
-    parts += heading("What it means")
-    parts += [titled(title, words) for title, words in WHAT_LATENCY_MEANS]
-    return Document((("Latency", Role.STRONG), (" · linearizable read, ms", Role.PLAIN)), tuple(parts))
+    paragraphs += make_heading("What it means")
+    paragraphs += [make_titled_row(title, description) for title, description in LATENCY_EXPLANATIONS]
+    return Document((("Latency", Role.STRONG), (" · linearizable read, ms", Role.PLAIN)), tuple(paragraphs))
 
 
-def _seen_from(view: ClusterView) -> list[Paragraph]:
-    if not view.speaking:
+def _render_query_host_note(view: ClusterView) -> list[Paragraph]:
+    if not view.query_host:
         return []
-    words = f"Members are queried {asked_through(view)}."
-    if any(endpoint.way is Transport.ETCDCTL for endpoint in view.endpoints):
-        words += f" etcdctl is used because: {why_etcdctl(view)}. {NO_LATENCY}"
-    return [Paragraph(((words, Role.PLAIN),))]
+    description = f"Members are queried {describe_query_host(view)}."
+    if any(endpoint.transport is EndpointTransport.ETCDCTL for endpoint in view.endpoints):
+        description += f" etcdctl is used because: {explain_etcdctl_fallback(view)}. {ETCDCTL_LATENCY_NOTE}"
+    return [Paragraph(((description, Role.PLAIN),))]
 
 
 # Labels for faults whose value would sound odd before "for 12 s".
-_FAULTS = {
+_FAULT_LABELS = {
     Fault.TLS: "TLS failing",
     Fault.LOGIN: "login refused",
     Fault.HOST_KEY: "host key not accepted",
-    Fault.OTHER_HOST: "different host key",
+    Fault.HOST_KEY_CHANGED: "different host key",
     Fault.NO_TOOLS: "a command failing",
     Fault.NO_QUORUM_READ: "no quorum read",
 }
 
 
-def _source(reading: Reading[Any], now: float) -> Span:
+def _format_reading_status(reading: Reading[Any], now: float) -> Span:
     """Describe how old a reading is, and its current problem if it has one."""
     if reading.problem is not None:
-        since = f" for {text.age(now - reading.since)}" if reading.since is not None else ""
-        old = f"; last known {text.age(reading.age(now))} ago" if reading.at is not None else ""
-        return f"{_FAULTS.get(reading.problem.fault, reading.problem.fault.value)}{since}{old}", Role.WARN
-    if reading.at is None:
+        since = (
+            f" for {text.format_duration(now - reading.failing_since)}"
+            if reading.failing_since is not None
+            else ""
+        )
+        last_known = (
+            f"; last known {text.format_duration(reading.age(now))} ago"
+            if reading.read_at is not None
+            else ""
+        )
+        return (
+            f"{_FAULT_LABELS.get(reading.problem.fault, reading.problem.fault.value)}{since}{last_known}",
+            Role.WARN,
+        )
+    if reading.read_at is None:
         return "not known yet", Role.MUTED
     seconds = reading.age(now) or 0.0
-    return "live" if seconds < 1 else f"{text.age(seconds)} ago", Role.MUTED
+    return "live" if seconds < 1 else f"{text.format_duration(seconds)} ago", Role.MUTED
 
 
-def _faded(paragraphs: Iterable[Paragraph], old: bool) -> list[Paragraph]:
+def _mute_if_stale(paragraphs: Iterable[Paragraph], is_stale: bool) -> list[Paragraph]:
     """Return the paragraphs, muted if they are stale. That includes their warnings."""
-    if not old:
+    if not is_stale:
         return list(paragraphs)
-    return [Paragraph(tuple((words, Role.MUTED) for words, _ in p.line), p.indent) for p in paragraphs]
+    return [
+        Paragraph(tuple((span_text, Role.MUTED) for span_text, _ in paragraph.line), paragraph.indent)
+        for paragraph in paragraphs
+    ]
 
 
-def _identity(row: MemberHealth) -> list[Paragraph]:
+def _render_identity(row: MemberHealth) -> list[Paragraph]:
     member = row.member
     return [
-        titled("Member ID", member.hex_id),
-        *titled_each("Client URLs", member.client_urls),
-        *titled_each("Peer URLs", member.peer_urls),
-        titled("Voting", "no (learner)" if member.learner else "yes"),
+        make_titled_row("Member ID", member.hex_id),
+        *make_titled_rows("Client URLs", member.client_urls),
+        *make_titled_rows("Peer URLs", member.peer_urls),
+        make_titled_row("Voting", "no (learner)" if member.learner else "yes"),
     ]
 
 
-def _status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
+def _render_status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     if row.endpoint is None:
-        return [*heading("Status"), titled("", "It has no client URL to query.", Role.MUTED)]
-    note, role = _source(row.endpoint.status, state.view.now)
+        return [*make_heading("Status"), make_titled_row("", "It has no client URL to query.", Role.MUTED)]
+    note, role = _format_reading_status(row.endpoint.status, state.view.now)
     status = row.status
     if status is None:
-        return heading("Status", note, role)
-    free = 1 - status.db_in_use / status.db_size if status.db_size else 0.0
+        return make_heading("Status", note, role)
+    free_share = 1 - status.db_in_use / status.db_size if status.db_size else 0.0
     rows = [
-        titled("Version", clean(status.version)),
-        titled("Leader", f"{status.leader_id:x}" if status.leader_id else "none known"),
-        titled(
+        make_titled_row("Version", sanitize(status.version)),
+        make_titled_row("Leader", f"{status.leader_id:x}" if status.leader_id else "none known"),
+        make_titled_row(
             "Database",
-            f"{text.size(status.db_size)}, in use {text.size(status.db_in_use)} ({free:.0%} unused)",
+            f"{text.format_size(status.db_size)}, in use {text.format_size(status.db_in_use)} "
+            f"({free_share:.0%} unused)",
         ),
-        *_size_pictures(state.view, status.db_size, row.quota),
-        titled("Raft term", str(status.raft_term)),
-        titled(
-            "Raft index", f"{text.grouped(status.raft_index)}, applied {text.grouped(status.raft_applied)}"
+        *_render_size_charts(state.view, status.db_size, row.quota),
+        make_titled_row("Raft term", str(status.raft_term)),
+        make_titled_row(
+            "Raft index",
+            f"{text.format_number(status.raft_index)}, applied {text.format_number(status.raft_applied)}",
         ),
-        titled("Behind leader", "–" if row.lag is None else text.counted(row.lag, "entry", "entries")),
-        titled("Revision", text.grouped(status.revision)),
-        titled("Alarms", ", ".join(status.alarms) or "none"),
-        *(titled_each("Errors", status.errors) if status.errors else []),
+        make_titled_row(
+            "Behind leader", "–" if row.lag is None else text.format_count(row.lag, "entry", "entries")
+        ),
+        make_titled_row("Revision", text.format_number(status.revision)),
+        make_titled_row("Alarms", ", ".join(status.alarms) or "none"),
+        *(make_titled_rows("Errors", status.errors) if status.errors else []),
     ]
-    asked = titled("Queried via", _way(row.endpoint, state.view))
-    return [*heading("Status", note, role), *_faded(rows, not row.current), asked]
+    transport_row = make_titled_row("Queried via", _describe_transport(row.endpoint, state.view))
+    return [*make_heading("Status", note, role), *_mute_if_stale(rows, not row.is_current), transport_row]
 
 
-def _size_pictures(view: ClusterView, size: int, quota: int | None) -> Iterable[Paragraph]:
+def _render_size_charts(view: ClusterView, size: int, quota: int | None) -> Iterable[Paragraph]:
     """Render the share of the quota in use, and the size over the days that have backups."""
     if not quota:
-        return (titled("Quota", "unknown"),)
-    pictures = (("Quota", quota_bar(size, quota)), ("History", history(growth(view, size, quota))))
-    return [Paragraph(((fit(title, TITLES), Role.MUTED), *line), TITLES) for title, line in pictures if line]
+        return (make_titled_row("Quota", "unknown"),)
+    charts = (
+        ("Quota", render_quota_bar(size, quota)),
+        ("History", render_size_history(estimate_growth(view, size, quota))),
+    )
+    return [
+        Paragraph(((fit_to_width(title, TITLE_WIDTH), Role.MUTED), *line), TITLE_WIDTH)
+        for title, line in charts
+        if line
+    ]
 
 
-def _way(endpoint: EndpointView, view: ClusterView) -> str:
-    host = clean(view.speaking, 100) or "no host at the moment"
-    if endpoint.way is Transport.ETCDCTL:
-        return f"{host}, using etcdctl: {why_etcdctl(view)}"
-    return f"{host}, over a persistent connection" if endpoint.way is Transport.PIPE else host
+def _describe_transport(endpoint: EndpointView, view: ClusterView) -> str:
+    host = sanitize(view.query_host, 100) or "no host at the moment"
+    if endpoint.transport is EndpointTransport.ETCDCTL:
+        return f"{host}, using etcdctl: {explain_etcdctl_fallback(view)}"
+    return f"{host}, over a persistent connection" if endpoint.transport is EndpointTransport.PIPE else host
 
 
-def _latency(row: MemberHealth) -> list[Paragraph]:
+def _render_latency(row: MemberHealth) -> list[Paragraph]:
     if row.endpoint is None:
         return []
-    if row.endpoint.way is Transport.ETCDCTL and not row.endpoint.linearizable.samples:
-        took = text.milliseconds(row.endpoint.took)
-        return [titled("quorum read", f"– not measured; etcdctl took {took} ms including connection setup")]
-    out: list[Paragraph] = []
+    if row.endpoint.transport is EndpointTransport.ETCDCTL and not row.endpoint.linearizable.samples:
+        took = text.format_milliseconds(row.endpoint.health_check_duration)
+        return [
+            make_titled_row(
+                "quorum read", f"– not measured; etcdctl took {took} ms including connection setup"
+            )
+        ]
+    paragraphs: list[Paragraph] = []
     for title, series in (("quorum read", row.endpoint.linearizable), ("local", row.endpoint.serializable)):
         numbers = "  ".join(
-            f"{name} {text.milliseconds(value)}"
+            f"{name} {text.format_milliseconds(value)}"
             for name, value in (
                 ("last", series.last),
                 ("p50", series.percentile(0.5)),
@@ -206,86 +262,120 @@ def _latency(row: MemberHealth) -> list[Paragraph]:
                 ("max", series.percentile(1.0)),
             )
         )
-        failed = sum(1 for sample in series.samples if sample is None)
-        lost = f"  {failed} of {len(series.samples)} failed" if failed else ""
-        out.append(
+        failed_count = sum(1 for sample in series.samples if sample is None)
+        failure_note = f"  {failed_count} of {len(series.samples)} failed" if failed_count else ""
+        paragraphs.append(
             Paragraph(
-                ((fit(title, TITLES), Role.MUTED), (numbers, Role.PLAIN), (f" ms{lost}", Role.MUTED)), TITLES
+                (
+                    (fit_to_width(title, TITLE_WIDTH), Role.MUTED),
+                    (numbers, Role.PLAIN),
+                    (f" ms{failure_note}", Role.MUTED),
+                ),
+                TITLE_WIDTH,
             )
         )
-        out.append(Paragraph(((" " * TITLES, Role.PLAIN), *spark(series, 40))))
-    return [*out, *_faded(_metrics(row.endpoint.metrics.value), not row.current)]
+        paragraphs.append(Paragraph(((" " * TITLE_WIDTH, Role.PLAIN), *render_sparkline(series, 40))))
+    return [
+        *paragraphs,
+        *_mute_if_stale(_render_disk_metrics(row.endpoint.metrics.value), not row.is_current),
+    ]
 
 
-def _metrics(metrics: DiskMetrics | None) -> list[Paragraph]:
+def _render_disk_metrics(metrics: DiskMetrics | None) -> list[Paragraph]:
     if metrics is None:
         return []
-    window = f" over {text.age(metrics.window)}" if metrics.window is not None else " since it started"
-    fsync, commit = text.milliseconds(metrics.fsync_p99), text.milliseconds(metrics.commit_p99)
-    peers = f"round trip p99 {text.milliseconds(metrics.peer_rtt_p99)} ms"
+    window = (
+        f" over {text.format_duration(metrics.window)}" if metrics.window is not None else " since it started"
+    )
+    fsync, commit = text.format_milliseconds(metrics.fsync_p99), text.format_milliseconds(metrics.commit_p99)
+    peers = f"round trip p99 {text.format_milliseconds(metrics.peer_rtt_p99)} ms"
     if metrics.leader_changes is not None:
-        peers += f", {text.counted(metrics.leader_changes, 'leader change')} since it started"
-    return [titled("disk", f"fsync p99 {fsync} ms, commit p99 {commit} ms{window}"), titled("peers", peers)]
+        peers += f", {text.format_count(metrics.leader_changes, 'leader change')} since it started"
+    return [
+        make_titled_row("disk", f"fsync p99 {fsync} ms, commit p99 {commit} ms{window}"),
+        make_titled_row("peers", peers),
+    ]
 
 
-def _host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
+def _render_pod_and_host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     now = state.view.now
-    out: list[Paragraph] = []
+    paragraphs: list[Paragraph] = []
     if row.pod is not None:
         pod = row.pod
-        note, role = _source(state.view.api, now)
-        waiting = f", {clean(pod.waiting)}" if pod.waiting else ""
-        out += heading("Pod", note, role)
-        ready = f"{pod.ready}/{pod.containers}, {clean(pod.phase)}, {pod.restarts} restarts{waiting}"
-        rows = [titled("Name", clean(pod.name)), titled("Ready", ready)]
-        out += _faded(rows, aged(state.view.api, now, FRESH_API) != "")
+        note, role = _format_reading_status(state.view.api, now)
+        waiting = f", {sanitize(pod.waiting)}" if pod.waiting else ""
+        paragraphs += make_heading("Pod", note, role)
+        ready = f"{pod.ready}/{pod.containers}, {sanitize(pod.phase)}, {pod.restarts} restarts{waiting}"
+        rows = [make_titled_row("Name", sanitize(pod.name)), make_titled_row("Ready", ready)]
+        paragraphs += _mute_if_stale(
+            rows, format_age_if_stale(state.view.api, now, API_MAX_AGE_SECONDS) != ""
+        )
     if row.host is None:
-        return [*out, *heading("Host"), titled("", "No host of this name is known.", Role.MUTED)]
+        return [
+            *paragraphs,
+            *make_heading("Host"),
+            make_titled_row("", "No host of this name is known.", Role.MUTED),
+        ]
     host = row.host
-    link, link_role = _source(host.link, now)
-    out += heading("Host")
+    link, link_role = _format_reading_status(host.link, now)
+    paragraphs += make_heading("Host")
     role = link_role if host.link.problem else Role.PLAIN
-    trip = f"{text.milliseconds(host.link.value)} ms, " if host.link.value is not None else ""
-    out.append(titled(host.reach.name_shown, f"{clean(host.address)}, {trip}{link}", role))
+    round_trip = f"{text.format_milliseconds(host.link.value)} ms, " if host.link.value is not None else ""
+    paragraphs.append(
+        make_titled_row(host.access_method.label, f"{sanitize(host.address)}, {round_trip}{link}", role)
+    )
     if host.link.problem is not None:
-        out.append(titled("", clean(host.link.problem.message, 1000), Role.WARN))
+        paragraphs.append(make_titled_row("", sanitize(host.link.problem.message, 1000), Role.WARN))
     facts = host.facts.value
-    note, role = _source(host.facts, now)
-    out.append(titled("Last checked", note, role))
+    note, role = _format_reading_status(host.facts, now)
+    paragraphs.append(make_titled_row("Last checked", note, role))
     if facts is None:
-        return out
-    if not facts.whole:
-        key = WriteKey.BACKUP.shown(state.view.read_only)
+        return paragraphs
+    if not facts.has_host_access:
+        key = WriteKey.BACKUP.format_hint(state.view.read_only)
         note = f"Only etcd's pod is visible. To see backups and jobs, take a backup ({key})."
-        out.append(titled("", note))
+        paragraphs.append(make_titled_row("", note))
     offset = facts.clock_offset
     rows = [
-        _disk("Data disk", facts.data_disk),
-        _disk("Backup disk", facts.backup_disk),
-        titled("Clock", "–" if offset is None else f"{offset:+.2f} s relative to this machine"),
-        *titled_each("Manifests", facts.manifests),
+        _render_disk_space("Data disk", facts.data_disk),
+        _render_disk_space("Backup disk", facts.backup_disk),
+        make_titled_row("Clock", "–" if offset is None else f"{offset:+.2f} s relative to this machine"),
+        *make_titled_rows("Manifests", facts.manifests),
     ]
-    for n, certificate in enumerate(sorted(facts.certificates, key=lambda c: c.not_after)):
-        rows.append(_certificate("Certificates" if n == 0 else "", certificate, now))
-    return [*out, *_faded(rows, aged(host.facts, now, FRESH_HOST) != "")]
+    for i, certificate in enumerate(
+        sorted(facts.certificates, key=lambda certificate: certificate.not_after)
+    ):
+        rows.append(_render_certificate("Certificates" if i == 0 else "", certificate, now))
+    return [
+        *paragraphs,
+        *_mute_if_stale(rows, format_age_if_stale(host.facts, now, HOST_MAX_AGE_SECONDS) != ""),
+    ]
 
 
-def _disk(title: str, disk: DiskSpace | None) -> Paragraph:
+def _render_disk_space(title: str, disk: DiskSpace | None) -> Paragraph:
     if disk is None:
-        return titled(title, "–", Role.MUTED)
-    inodes = f", {text.grouped(disk.inodes_free)} inodes" if disk.inodes_free is not None else ""
-    free = f"{text.size(disk.free)} of {text.size(disk.total)} free{inodes}"
-    return titled(title, f"{free}  {clean(disk.path)}", Role.WARN if disk.used_share > 0.9 else Role.PLAIN)
+        return make_titled_row(title, "–", Role.MUTED)
+    inodes = f", {text.format_number(disk.inodes_free)} inodes" if disk.inodes_free is not None else ""
+    free = f"{text.format_size(disk.free)} of {text.format_size(disk.total)} free{inodes}"
+    return make_titled_row(
+        title, f"{free}  {sanitize(disk.path)}", Role.WARN if disk.used_fraction > 0.9 else Role.PLAIN
+    )
 
 
-def _certificate(title: str, certificate: Certificate, now: float) -> Paragraph:
-    left = certificate.not_after - now
-    ends = time.strftime("%Y-%m-%d", time.gmtime(certificate.not_after))
-    words = f"expired {text.age(-left)} ago" if left <= 0 else f"{text.age(left)} left"
-    if left <= 0:
+def _render_certificate(title: str, certificate: Certificate, now: float) -> Paragraph:
+    seconds_left = certificate.not_after - now
+    expiry_date = time.strftime("%Y-%m-%d", time.gmtime(certificate.not_after))
+    description = (
+        f"expired {text.format_duration(-seconds_left)} ago"
+        if seconds_left <= 0
+        else f"{text.format_duration(seconds_left)} left"
+    )
+    if seconds_left <= 0:
         role = Role.BAD
-    elif is_due(certificate, now):
+    elif is_due_for_renewal(certificate, now):
         role = Role.WARN
     else:
         role = Role.PLAIN
-    return titled(title, f"{ends}  {words}  {clean(certificate.path.rsplit('/', 1)[-1])}", role)
+    return make_titled_row(
+        title, f"{expiry_date}  {description}  {sanitize(certificate.path.rsplit('/', 1)[-1])}", role
+    )

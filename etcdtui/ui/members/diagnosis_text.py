@@ -2,130 +2,175 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.measurements.profile import Audit
-from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.diagnosis.report import Advice, Case, Cause, Examination, Layer, Outcome, Sure
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.text import age, clean, grouped
-from etcdtui.ui.rendering.document_rows import heading
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit
-from etcdtui.way_on import WayKind, WayOn
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.measurements.profile import AuditSample
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.report import (
+    Cause,
+    Confidence,
+    DiagnosisReport,
+    Layer,
+    LayerStatus,
+    RecommendedAction,
+    ReplacementScenario,
+)
+from etcdtui.text import format_duration, format_number, sanitize
+from etcdtui.ui.rendering.document_rows import make_heading
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
 
-ACCOUNTS = 20
-NAMES = 12  # width of a layer's symbol and name, in cells
-_SIGNS = {
-    Outcome.OK: ("✓", Role.GOOD),
-    Outcome.BAD: ("✗", Role.BAD),
-    Outcome.UNKNOWN: ("?", Role.WARN),
-    Outcome.NOT_ASKED: ("·", Role.MUTED),
+MAX_AUDIT_ROWS = 20
+LAYER_COLUMN_WIDTH = 12  # width of a layer's symbol and name, in cells
+_OUTCOME_SYMBOLS = {
+    LayerStatus.OK: ("✓", Role.GOOD),
+    LayerStatus.BAD: ("✗", Role.BAD),
+    LayerStatus.UNKNOWN: ("?", Role.WARN),
+    LayerStatus.NOT_CHECKED: ("·", Role.MUTED),
 }
-_ROLES = {
-    Advice.WAIT: Role.WARN,
-    Advice.RESTART: Role.BAD,
-    Advice.REPAIR: Role.BAD,
-    Advice.REPLACE: Role.BAD,
-    Advice.REMOVE: Role.BAD,
-    Advice.LEAVE: Role.WARN,
+_ADVICE_ROLES = {
+    RecommendedAction.WAIT: Role.WARN,
+    RecommendedAction.RESTART: Role.BAD,
+    RecommendedAction.REPAIR: Role.BAD,
+    RecommendedAction.REPLACE: Role.BAD,
+    RecommendedAction.REMOVE: Role.BAD,
+    RecommendedAction.LEAVE: Role.WARN,
 }
-_STATES = {
-    Cause.NOTHING: ("●", Role.GOOD),
-    Cause.ASKING: ("…", Role.MUTED),
-    Cause.WAITS: ("▲", Role.WARN),
+_CAUSE_SYMBOLS = {
+    Cause.HEALTHY: ("●", Role.GOOD),
+    Cause.STILL_PROBING: ("…", Role.MUTED),
+    Cause.WAITING_FOR_MEMBER: ("▲", Role.WARN),
     Cause.STARTING: ("…", Role.WARN),
     # These causes have not made the member fail yet.
-    **dict.fromkeys((Cause.EXPIRES, Cause.CLOCK_ALONE, Cause.DISK_FILLS), ("▲", Role.WARN)),
+    **dict.fromkeys(
+        (Cause.CERTIFICATE_EXPIRING, Cause.NO_TIME_SERVER, Cause.DISK_ALMOST_FULL), ("▲", Role.WARN)
+    ),
 }
-_KEYS = {WayKind.REPAIR: WriteKey.REPAIR, WayKind.REPLACE: WriteKey.REPLACE}
-_SURE = {
-    Sure.CERTAIN: "confirmed",
-    Sure.LIKELY: "likely",
-    Sure.UNSURE: "not certain",
+_NEXT_STEP_KEYS = {NextStepKind.REPAIR: WriteKey.REPAIR, NextStepKind.REPLACE: WriteKey.REPLACE}
+_CONFIDENCE_LABELS = {
+    Confidence.CERTAIN: "confirmed",
+    Confidence.LIKELY: "likely",
+    Confidence.UNSURE: "not certain",
 }
 
 
-def examined(seen: Examination, way: WayOn | None, *, read_only: bool = False) -> list[Paragraph]:
+def render_diagnosis(
+    diagnosis: DiagnosisReport, next_step: NextStep | None, *, read_only: bool = False
+) -> list[Paragraph]:
     """Render the complete diagnosis. ``next_step`` is None while the diagnosis is preliminary."""
-    return [*verdict(seen, way, read_only), Paragraph(()), *_layers(seen.layers), *_evidence(seen)]
-
-
-def verdict(seen: Examination, way: WayOn | None, read_only: bool) -> list[Paragraph]:
-    """Render the cause, the next step, its command on a line of its own, and the confidence."""
-    key = _KEYS.get(way.kind) if way is not None and way.member_id == seen.member_id else None
-    sign, role = _STATES.get(seen.cause, ("✗", _ROLES[seen.advice]))
-    out = [Paragraph(((f"{sign} ", role), (clean(seen.trouble, 1000), Role.STRONG)), 2)]
-    if seen.cause is Cause.ASKING:
-        return out
-    step: Line = (("  → ", Role.KEY), (clean(seen.step, 1000), Role.PLAIN))
-    if key is not None and not read_only:
-        step += (("  Press ", Role.MUTED), (key.key, Role.KEY), (" for the plan.", Role.MUTED))
-    elif key is not None and not seen.command:
-        step += (("  See ", Role.MUTED), (f":help {key.page}", Role.KEY))
-    out.append(Paragraph(step, 4))
-    if seen.command:
-        where = f"    on {clean(seen.host, 100)}" if seen.host else ""
-        command = ("    $ ", Role.MUTED), (clean(seen.command, 1000), Role.STRONG), (where, Role.MUTED)
-        out.append(Paragraph(command, 6))
-    why = f" · {clean(seen.because[0], 300)}" if seen.because else ""
-    sure = _SURE[seen.sure] if seen.complete else "still checking"
-    out.append(Paragraph(((f"  {sure}{why}", Role.MUTED),), 2))
-    return out
-
-
-def log_lines(probe: Probe | None, pod: str) -> list[Paragraph]:
-    """Render the last lines of the newest etcd container's log, or explain that it could not be read."""
-    container = probe.own.container if probe is not None and probe.own is not None else None
-    if container is not None and container.last_lines:
-        return [Paragraph(((clean(line, 1000), Role.PLAIN),), 2) for line in container.last_lines]
-    if probe is None or not probe.complete:
-        return [Paragraph((("Reading the log…", Role.MUTED),))]
-    by_hand = f"oc logs -n openshift-etcd {clean(pod, 200)} -c etcd --tail 50"
     return [
-        Paragraph((("The log could not be read on the member's host. Read it with oc:", Role.PLAIN),)),
-        Paragraph((("$ ", Role.MUTED), (by_hand, Role.STRONG)), 2),
+        *render_conclusion(diagnosis, next_step, read_only),
+        Paragraph(()),
+        *_render_layers(diagnosis.layers),
+        *_render_evidence(diagnosis),
     ]
 
 
-def list_accounts(audit: Audit | None, now: float) -> list[Paragraph]:
+def render_conclusion(
+    diagnosis: DiagnosisReport, next_step: NextStep | None, read_only: bool
+) -> list[Paragraph]:
+    """Render the cause, the next step, its command on a line of its own, and the confidence."""
+    key = (
+        _NEXT_STEP_KEYS.get(next_step.kind)
+        if next_step is not None and next_step.member_id == diagnosis.member_id
+        else None
+    )
+    symbol, role = _CAUSE_SYMBOLS.get(diagnosis.cause, ("✗", _ADVICE_ROLES[diagnosis.advice]))
+    paragraphs = [Paragraph(((f"{symbol} ", role), (sanitize(diagnosis.headline, 1000), Role.STRONG)), 2)]
+    if diagnosis.cause is Cause.STILL_PROBING:
+        return paragraphs
+    step_line: Line = (("  → ", Role.KEY), (sanitize(diagnosis.step, 1000), Role.PLAIN))
+    if key is not None and not read_only:
+        step_line += (("  Press ", Role.MUTED), (key.key, Role.KEY), (" for the plan.", Role.MUTED))
+    elif key is not None and not diagnosis.command:
+        step_line += (("  See ", Role.MUTED), (f":help {key.page}", Role.KEY))
+    paragraphs.append(Paragraph(step_line, 4))
+    if diagnosis.command:
+        host_note = f"    on {sanitize(diagnosis.host, 100)}" if diagnosis.host else ""
+        command = (
+            ("    $ ", Role.MUTED),
+            (sanitize(diagnosis.command, 1000), Role.STRONG),
+            (host_note, Role.MUTED),
+        )
+        paragraphs.append(Paragraph(command, 6))
+    reason = f" · {sanitize(diagnosis.reasons[0], 300)}" if diagnosis.reasons else ""
+    confidence = _CONFIDENCE_LABELS[diagnosis.confidence] if diagnosis.is_complete else "still checking"
+    paragraphs.append(Paragraph(((f"  {confidence}{reason}", Role.MUTED),), 2))
+    return paragraphs
+
+
+def render_log(probe: MemberProbeResult | None, pod: str) -> list[Paragraph]:
+    """Render the last lines of the newest etcd container's log, or explain that it could not be read."""
+    container = probe.own_host.latest_container if probe is not None and probe.own_host is not None else None
+    if container is not None and container.last_lines:
+        return [Paragraph(((sanitize(line, 1000), Role.PLAIN),), 2) for line in container.last_lines]
+    if probe is None or not probe.is_complete:
+        return [Paragraph((("Reading the log…", Role.MUTED),))]
+    oc_command = f"oc logs -n openshift-etcd {sanitize(pod, 200)} -c etcd --tail 50"
+    return [
+        Paragraph((("The log could not be read on the member's host. Read it with oc:", Role.PLAIN),)),
+        Paragraph((("$ ", Role.MUTED), (oc_command, Role.STRONG)), 2),
+    ]
+
+
+def render_audit_accounts(audit: AuditSample | None, now: float) -> list[Paragraph]:
     """Render the list and write requests that took the API servers the most time, with their accounts."""
     if audit is None:
         return [Paragraph((("Reading the audit logs…", Role.MUTED),))]
-    title = f"Lists and writes in {age(audit.span)} of the audit logs, read {age(now - audit.at)} ago"
-    out = [Paragraph(((title if audit.requests else "The audit logs show no requests", Role.STRONG),))]
-    out += [Paragraph((("? ", Role.WARN), (clean(why, 300), Role.PLAIN)), 2) for why in audit.unread]
-    for one in audit.requests[:ACCOUNTS]:
-        share = f"{grouped(one.count):>6} × {one.verb} {one.resource}, {one.seconds:.1f} s in total"
-        out += [Paragraph(((share, Role.PLAIN),), 9), Paragraph(((f"{'':9}{one.account}", Role.KEY),), 9)]
-    return out
-
-
-def _layers(layers: tuple[Layer, ...]) -> list[Paragraph]:
-    out = []
-    for layer in layers:
-        sign, role = _SIGNS[layer.outcome]
-        words = Role.PLAIN if layer.outcome in (Outcome.OK, Outcome.BAD) else Role.MUTED
-        line: Line = (
-            (f"{sign} ", role),
-            (fit(layer.name, NAMES - 2), Role.MUTED),
-            (clean(layer.sentence, 600), words),
+    title = (
+        f"Lists and writes in {format_duration(audit.span)} of the audit logs, "
+        f"read {format_duration(now - audit.at)} ago"
+    )
+    paragraphs = [Paragraph(((title if audit.requests else "The audit logs show no requests", Role.STRONG),))]
+    paragraphs += [
+        Paragraph((("? ", Role.WARN), (sanitize(reason, 300), Role.PLAIN)), 2) for reason in audit.read_errors
+    ]
+    for request in audit.requests[:MAX_AUDIT_ROWS]:
+        summary = (
+            f"{format_number(request.count):>6} × {request.verb} {request.resource}, "
+            f"{request.seconds:.1f} s in total"
         )
-        out.append(Paragraph(line, NAMES))
-    return out
+        paragraphs += [
+            Paragraph(((summary, Role.PLAIN),), 9),
+            Paragraph(((f"{'':9}{request.account}", Role.KEY),), 9),
+        ]
+    return paragraphs
 
 
-def _evidence(seen: Examination) -> list[Paragraph]:
-    """Render the further reasons, then the evidence of each layer, failed layers first."""
-    out: list[Paragraph] = []
-    reasons = list(seen.because[1:])
-    if seen.case is not Case.NONE:
-        reasons.append(f"OpenShift's documentation calls this case: {seen.case.value}")
-    if reasons:
-        out += heading("Reasons")
-        out += [Paragraph((("  ", Role.PLAIN), (clean(why, 1000), Role.PLAIN)), 4) for why in reasons]
-    layers = sorted((la for la in seen.layers if la.evidence), key=lambda la: la.outcome is not Outcome.BAD)
-    if layers:
-        out += heading("Evidence")
+def _render_layers(layers: tuple[Layer, ...]) -> list[Paragraph]:
+    paragraphs = []
     for layer in layers:
-        for number, line in enumerate(layer.evidence):
-            name = fit(f"  {layer.name}" if number == 0 else "", NAMES)
-            out.append(Paragraph(((name, Role.MUTED), (clean(line, 1000), Role.PLAIN)), NAMES))
-    return out
+        symbol, role = _OUTCOME_SYMBOLS[layer.status]
+        text_role = Role.PLAIN if layer.status in (LayerStatus.OK, LayerStatus.BAD) else Role.MUTED
+        line: Line = (
+            (f"{symbol} ", role),
+            (fit_to_width(layer.name, LAYER_COLUMN_WIDTH - 2), Role.MUTED),
+            (sanitize(layer.summary, 600), text_role),
+        )
+        paragraphs.append(Paragraph(line, LAYER_COLUMN_WIDTH))
+    return paragraphs
+
+
+def _render_evidence(diagnosis: DiagnosisReport) -> list[Paragraph]:
+    """Render the further reasons, then the evidence of each layer, failed layers first."""
+    paragraphs: list[Paragraph] = []
+    reasons = list(diagnosis.reasons[1:])
+    if diagnosis.case is not ReplacementScenario.NONE:
+        reasons.append(f"OpenShift's documentation calls this case: {diagnosis.case.value}")
+    if reasons:
+        paragraphs += make_heading("Reasons")
+        paragraphs += [
+            Paragraph((("  ", Role.PLAIN), (sanitize(reason, 1000), Role.PLAIN)), 4) for reason in reasons
+        ]
+    layers = sorted(
+        (layer for layer in diagnosis.layers if layer.evidence),
+        key=lambda layer: layer.status is not LayerStatus.BAD,
+    )
+    if layers:
+        paragraphs += make_heading("Evidence")
+    for layer in layers:
+        for i, line in enumerate(layer.evidence):
+            name = fit_to_width(f"  {layer.name}" if i == 0 else "", LAYER_COLUMN_WIDTH)
+            paragraphs.append(
+                Paragraph(((name, Role.MUTED), (sanitize(line, 1000), Role.PLAIN)), LAYER_COLUMN_WIDTH)
+            )
+    return paragraphs

@@ -4,47 +4,47 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.text import age, clean, clean_lines
-from etcdtui.ui.documents.background_document import AskedScreen, waiting
-from etcdtui.ui.rendering.document_rows import failure
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted, plain
+from etcdtui.text import format_duration, sanitize, sanitize_lines
+from etcdtui.ui.documents.query_screen import QueryScreen, render_waiting_note
+from etcdtui.ui.rendering.document_rows import render_error
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line, plain_line
 from etcdtui.ui.widgets.clipboard import copy_text
 
-EXPLANATION = "“took” includes connection setup, so it is not etcd's latency."
+TOOK_NOTE = "“took” includes connection setup, so it is not etcd's latency."
 
 
-class HealthScreen(AskedScreen[tuple[str, str, str]]):
+class HealthScreen(QueryScreen[tuple[str, str, str]]):
     """Shows the output of etcdctl. The query returns the host, the command lines, and their output."""
 
-    def question(self) -> Callable[[], tuple[str, str, str]]:
-        return self.app.cluster.canonical_health
+    def get_blocking_query(self) -> Callable[[], tuple[str, str, str]]:
+        return self.app.cluster.run_etcdctl_health
 
     def action_copy(self) -> None:
-        text = "\n".join(self.found[1:]) if self.found else self.body.text
+        text = "\n".join(self.result[1:]) if self.result else self.body.text
         copy_text(self, text, "The command and its output.")
 
-    def title_line(self) -> Line:
-        if self.ended is None:
-            state = f"running for {age(self.app.clock() - self.began)}"
+    def render_title(self) -> Line:
+        if self.finished_at is None:
+            state = f"running for {format_duration(self.app.clock() - self.started_at)}"
         else:
-            state = f"took {self.ended - self.began:.1f} s in total"
-        where = f" on {clean(self.found[0], 100)}" if self.found else ""
-        return ("etcdctl endpoint health", Role.STRONG), (f"{where} · {state}", Role.PLAIN)
+            state = f"took {self.finished_at - self.started_at:.1f} s in total"
+        host_note = f" on {sanitize(self.result[0], 100)}" if self.result else ""
+        return ("etcdctl endpoint health", Role.STRONG), (f"{host_note} · {state}", Role.PLAIN)
 
-    def paragraphs(self) -> list[Paragraph]:
-        out: list[Paragraph] = []
-        if self.found:
-            _, typed, printed = self.found
-            *before, command = clean_lines(typed)
-            out.append(Paragraph((("$ ", Role.KEY), (command, Role.STRONG)), 2))
-            out += [Paragraph(plain(line), 2) for line in clean_lines(printed)]
-            out += [Paragraph(()), Paragraph(muted(EXPLANATION))]
-            if before:
+    def render_paragraphs(self) -> list[Paragraph]:
+        paragraphs: list[Paragraph] = []
+        if self.result:
+            _, command_lines, output = self.result
+            *setup_lines, command = sanitize_lines(command_lines)
+            paragraphs.append(Paragraph((("$ ", Role.KEY), (command, Role.STRONG)), 2))
+            paragraphs += [Paragraph(plain_line(line), 2) for line in sanitize_lines(output)]
+            paragraphs += [Paragraph(()), Paragraph(muted_line(TOOK_NOTE))]
+            if setup_lines:
                 note = "To run it by hand, run this first (press y to copy everything):"
-                out += [Paragraph(()), Paragraph(muted(note))]
-                out += [Paragraph(muted(f"$ {line}"), 2) for line in before]
-        elif self.running:
-            out.append(waiting("the host"))
+                paragraphs += [Paragraph(()), Paragraph(muted_line(note))]
+                paragraphs += [Paragraph(muted_line(f"$ {line}"), 2) for line in setup_lines]
+        elif self.is_querying:
+            paragraphs.append(render_waiting_note("the host"))
         if self.error:
-            out += [Paragraph(()), *failure(self.error.message, self.error.hint)]
-        return out
+            paragraphs += [Paragraph(()), *render_error(self.error.message, self.error.hint)]
+        return paragraphs

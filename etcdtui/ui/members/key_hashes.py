@@ -4,62 +4,69 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.model.cluster.key_hashes import Comparison, HashAnswer, Sameness
-from etcdtui.text import age, clean, grouped
-from etcdtui.ui.documents.background_document import AskedScreen, waiting
-from etcdtui.ui.rendering.document_rows import failure, heading
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted
+from etcdtui.model.cluster.key_hashes import HashComparison, HashResponse, HashVerdict
+from etcdtui.text import format_duration, format_number, sanitize
+from etcdtui.ui.documents.query_screen import QueryScreen, render_waiting_note
+from etcdtui.ui.rendering.document_rows import make_heading, render_error
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line
 
 EXPLANATION = (
     "Each member hashes all its keys (HashKV) up to the same revision. Only members compacted at the same "
     "revision can be compared. If the hashes differ, a member is corrupt and clients read different data.",
     "This reads all keys on each member, which takes several seconds on a large database.",
 )
-LOOKS = {
-    Sameness.IDENTICAL: ("●", Role.GOOD),
-    Sameness.DIFFERENT: ("✗", Role.BAD),
-    Sameness.UNKNOWN: ("○", Role.WARN),
+SAMENESS_SYMBOLS = {
+    HashVerdict.IDENTICAL: ("●", Role.GOOD),
+    HashVerdict.DIFFERENT: ("✗", Role.BAD),
+    HashVerdict.UNKNOWN: ("○", Role.WARN),
 }
 
 
-class HashesScreen(AskedScreen[Comparison]):
+class HashesScreen(QueryScreen[HashComparison]):
     """Compares the key hashes of all voting members."""
 
-    def question(self) -> Callable[[], Comparison]:
+    def get_blocking_query(self) -> Callable[[], HashComparison]:
         return self.app.procedures.compare_hashes
 
-    def title_line(self) -> Line:
-        if self.ended is None:
-            state = f"querying all members for {age(self.app.clock() - self.began)}"
+    def render_title(self) -> Line:
+        if self.finished_at is None:
+            state = f"querying all members for {format_duration(self.app.clock() - self.started_at)}"
         else:
-            since = self.app.clock() - self.ended
-            state = "live" if since < 1 else f"{age(since)} ago"
+            seconds_ago = self.app.clock() - self.finished_at
+            state = "live" if seconds_ago < 1 else f"{format_duration(seconds_ago)} ago"
         return ("Key hashes", Role.STRONG), (f" · {state}", Role.PLAIN)
 
-    def paragraphs(self) -> list[Paragraph]:
-        if self.found is not None:
-            out = compared(self.found)
+    def render_paragraphs(self) -> list[Paragraph]:
+        if self.result is not None:
+            paragraphs = render_comparison(self.result)
         elif self.error is not None:
-            out = failure(self.error.message, self.error.hint)
+            paragraphs = render_error(self.error.message, self.error.hint)
         else:
-            out = [waiting("the members")]
-        for sentence in EXPLANATION:
-            out += [Paragraph(()), Paragraph(muted(sentence))]
-        return out
+            paragraphs = [render_waiting_note("the members")]
+        for text in EXPLANATION:
+            paragraphs += [Paragraph(()), Paragraph(muted_line(text))]
+        return paragraphs
 
 
-def compared(found: Comparison) -> list[Paragraph]:
+def render_comparison(comparison: HashComparison) -> list[Paragraph]:
     """Render the verdict, then the result of each member."""
-    sign, role = LOOKS[found.sameness]
-    verdict: Line = ((f"{sign} {found.sameness.value}  ", role), (clean(found.sentence, 4000), Role.PLAIN))
-    rows = [_row(answer) for answer in found.answers]
-    return [Paragraph(verdict, 2), *heading(f"At revision {grouped(found.revision)}"), *rows]
+    symbol, role = SAMENESS_SYMBOLS[comparison.verdict]
+    verdict: Line = (
+        (f"{symbol} {comparison.verdict.value}  ", role),
+        (sanitize(comparison.message, 4000), Role.PLAIN),
+    )
+    rows = [_render_member_hash(member_hash) for member_hash in comparison.responses]
+    return [Paragraph(verdict, 2), *make_heading(f"At revision {format_number(comparison.revision)}"), *rows]
 
 
-def _row(answer: HashAnswer) -> Paragraph:
-    name: Line = ((clean(answer.name, 200), Role.STRONG),)
-    if answer.hash is None:
-        why = f"  query failed: {clean(answer.trouble) or 'no response'}"
-        return Paragraph((("✗         ", Role.WARN), *name, (why, Role.WARN)), 10)
-    at = "never compacted" if answer.compacted < 0 else f"compacted at {grouped(answer.compacted)}"
-    return Paragraph(((f"{answer.hash:08x}  ", Role.KEY), *name, (f"  {at}", Role.PLAIN)), 10)
+def _render_member_hash(member_hash: HashResponse) -> Paragraph:
+    name: Line = ((sanitize(member_hash.name, 200), Role.STRONG),)
+    if member_hash.hash is None:
+        reason = f"  query failed: {sanitize(member_hash.error) or 'no response'}"
+        return Paragraph((("✗         ", Role.WARN), *name, (reason, Role.WARN)), 10)
+    compaction = (
+        "never compacted"
+        if member_hash.compact_revision < 0
+        else f"compacted at {format_number(member_hash.compact_revision)}"
+    )
+    return Paragraph(((f"{member_hash.hash:08x}  ", Role.KEY), *name, (f"  {compaction}", Role.PLAIN)), 10)

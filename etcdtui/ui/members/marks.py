@@ -4,179 +4,203 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from etcdtui.model.cluster.probe import Probe
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.replace.judgement import Judgement, Standing
-from etcdtui.text import clean, listed
+from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
+from etcdtui.text import join_with_and, sanitize
 from etcdtui.ui.documents.document import Document
-from etcdtui.ui.read_only import HOW
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap
+from etcdtui.ui.read_only import READ_ONLY_HINT
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap_line
 from etcdtui.ui.screen_state import Mark, ScreenState
 
-SIGN = "x"  # before a marked member's name
-NAME = 60
-REASON = 1200
-EVERY = 20.0  # seconds between probes of a marked member
+MARK_SYMBOL = "x"  # before a marked member's name
+MAX_NAME_LENGTH = 60
+MAX_VERDICT_LENGTH = 1200
+PROBE_INTERVAL = 20.0  # seconds between probes of a marked member
 
 
-class Marks:
+class MarkedMembers:
     """The marked members, in the order of marking."""
 
     def __init__(self) -> None:
         self._names: dict[int, str] = {}
-        self._probes: dict[int, Probe] = {}  # the latest probe of each member
-        self._asked: dict[int, float] = {}  # by the monotonic clock
+        self._probes: dict[int, MemberProbeResult] = {}  # the latest probe of each member
+        self._probe_started_at: dict[int, float] = {}  # by the monotonic clock
         # Not probed again meanwhile, as a second probe could finish first
-        self._under_way: set[int] = set()
+        self._being_probed: set[int] = set()
 
-    def turn(self, member_id: int, name: str) -> None:
+    def toggle(self, member_id: int, name: str) -> None:
         """Mark or unmark a member."""
         if self._names.pop(member_id, None) is None:
-            self._names[member_id] = clean(name, NAME)
+            self._names[member_id] = sanitize(name, MAX_NAME_LENGTH)
         self._probes.pop(member_id, None)
-        self._asked.pop(member_id, None)
+        self._probe_started_at.pop(member_id, None)
 
-    def has(self, member_id: int) -> bool:
+    def is_marked(self, member_id: int) -> bool:
         return member_id in self._names
 
-    def let_go(self, view: ClusterView) -> Sequence[str]:
+    def unmark_removed_members(self, view: ClusterView) -> Sequence[str]:
         """Unmark the members that have left the member list, and return their names."""
-        told = view.members.value
-        if told is None:
+        member_list = view.members.value
+        if member_list is None:
             return ()
-        there = {member.id for member in told.members}
-        return [self._names.pop(member_id) for member_id in list(self._names) if member_id not in there]
+        current_ids = {member.id for member in member_list.members}
+        return [self._names.pop(member_id) for member_id in list(self._names) if member_id not in current_ids]
 
-    def judged(self, view: ClusterView, now: float) -> tuple[Mark, ...]:
+    def judge_all(self, view: ClusterView, now: float) -> tuple[Mark, ...]:
         """Return the marks with their verdicts, in the order of removal. ``now`` is in seconds since the
         epoch.
         """
-        turns = self._in_turn(view, now)
-        goes = bool(turns) and self._may_go(view, turns[0], now)
+        removal_order = self._order_for_removal(view, now)
+        first_may_be_removed = bool(removal_order) and self._may_be_removed(view, removal_order[0], now)
         # If no member may be removed first, each is judged by itself, so
         # that it is refused for its own reason.
         return tuple(
-            Mark(one, self._names[one], self._judge(view, one, turns if goes else (one,), now))
-            for one in turns
+            Mark(
+                member_id,
+                self._names[member_id],
+                self._judge_removal(
+                    view, member_id, removal_order if first_may_be_removed else (member_id,), now
+                ),
+            )
+            for member_id in removal_order
         )
 
-    def to_examine(self, marks: Sequence[Mark], clock: float) -> Sequence[int]:
+    def claim_due_probes(self, marks: Sequence[Mark], monotonic_now: float) -> Sequence[int]:
         """Return the IDs of the members that are due for a probe, and record those probes as started."""
-        due = [
+        due_ids = [
             mark.member_id
             for mark in marks
-            if mark.member_id not in self._under_way
-            if (mark.judgement.standing is Standing.EXAMINING and mark.member_id not in self._asked)
-            or (mark.member_id in self._probes and clock - self._asked.get(mark.member_id, 0.0) >= EVERY)
+            if mark.member_id not in self._being_probed
+            if (
+                mark.judgement.status is RemovalStatus.DIAGNOSING
+                and mark.member_id not in self._probe_started_at
+            )
+            or (
+                mark.member_id in self._probes
+                and monotonic_now - self._probe_started_at.get(mark.member_id, 0.0) >= PROBE_INTERVAL
+            )
         ]
-        self._asked |= dict.fromkeys(due, clock)
-        self._under_way |= set(due)
-        return due
+        self._probe_started_at |= dict.fromkeys(due_ids, monotonic_now)
+        self._being_probed |= set(due_ids)
+        return due_ids
 
-    def examined(self, member_id: int, probe: Probe) -> None:
-        self._under_way.discard(member_id)
+    def record_probe(self, member_id: int, probe: MemberProbeResult) -> None:
+        self._being_probed.discard(member_id)
         if member_id in self._names:
             self._probes[member_id] = probe
 
-    def _in_turn(self, view: ClusterView, now: float) -> tuple[int, ...]:
+    def _order_for_removal(self, view: ClusterView, now: float) -> tuple[int, ...]:
         """Return the marked IDs in marking order, but with the first removable member at the front."""
-        first = [one for one in self._names if self._may_go(view, one, now)][:1]
-        return (*first, *(one for one in self._names if one not in first))
+        first = [member_id for member_id in self._names if self._may_be_removed(view, member_id, now)][:1]
+        return (*first, *(member_id for member_id in self._names if member_id not in first))
 
-    def _may_go(self, view: ClusterView, member_id: int, now: float) -> bool:
-        judged = self._judge(view, member_id, (member_id,), now)
-        return judged.allowed or judged.standing is Standing.EXAMINING
+    def _may_be_removed(self, view: ClusterView, member_id: int, now: float) -> bool:
+        judgement = self._judge_removal(view, member_id, (member_id,), now)
+        return judgement.allowed or judgement.status is RemovalStatus.DIAGNOSING
 
-    def _judge(self, view: ClusterView, member_id: int, marked: Collection[int], now: float) -> Judgement:
+    def _judge_removal(
+        self, view: ClusterView, member_id: int, marked: Collection[int], now: float
+    ) -> RemovalJudgement:
         from etcdtui.procedures.replace.verdict import judge_removal
 
         return judge_removal(view, member_id, marked, now=now, probe=self._probes.get(member_id))
 
 
-def waiting(marks: Sequence[Mark]) -> str:
+def describe_waiting_members(marks: Sequence[Mark]) -> str:
     """Say which members must wait for the first one. Return an empty string if there are none."""
     if len(marks) < 2:
         return ""
     names = [mark.name for mark in marks[1:]]
     verb = "waits" if len(names) == 1 else "wait"
-    done = "removed" if marks[0].judgement.only_removed else "replaced"
-    return f"One at a time: {listed(names)} {verb} until {marks[0].name} is {done}."
+    outcome = "removed" if marks[0].judgement.is_removal_only else "replaced"
+    return f"One at a time: {join_with_and(names)} {verb} until {marks[0].name} is {outcome}."
 
 
-_LOOKS = {
-    Standing.ALLOWED: ("●", Role.GOOD),
-    Standing.DISCOURAGED: ("▲", Role.WARN),
-    Standing.EXAMINING: ("○", Role.MUTED),
-    Standing.WAITS: ("⏸", Role.WARN),
-    Standing.NEEDLESS: ("▲", Role.WARN),
-    Standing.REFUSED: ("✗", Role.BAD),
+_STANDING_SYMBOLS = {
+    RemovalStatus.ALLOWED: ("●", Role.GOOD),
+    RemovalStatus.DISCOURAGED: ("▲", Role.WARN),
+    RemovalStatus.DIAGNOSING: ("○", Role.MUTED),
+    RemovalStatus.WAITING: ("⏸", Role.WARN),
+    RemovalStatus.UNNECESSARY: ("▲", Role.WARN),
+    RemovalStatus.REFUSED: ("✗", Role.BAD),
 }
 
 
-def foot(marks: Sequence[Mark], width: int, most: int) -> list[Line]:
+def render_mark_verdicts(marks: Sequence[Mark], width: int, max_lines: int) -> list[Line]:
     """Render the verdicts in at most ``max_lines`` lines.
 
     All are shown in full if they fit, else only the first, else only summaries. The decision itself is never
     cut off, and a hint says where to find the reasons.
     """
-    full = [line for mark in marks for line in _in_full(mark, width)]
-    first = [*_in_full(marks[0], width), *_briefly(marks[1:], width)]
-    for lines in (full, first, _briefly(marks, width)):
-        if len(lines) <= most:
+    all_in_full = [line for mark in marks for line in _render_full_verdict(mark, width)]
+    first_in_full = [*_render_full_verdict(marks[0], width), *_render_verdict_summary(marks[1:], width)]
+    for lines in (all_in_full, first_in_full, _render_verdict_summary(marks, width)):
+        if len(lines) <= max_lines:
             return lines
-    counts = ", ".join(f"{len(alike)} {word}" for word, alike in _by_word(marks).items())
-    return wrap(((f"{SIGN} {counts}  :marks", Role.WARN),), width, 2)[:most]
+    counts = ", ".join(f"{len(group)} {label}" for label, group in _group_by_verdict(marks).items())
+    return wrap_line(((f"{MARK_SYMBOL} {counts}  :marks", Role.WARN),), width, 2)[:max_lines]
 
 
-def _in_full(mark: Mark, width: int) -> list[Line]:
-    judged = mark.judgement
-    sign, role = _LOOKS[judged.standing]
-    said = role if judged.standing is Standing.DISCOURAGED else Role.PLAIN
-    parts = [(f"  {sign} ", role), (clean(judged.sentence, REASON), said)]
-    if judged.allowed:
-        what = "removal" if judged.only_removed else "replacement"
-        anyway = " anyway" if judged.standing is Standing.DISCOURAGED else ""
-        parts += [("  Press ", Role.MUTED), ("X", Role.KEY), (f" to plan its {what}{anyway}.", Role.MUTED)]
-    return wrap(tuple(parts), width, 4)
+def _render_full_verdict(mark: Mark, width: int) -> list[Line]:
+    judgement = mark.judgement
+    symbol, role = _STANDING_SYMBOLS[judgement.status]
+    text_role = role if judgement.status is RemovalStatus.DISCOURAGED else Role.PLAIN
+    spans = [(f"  {symbol} ", role), (sanitize(judgement.message, MAX_VERDICT_LENGTH), text_role)]
+    if judgement.allowed:
+        operation = "removal" if judgement.is_removal_only else "replacement"
+        anyway = " anyway" if judgement.status is RemovalStatus.DISCOURAGED else ""
+        spans += [
+            ("  Press ", Role.MUTED),
+            ("X", Role.KEY),
+            (f" to plan its {operation}{anyway}.", Role.MUTED),
+        ]
+    return wrap_line(tuple(spans), width, 4)
 
 
-def _briefly(marks: Sequence[Mark], width: int) -> list[Line]:
+def _render_verdict_summary(marks: Sequence[Mark], width: int) -> list[Line]:
     """Render the names of the marked members, grouped by verdict."""
-    out: list[Line] = []
-    for word, alike in _by_word(marks).items():
-        sign, role = _LOOKS[Standing(word)]
-        names = ", ".join(mark.name for mark in alike)
-        more: Line = (("  see :marks", Role.MUTED),)
-        out += wrap(((f"  {sign} {word}: ", role), (names, Role.PLAIN), *more), width, 4)
-    return out
+    lines: list[Line] = []
+    for label, group in _group_by_verdict(marks).items():
+        symbol, role = _STANDING_SYMBOLS[RemovalStatus(label)]
+        names = ", ".join(mark.name for mark in group)
+        hint: Line = (("  see :marks", Role.MUTED),)
+        lines += wrap_line(((f"  {symbol} {label}: ", role), (names, Role.PLAIN), *hint), width, 4)
+    return lines
 
 
-def _by_word(marks: Sequence[Mark]) -> dict[str, list[Mark]]:
+def _group_by_verdict(marks: Sequence[Mark]) -> dict[str, list[Mark]]:
     groups: dict[str, list[Mark]] = {}
     for mark in marks:
-        groups.setdefault(mark.word, []).append(mark)
+        groups.setdefault(mark.verdict_label, []).append(mark)
     return groups
 
 
-def marks_document(state: ScreenState) -> Document:
+def make_marks_document(state: ScreenState) -> Document:
     """Return a document with all verdicts in full."""
-    out: list[Paragraph] = []
+    paragraphs: list[Paragraph] = []
     for mark in state.marks:
-        judged = mark.judgement
-        sign, role = _LOOKS[judged.standing]
-        out.append(Paragraph(((f"{sign} {mark.word}  ", role), (mark.name, Role.STRONG))))
-        sentences = [words for words in (judged.sentence, judged.arithmetic, judged.hint) if words]
-        out += [Paragraph((("  ", Role.PLAIN), (clean(words, 4000), Role.PLAIN)), 2) for words in sentences]
-        out.append(Paragraph(()))
-    if not out:
-        how = HOW if state.read_only else "Press x on a member to mark it."
-        out = [Paragraph(((f"No member is marked. {how}", Role.PLAIN),)), Paragraph(())]
+        judgement = mark.judgement
+        symbol, role = _STANDING_SYMBOLS[judgement.status]
+        paragraphs.append(Paragraph(((f"{symbol} {mark.verdict_label}  ", role), (mark.name, Role.STRONG))))
+        messages = [
+            message for message in (judgement.message, judgement.quorum_after, judgement.hint) if message
+        ]
+        paragraphs += [
+            Paragraph((("  ", Role.PLAIN), (sanitize(message, 4000), Role.PLAIN)), 2) for message in messages
+        ]
+        paragraphs.append(Paragraph(()))
+    if not paragraphs:
+        hint = READ_ONLY_HINT if state.read_only else "Press x on a member to mark it."
+        paragraphs = [Paragraph(((f"No member is marked. {hint}", Role.PLAIN),)), Paragraph(())]
     if not state.read_only:
-        out.append(Paragraph(((WHAT, Role.MUTED),)))
-    return Document((("Marked for removal", Role.STRONG), (f"  {len(state.marks)}", Role.PLAIN)), tuple(out))
+        paragraphs.append(Paragraph(((MARKS_EXPLANATION, Role.MUTED),)))
+    return Document(
+        (("Marked for removal", Role.STRONG), (f"  {len(state.marks)}", Role.PLAIN)), tuple(paragraphs)
+    )
 
 
-WHAT = (
+MARKS_EXPLANATION = (
     "A mark changes nothing. Press X to see the plan for the first member that can be replaced. It takes a "
     "backup and asks for the member's name before the removal. The others follow one at a time."
 )

@@ -11,29 +11,28 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.advice.next_step import advise_member
-from etcdtui.model.cluster.probe import Probe
-from etcdtui.model.diagnosis.report import Examination, examine
-from etcdtui.text import age
-from etcdtui.ui import bindings as keys
-from etcdtui.ui import requests
-from etcdtui.ui.background import CallEnded, in_background
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member
+from etcdtui.text import format_duration
+from etcdtui.ui import keys, requests
+from etcdtui.ui.background import CallFinished, run_in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
-from etcdtui.ui.finding_text import name_alert
-from etcdtui.ui.members.details import member_document
-from etcdtui.ui.members.diagnosis_text import examined, list_accounts, log_lines
-from etcdtui.ui.messages import ReplaceWanted
+from etcdtui.ui.finding_text import render_related_alert
+from etcdtui.ui.members.details import make_member_document
+from etcdtui.ui.members.diagnosis_text import render_audit_accounts, render_diagnosis, render_log
+from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.way_on import WayKind, WayOn
 
-EVERY = 20.0  # seconds between probes
+PROBE_INTERVAL = 20.0  # seconds between probes
 # after this time, the partial results of a new probe replace the previous diagnosis
-STALE = 6.0
+STALE_DIAGNOSIS_SECONDS = 6.0
 
 
-class Part(Enum):
+class MemberTab(Enum):
     """What the member screen is showing."""
 
     DIAGNOSIS = "diagnosis"
@@ -51,25 +50,25 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         keys.BACK,
         keys.HELP,
         keys.COMMAND,
-        *keys.ADVISED,
+        *keys.NEXT_STEP_KEYS,
     ]
 
-    def __init__(self, member_id: int, state: ScreenState, part: Part = Part.DIAGNOSIS) -> None:
-        super().__init__(self._document)
-        self.part = part
+    def __init__(self, member_id: int, state: ScreenState, tab: MemberTab = MemberTab.DIAGNOSIS) -> None:
+        super().__init__(self._make_document)
+        self.tab = tab
         self.member_id = member_id
         self._state = state
-        self._probe: Probe | None = None  # the displayed one
-        self._part: Probe | None = None  # of a repeated probe
-        self._began = self.app.clock()
-        self._ended: float | None = None  # None while a probe is running
-        self._responded = self._responds(state)  # when the probe started
+        self._probe: MemberProbeResult | None = None  # the displayed one
+        self._partial_probe: MemberProbeResult | None = None  # of a repeated probe
+        self._probe_started_at = self.app.clock()
+        self._probe_finished_at: float | None = None  # None while a probe is running
+        self._was_responding = self._is_responding(state)  # when the probe started
         self._error: EtcdTuiError | None = None
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.set_interval(1.0, self._tick)
-        self._examine()
+        self.set_interval(1.0, self._refresh_diagnosis)
+        self._start_probe()
 
     def on_screen_resume(self) -> None:
         """Discard a diagnosis from before another screen was opened.
@@ -78,171 +77,204 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         """
         state = self.app.state
         members = state.health.members if state is not None else ()
-        if self._ended is not None and members and all(r.member.id != self.member_id for r in members):
+        if (
+            self._probe_finished_at is not None
+            and members
+            and all(row.member.id != self.member_id for row in members)
+        ):
             if self.is_active:
                 self.app.pop_screen()
             return
-        if self._ended is not None and self.app.clock() - self._ended >= STALE:
+        if (
+            self._probe_finished_at is not None
+            and self.app.clock() - self._probe_finished_at >= STALE_DIAGNOSIS_SECONDS
+        ):
             self._probe = None
-            self._examine()
+            self._start_probe()
 
     @property
-    def running(self) -> bool:
-        return self._ended is None
+    def is_probing(self) -> bool:
+        return self._probe_finished_at is None
 
-    def action_again(self) -> None:
-        if not self.running:
-            self._examine()
+    def action_reload(self) -> None:
+        if not self.is_probing:
+            self._start_probe()
 
     def action_fix(self) -> None:
-        self.app.control.plan(lambda: requests.repair(self.member_id))
+        self.app.controller.plan(lambda: requests.make_repair_request(self.member_id))
 
     def action_replace(self) -> None:
-        self.app.post_message(ReplaceWanted(self.member_id))
+        self.app.post_message(ReplaceRequested(self.member_id))
 
-    def list_explained(self) -> list[Binding]:
-        return [*super().list_explained(), *keys.MEMBER]
+    def list_explained_bindings(self) -> list[Binding]:
+        return [*super().list_explained_bindings(), *keys.MEMBER]
 
-    def action_show(self, part: str) -> None:
+    def action_show(self, tab: str) -> None:
         """Show a tab. Pressing the same key again returns to the diagnosis."""
-        self.turn_to(Part.DIAGNOSIS if self.part is Part(part) else Part(part))
+        self.switch_to_tab(MemberTab.DIAGNOSIS if self.tab is MemberTab(tab) else MemberTab(tab))
 
     def action_audit(self) -> None:
         """Show the busiest accounts. The audit logs are large, so they are read only on this request."""
-        self.action_show(Part.ACCOUNTS.value)
-        if self.part is Part.ACCOUNTS:
-            self._ask(self.app.cluster.read_audit)
+        self.action_show(MemberTab.ACCOUNTS.value)
+        if self.tab is MemberTab.ACCOUNTS:
+            self._update_view_in_background(self.app.cluster.read_audit)
 
-    def _ask(self, question: Callable[[], None]) -> None:
+    def _update_view_in_background(self, query: Callable[[], None]) -> None:
         """Run a blocking query in a thread. Its result arrives as part of the cluster view."""
-        in_background(self.app, question, lambda _: None, self._failed, name="profile")
+        run_in_background(self.app, query, lambda _: None, self._handle_error, name="profile")
 
-    def turn_to(self, part: Part) -> None:
-        self.part = part
-        self._show()
+    def switch_to_tab(self, tab: MemberTab) -> None:
+        self.tab = tab
+        self._update_page()
         # The newest log lines are at the end.
-        end = self.body.scroll_end if self.part is Part.LOG else self.body.scroll_home
-        self.call_after_refresh(end, animate=False)
+        scroll = self.body.scroll_end if self.tab is MemberTab.LOG else self.body.scroll_home
+        self.call_after_refresh(scroll, animate=False)
 
     def action_copy(self) -> None:
         """Copy the command of the next step if there is one, else the whole text."""
-        seen = self._examination(self._state)
-        if self.part is Part.DIAGNOSIS and seen.command:
-            copy_text(self, seen.command)
+        diagnosis = self._get_diagnosis(self._state)
+        if self.tab is MemberTab.DIAGNOSIS and diagnosis.command:
+            copy_text(self, diagnosis.command)
         else:
             super().action_copy()
 
     def show_state(self, state: ScreenState) -> None:
         """Show the diagnosis for the current state, even if the dashboard is paused."""
-        if state.held is not None:
-            state = self.app.look()
+        if state.paused_seconds is not None:
+            state = self.app.read_current_state()
         self._state = state
-        if not self.running and self._responds(state) != self._responded:
+        if not self.is_probing and self._is_responding(state) != self._was_responding:
             # The member has stopped or come back, so the old diagnosis is wrong
             self._probe = None
-            self._examine()
+            self._start_probe()
         else:
             super().show_state(state)
 
-    def _responds(self, state: ScreenState) -> bool:
-        row = state.health.member(self.member_id)
-        return row is not None and row.current
+    def _is_responding(self, state: ScreenState) -> bool:
+        row = state.health.find_member(self.member_id)
+        return row is not None and row.is_current
 
-    def _tick(self) -> None:
+    def _refresh_diagnosis(self) -> None:
         if not (self.is_active or isinstance(self.app.screen, ModalScreen)):
             return  # do not query the hosts while another page is on top
-        if self._ended is not None and self.app.clock() - self._ended >= EVERY:
-            self._examine()
+        if (
+            self._probe_finished_at is not None
+            and self.app.clock() - self._probe_finished_at >= PROBE_INTERVAL
+        ):
+            self._start_probe()
             return
-        if self._part is not None and self.app.clock() - self._began >= STALE:
-            self._probe = self._part
-        self._show()
+        if (
+            self._partial_probe is not None
+            and self.app.clock() - self._probe_started_at >= STALE_DIAGNOSIS_SECONDS
+        ):
+            self._probe = self._partial_probe
+        self._update_page()
 
-    def _examine(self) -> None:
-        self._began, self._ended, self._error, self._part = self.app.clock(), None, None, None
-        self._responded = self._responds(self._state)
+    def _start_probe(self) -> None:
+        self._probe_started_at, self._probe_finished_at, self._error, self._partial_probe = (
+            self.app.clock(),
+            None,
+            None,
+            None,
+        )
+        self._was_responding = self._is_responding(self._state)
         app, cluster, member_id = self.app, self.app.cluster, self.member_id
 
-        def hear(probe: Probe) -> None:  # called from any thread
-            app.post_message(CallEnded(lambda: self._heard(probe)))
+        def on_progress(probe: MemberProbeResult) -> None:  # called from any thread
+            app.post_message(CallFinished(lambda: self._handle_partial_probe(probe)))
 
-        in_background(
-            app, lambda: cluster.examine(member_id, hear), self._answered, self._failed, name="examine"
+        run_in_background(
+            app,
+            lambda: cluster.probe_member(member_id, on_progress),
+            self._handle_finished_probe,
+            self._handle_error,
+            name="examine",
         )
-        self._show()
+        self._update_page()
 
-    def _heard(self, probe: Probe) -> None:
+    def _handle_partial_probe(self, probe: MemberProbeResult) -> None:
         """Take in a partial result. The previous complete one stays on the screen unless the rest is slow."""
-        if not self.running:
+        if not self.is_probing:
             return
-        if self._probe is not None and self._probe.complete:
-            self._part = probe
+        if self._probe is not None and self._probe.is_complete:
+            self._partial_probe = probe
         else:
             self._probe = probe
-            self._show()
+            self._update_page()
 
-    def _answered(self, probe: Probe) -> None:
-        self._probe, self._part, self._ended = probe, None, self.app.clock()
-        row = self._state.health.member(self.member_id)
-        if row is not None and row.well:
+    def _handle_finished_probe(self, probe: MemberProbeResult) -> None:
+        self._probe, self._partial_probe, self._probe_finished_at = probe, None, self.app.clock()
+        row = self._state.health.find_member(self.member_id)
+        if row is not None and row.is_healthy:
             # The member may be slow without reaching the limits at which a probe collects a profile.
-            self._ask(self.app.cluster.profile)
-        self._show()
+            self._update_view_in_background(self.app.cluster.collect_profile)
+        self._update_page()
 
-    def _failed(self, error: EtcdTuiError) -> None:
-        self._error, self._ended = error, self.app.clock()
-        self._show()
+    def _handle_error(self, error: EtcdTuiError) -> None:
+        self._error, self._probe_finished_at = error, self.app.clock()
+        self._update_page()
 
-    def _show(self) -> None:
+    def _update_page(self) -> None:
         if self.is_running:
             self.show_state(self._state)
 
-    def _document(self, state: ScreenState) -> Document | None:
-        known = member_document(state, self.member_id)
-        if known is None and self._probe is None:
+    def _make_document(self, state: ScreenState) -> Document | None:
+        details = make_member_document(state, self.member_id)
+        if details is None and self._probe is None:
             return None
-        seen = self._examination(state)
-        title = known.title if known is not None else ((seen.name, Role.STRONG),)
-        match self.part:
-            case Part.LOG:
-                row = state.health.member(self.member_id)
-                pod = row.pod.name if row is not None and row.pod is not None else f"etcd-{seen.name}"
-                paragraphs = log_lines(self._probe, pod)
-            case Part.ACCOUNTS:
-                paragraphs = list_accounts(state.view.audit, state.view.now)
-            case Part.DETAILS if known is not None:
-                paragraphs = list(known.paragraphs)
+        diagnosis = self._get_diagnosis(state)
+        title = details.title if details is not None else ((diagnosis.name, Role.STRONG),)
+        match self.tab:
+            case MemberTab.LOG:
+                row = state.health.find_member(self.member_id)
+                pod = row.pod.name if row is not None and row.pod is not None else f"etcd-{diagnosis.name}"
+                paragraphs = render_log(self._probe, pod)
+            case MemberTab.ACCOUNTS:
+                paragraphs = render_audit_accounts(state.view.audit, state.view.now)
+            case MemberTab.DETAILS if details is not None:
+                paragraphs = list(details.paragraphs)
             case _:
-                told = examined(seen, self._advise(state), read_only=self.app.cluster.read_only)
-                own = (one for one in state.findings if one.member_id == self.member_id)
-                alerts = [line for one in own for line in name_alert(one)]
-                paragraphs = [*self._trouble(), *told, *([Paragraph(()), *alerts] if alerts else [])]
-        return Document((*title, (f"  {self._progress()}", Role.MUTED)), tuple(paragraphs))
+                diagnosis_paragraphs = render_diagnosis(
+                    diagnosis, self._choose_next_step(state), read_only=self.app.cluster.read_only
+                )
+                member_findings = (
+                    finding for finding in state.findings if finding.member_id == self.member_id
+                )
+                alerts = [line for finding in member_findings for line in render_related_alert(finding)]
+                paragraphs = [
+                    *self._render_error(),
+                    *diagnosis_paragraphs,
+                    *([Paragraph(()), *alerts] if alerts else []),
+                ]
+        return Document((*title, (f"  {self._describe_progress()}", Role.MUTED)), tuple(paragraphs))
 
-    def _advise(self, state: ScreenState) -> WayOn | None:
-        row, probe = state.health.member(self.member_id), self._probe
-        if row is None or probe is None or not probe.complete:
+    def _choose_next_step(self, state: ScreenState) -> NextStep | None:
+        row, probe = state.health.find_member(self.member_id), self._probe
+        if row is None or probe is None or not probe.is_complete:
             return None
         view = replace(state.view, probes={**state.view.probes, self.member_id: probe})
-        return advise_member(view, state.health, row)
+        return choose_next_step(view, state.health, row)
 
-    def _examination(self, state: ScreenState) -> Examination:
-        seen = examine(state.view, self.member_id, self._probe or Probe(began=state.view.now))
-        way = self._advise(state)
-        if way is None or (
-            way.member_id == self.member_id and seen.repairable == (way.kind is WayKind.REPAIR)
+    def _get_diagnosis(self, state: ScreenState) -> DiagnosisReport:
+        diagnosis = diagnose_member(
+            state.view, self.member_id, self._probe or MemberProbeResult(started_at=state.view.now)
+        )
+        next_step = self._choose_next_step(state)
+        if next_step is None or (
+            next_step.member_id == self.member_id
+            and diagnosis.is_repairable == (next_step.kind is NextStepKind.REPAIR)
         ):
-            return seen
+            return diagnosis
         # The usual remedy is not possible at the moment
-        return replace(seen, step=way.sentence, command="")
+        return replace(diagnosis, step=next_step.message, command="")
 
-    def _progress(self) -> str:
-        if self._ended is None:
-            return f"checking for {age(self.app.clock() - self._began)}"
-        return f"checked {age(self.app.clock() - self._ended)} ago"
+    def _describe_progress(self) -> str:
+        if self._probe_finished_at is None:
+            return f"checking for {format_duration(self.app.clock() - self._probe_started_at)}"
+        return f"checked {format_duration(self.app.clock() - self._probe_finished_at)} ago"
 
-    def _trouble(self) -> list[Paragraph]:
+    def _render_error(self) -> list[Paragraph]:
         if self._error is None:
             return []
-        words = f"The diagnosis failed: {self._error.message} {self._error.hint}".strip()
-        return [Paragraph((("✗ ", Role.BAD), (words, Role.BAD)), 2), Paragraph(())]
+        message = f"The diagnosis failed: {self._error.message} {self._error.hint}".strip()
+        return [Paragraph((("✗ ", Role.BAD), (message, Role.BAD)), 2), Paragraph(())]

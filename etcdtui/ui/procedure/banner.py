@@ -3,103 +3,116 @@
 from __future__ import annotations
 
 from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask
-from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
-from etcdtui.text import age, clean
-from etcdtui.ui.procedure.run_state import ShownRun
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, spread, wrap
-from etcdtui.ui.rendering.symbols import sign_of
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.text import format_duration, sanitize
+from etcdtui.ui.procedure.run_state import DisplayedRun
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
+from etcdtui.ui.rendering.symbols import get_result_symbol
 
-WHY = {Choice.SKIP: "Why are you skipping this step?", Choice.BREAK: "Why are you breaking this lock?"}
+REASON_PROMPTS = {
+    UserChoice.SKIP: "Why are you skipping this step?",
+    UserChoice.BREAK_LOCK: "Why are you breaking this lock?",
+}
 
 
-def title(run: ShownRun, width: int) -> list[Line]:
+def render_run_title(run: DisplayedRun, width: int) -> list[Line]:
     """Render the procedure's title and its progress."""
-    name: Line = ((clean(run.procedure.title, 200), Role.STRONG),)
-    return [line for part in spread(name, (_state(run),), width) for line in wrap(part, width, 2)]
+    name: Line = ((sanitize(run.procedure.title, 200), Role.STRONG),)
+    return [
+        line
+        for part in align_left_and_right(name, (_format_run_state(run),), width)
+        for line in wrap_line(part, width, 2)
+    ]
 
 
-def _state(run: ShownRun) -> Span:
-    step = run.current
+def _format_run_state(run: DisplayedRun) -> Span:
+    step = run.current_step
     if run.finished is not None:
-        sign, role = sign_of(run.finished)
-        return f"{sign} {run.finished.word} · {age(run.elapsed)}", role
-    if not run.started:
+        symbol, role = get_result_symbol(run.finished)
+        return f"{symbol} {run.finished.status_text} · {format_duration(run.elapsed)}", role
+    if not run.has_started:
         return "interrupted earlier" if run.resumed else "plan · nothing has run", Role.MUTED
     if step is None:
         return "starting", Role.ADVICE
-    place = f"step {run.number(step)} of {len(run.phases)} · "
+    position = f"step {run.get_phase_number(step)} of {len(run.phases)} · "
     if run.cancelling:
-        return f"{place}stopping", Role.WARN
-    if run.choices():
-        return f"{place}waiting for you", Role.WARN
-    return f"{place}{age(run.elapsed)}", Role.ADVICE
+        return f"{position}stopping", Role.WARN
+    if run.list_choices():
+        return f"{position}waiting for you", Role.WARN
+    return f"{position}{format_duration(run.elapsed)}", Role.ADVICE
 
 
-def kind_of_banner(run: ShownRun) -> str:
+def choose_banner_kind(run: DisplayedRun) -> str:
     """Return the style that colours the banner: "waiting", "bad" or "done"."""
     if run.finished is not None:
-        if run.finished.left:
+        if run.finished.incomplete:
             return "waiting"  # amber: something remains to be done
         if run.finished.ending is Ending.DONE:
             return "done"
         return "bad" if run.finished.ending in {Ending.FAILED, Ending.REFUSED} else "waiting"
-    step = run.current
-    if step is not None and run.choices() and run.records[step.key].state is StepState.FAILED:
+    step = run.current_step
+    if step is not None and run.list_choices() and run.records[step.key].state is StepState.FAILED:
         return "bad"
     return "waiting"
 
 
-def banner(run: ShownRun, width: int) -> list[Line]:
+def render_run_banner(run: DisplayedRun, width: int) -> list[Line]:
     """Render the warning, question, failure or result of a run. Return nothing if it needs no attention."""
     if run.finished is not None:
-        sign, role = sign_of(run.finished)
-        return _wrap_sentence(((f"{sign} ", role), (clean(run.finished.sentence, 4000), Role.STRONG)), width)
-    if not run.started:
-        return _before(run, width)
-    step = run.current
-    if step is None or not run.choices():
+        symbol, role = get_result_symbol(run.finished)
+        return _wrap_message(
+            ((f"{symbol} ", role), (sanitize(run.finished.message, 4000), Role.STRONG)), width
+        )
+    if not run.has_started:
+        return _render_plan_banner(run, width)
+    step = run.current_step
+    if step is None or not run.list_choices():
         return []
     record, gate = run.records[step.key], run.gate
-    sentence = gate.refresh().prompt if record.sentence in ("", gate.prompt) else record.sentence
-    words = clean(sentence or step.title, 4000)
+    message = gate.refresh().prompt if record.message in ("", gate.prompt) else record.message
+    text = sanitize(message or step.title, 4000)
     if record.state is StepState.FAILED:
-        return _wrap_sentence((("✗ ", Role.BAD), (words, Role.STRONG)), width)
-    final = gate.kind is GateKind.PHRASE
-    asks: Span = ("✗ ", Role.BAD) if final else ("⏸ ", Role.WARN)
-    return _wrap_sentence((asks, (words, Role.BAD if final else Role.STRONG)), width)
+        return _wrap_message((("✗ ", Role.BAD), (text, Role.STRONG)), width)
+    needs_phrase = gate.kind is GateKind.PHRASE
+    prompt_symbol: Span = ("✗ ", Role.BAD) if needs_phrase else ("⏸ ", Role.WARN)
+    return _wrap_message((prompt_symbol, (text, Role.BAD if needs_phrase else Role.STRONG)), width)
 
 
-def _before(run: ShownRun, width: int) -> list[Line]:
-    made = run.procedure
+def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
+    procedure = run.procedure
     if run.resumed:
-        words = "This run was interrupted. Completed steps are kept and will not be repeated."
-        return _wrap_sentence((("⏸ ", Role.WARN), (words, Role.STRONG)), width)
-    if not made.warning:
+        text = "This run was interrupted. Completed steps are kept and will not be repeated."
+        return _wrap_message((("⏸ ", Role.WARN), (text, Role.STRONG)), width)
+    if not procedure.warning:
         return []
-    lines = _wrap_sentence(
-        (("▲ NOT RECOMMENDED: ", Role.WARN), (clean(made.warning, 1000), Role.WARN)), width
+    lines = _wrap_message(
+        (("▲ NOT RECOMMENDED: ", Role.WARN), (sanitize(procedure.warning, 1000), Role.WARN)), width
     )
-    return [*lines, *command_lines(made.instead, width, "y to copy")] if made.instead else lines
+    return (
+        [*lines, *render_command_lines(procedure.alternative_command, width, "y to copy")]
+        if procedure.alternative_command
+        else lines
+    )
 
 
-def command_lines(command: ManualCommand, width: int, more: str = "") -> list[Line]:
+def render_command_lines(command: ManualCommand, width: int, hint: str = "") -> list[Line]:
     """Render a command on its own line, ready to copy, with its host on the right."""
-    left: Line = (("  $ ", Role.MUTED), (clean(command.command, 2000), Role.STRONG))
-    where = f"on {clean(command.host, 100)}" if command.host else "where you run oc"
-    right: Line = ((f"{where} · {more}" if more else where, Role.MUTED),)
-    lines = spread(left, right, width)
+    left: Line = (("  $ ", Role.MUTED), (sanitize(command.command, 2000), Role.STRONG))
+    location = f"on {sanitize(command.host, 100)}" if command.host else "where you run oc"
+    right: Line = ((f"{location} · {hint}" if hint else location, Role.MUTED),)
+    lines = align_left_and_right(left, right, width)
     if len(lines) == 1:
         return lines
-    return [*wrap(left, width, 4), (("    ", Role.PLAIN), *right)]
+    return [*wrap_line(left, width, 4), (("    ", Role.PLAIN), *right)]
 
 
-def _wrap_sentence(line: Line, width: int) -> list[Line]:
-    return wrap(line, width, 2)
+def _wrap_message(line: Line, width: int) -> list[Line]:
+    return wrap_line(line, width, 2)
 
 
-def by_human(run: ShownRun) -> bool:
+def is_waiting_for_manual_step(run: DisplayedRun) -> bool:
     """Return whether the current step is waiting for the user to do something by hand."""
-    step = run.current
+    step = run.current_step
     return (
         step is not None
         and isinstance(step.action, ManualTask)

@@ -14,13 +14,13 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.measurements import history
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.ui.background import in_background
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.dashboard.screen import DashboardScreen
-from etcdtui.ui.messages import ProcedureMoved, UndoWanted
-from etcdtui.ui.ports import EngineHandle, Interrupted
-from etcdtui.ui.procedure.run_state import ShownRun
+from etcdtui.ui.messages import ProcedureUpdated, UndoRequested
+from etcdtui.ui.ports import EngineHandle, InterruptedRun
+from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
@@ -30,339 +30,369 @@ if TYPE_CHECKING:
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
 
-SOON = 0.3  # after this time, a key press needs visible feedback
+PLANNING_NOTICE_DELAY_SECONDS = 0.3  # after this time, a key press needs visible feedback
 UNCLEAR_RUN_NOTICE_SECONDS = 30.0  # long enough to copy its command
 
 
-class Control:
+class ProcedureController:
     """Controls the active run. The app owns it, because a run continues when its screen is closed."""
 
     def __init__(self, app: BaseApp, dashboard: DashboardScreen) -> None:
         self.app, self.procedures, self.dashboard = app, app.procedures, dashboard
-        self.run: ShownRun | None = None
-        self._events: deque[tuple[ShownRun, Event]] = deque()  # filled from any thread
-        self.started: deque[history.Event] = deque(maxlen=history.MOST_EVENTS)  # for the graphs
+        self.run: DisplayedRun | None = None
+        self._events: deque[tuple[DisplayedRun, Event]] = deque()  # filled from any thread
+        self.start_events: deque[history.TimelineEvent] = deque(maxlen=history.MAX_EVENTS)  # for the graphs
         self._planning = False
-        self._announced = False
-        self._unseen = False  # the run finished while its screen was closed
-        self._earlier: Sequence[Interrupted] = ()  # runs still to prompt about
-        self._asking = False
-        self._wanted = False  # if so, also report that nothing was interrupted
+        self._planning_notice_shown = False
+        self._result_unseen = False  # the run finished while its screen was closed
+        self._pending_interrupted: Sequence[InterruptedRun] = ()  # runs still to prompt about
+        self._reading_interrupted = False
+        self._user_requested = False  # if so, also report that nothing was interrupted
 
     @property
-    def running(self) -> bool:
-        return self.run is not None and self.run.running
+    def is_running(self) -> bool:
+        return self.run is not None and self.run.is_running
 
     @property
-    def idle(self) -> bool:
+    def is_idle(self) -> bool:
         """Whether no procedure is running, being planned or on screen, and no resume prompt is pending."""
-        return not (self.running or self._planning or self._earlier or self._asking or self._screen())
+        return not (
+            self.is_running
+            or self._planning
+            or self._pending_interrupted
+            or self._reading_interrupted
+            or self._find_procedure_screen()
+        )
 
-    def lines(self, width: int) -> list[Line]:
+    def render_status_lines(self, width: int) -> list[Line]:
         """Render the dashboard's line for a run that is being planned, is running, or has finished unseen."""
         if self._planning:
             return [(("● ", Role.ADVICE), ("Planning…", Role.STRONG))]
-        if self.run is None or not (self.run.running or self._unseen):
+        if self.run is None or not (self.run.is_running or self._result_unseen):
             return []
         # Read-only mode disables b, and maintenance (m) is the only procedure that it can run.
-        return [self.run.line(width, "m" if self.app.cluster.read_only else "b")]
+        return [self.run.render_status_line(width, "m" if self.app.cluster.read_only else "b")]
 
-    def shows(self, finding: Finding) -> bool:
+    def is_own_lock_finding(self, finding: Finding) -> bool:
         """Return whether the finding is about the lock of our own run, which already has its own line."""
-        return self.run is not None and self.run.running and finding.key == f"lock-{self.run.procedure.id}"
+        return self.run is not None and self.run.is_running and finding.key == f"lock-{self.run.procedure.id}"
 
-    def reopen(self) -> bool:
+    def reopen_screen(self) -> bool:
         """Show the run that the dashboard's status line refers to. Return False if there is none."""
-        if not (self.running or self._unseen):
+        if not (self.is_running or self._result_unseen):
             return False
-        self.show()
+        self.show_screen()
         return True
 
     def plan(
-        self, request: Callable[[], PlanRequest], then: Callable[[Procedure], Procedure] = lambda made: made
+        self,
+        make_request: Callable[[], PlanRequest],
+        adjust_plan: Callable[[Procedure], Procedure] = lambda procedure: procedure,
     ) -> None:
         """Plan a procedure and show it. If one is already running, show that instead.
 
         ``make_request`` and ``adjust_plan`` are called in another thread.
         """
-        self._plan(lambda: then(self.procedures.plan(request())), "plan")
+        self._start_planning(lambda: adjust_plan(self.procedures.plan(make_request())), "plan")
 
-    def _plan(
-        self, plan: Callable[[], Procedure], name: str, *, past: Sequence[StepChanged] | None = None
+    def _start_planning(
+        self,
+        make_plan: Callable[[], Procedure],
+        name: str,
+        *,
+        completed_steps: Sequence[StepChanged] | None = None,
     ) -> None:
         """Start planning in a thread, unless planning is in progress. If a procedure is running, show it.
 
         ``completed_steps`` is given for a resumed run, and ``make_plan`` fills it.
         """
-        if self.running:
-            self.show()
+        if self.is_running:
+            self.show_screen()
         elif not self._planning:
             self._planning = True
-            self._moved()
+            self._update_screens()
             if self.app.screen is not self.dashboard:
-                self.app.set_timer(SOON, self._say_that_it_plans)
-            shown = partial(self._planned, past=past)
-            in_background(self.app, plan, shown, self._not_planned, name=name)
+                self.app.set_timer(PLANNING_NOTICE_DELAY_SECONDS, self._show_planning_notice)
+            show_plan = partial(self._show_plan, completed_steps=completed_steps)
+            run_in_background(self.app, make_plan, show_plan, self._handle_planning_error, name=name)
 
-    def _say_that_it_plans(self) -> None:
+    def _show_planning_notice(self) -> None:
         """Show a "Planning…" notification, for screens that hide the dashboard's status line."""
         if self._planning:
-            self._announced = True
+            self._planning_notice_shown = True
             self.app.notify("Planning…", timeout=60, markup=False)
 
-    def _planning_ended(self) -> None:
+    def _finish_planning(self) -> None:
         self._planning = False
-        if self._announced:
-            self._announced = False
+        if self._planning_notice_shown:
+            self._planning_notice_shown = False
             self.app.clear_notifications()
 
-    def show(self) -> None:
+    def show_screen(self) -> None:
         from etcdtui.ui.procedure.screen import ProcedureScreen
 
-        self._unseen = False
+        self._result_unseen = False
         if self.run is None:
             return
-        screen = self._screen()
+        screen = self._find_procedure_screen()
         if screen is not None:
-            self.app.back_to(screen)
-            screen.take(self.run)
+            self.app.return_to_screen(screen)
+            screen.switch_to_run(self.run)
         else:
             self.app.push_screen(ProcedureScreen(self.run))
-        self.dashboard.show_running(self.lines)
+        self.dashboard.show_run_progress(self.render_status_lines)
 
-    def start(self, run: ShownRun) -> None:
+    def start(self, run: DisplayedRun) -> None:
         """Start the run, if it is the one that was shown and has not started yet."""
-        if run is not self.run or run.started:
+        if run is not self.run or run.has_started:
             return
         run.start()
-        self.started.append(history.Event(self.app.cluster.view().now, False, run.procedure.title))
+        self.start_events.append(
+            history.TimelineEvent(self.app.cluster.view().now, False, run.procedure.title)
+        )
 
-        def started(handle: EngineHandle) -> None:
+        def store_handle(handle: EngineHandle) -> None:
             run.handle = handle
             if run.cancelling:
                 handle.cancel()
 
-        in_background(
+        run_in_background(
             self.app,
-            lambda: self.procedures.run(run.procedure, partial(self._emit, run)),
-            started,
-            lambda error: self._not_started(run, error),
+            lambda: self.procedures.run(run.procedure, partial(self._queue_event, run)),
+            store_handle,
+            lambda error: self._handle_start_error(run, error),
             name="run",
         )
-        self._moved()
+        self._update_screens()
 
     def answer(self, answer: UserAnswer) -> None:
         if self.run is not None and self.run.handle is not None:
-            self.run.records[answer.step].answer(answer.choice)
-            if answer.choice is not Choice.STOP:
+            self.run.records[answer.step].record_answer(answer.choice)
+            if answer.choice is not UserChoice.STOP:
                 self.run.cancelling = False  # the procedure continues
             self.run.handle.answer(answer)
-            self._moved()
+            self._update_screens()
 
-    def cancel(self, run: ShownRun, step: str) -> None:
+    def cancel(self, run: DisplayedRun, step_key: str) -> None:
         """Cancel this step, which the user has confirmed."""
-        if run is self.run and run.running:
-            run.cancelling, run.consented = True, step
+        if run is self.run and run.is_running:
+            run.cancelling, run.cancel_confirmed_for = True, step_key
             if run.handle is not None:
                 run.handle.cancel()
-            self._moved()
+            self._update_screens()
 
-    def drain(self) -> bool:
+    def apply_queued_events(self) -> bool:
         """Apply the engine's queued events, and return True if they finished the run."""
         run = self.run
-        ended = run is None or run.finished is not None
+        was_finished = run is None or run.finished is not None
         while self._events:
-            told, event = self._events.popleft()
-            told.apply(event)
-            self._answer_for_the_user(told, event)
+            event_run, event = self._events.popleft()
+            event_run.apply_event(event)
+            self._auto_confirm_cancellation(event_run, event)
         # The dashboard shows the result only if the user has not seen it on the run's own screen.
-        if run is not None and run.finished is not None and not ended:
+        if run is not None and run.finished is not None and not was_finished:
             self.app.cluster.refresh()
-            self._unseen = not self._screen()
+            self._result_unseen = not self._find_procedure_screen()
             if run.finished.ending is not Ending.DONE:
                 self._read_changes(run)
-        self._moved()
-        return not ended and run is not None and run.finished is not None
+        self._update_screens()
+        return not was_finished and run is not None and run.finished is not None
 
-    def ask_about_interrupted(self, *, wanted: bool = False) -> None:
+    def check_interrupted_runs(self, *, user_requested: bool = False) -> None:
         """Look for interrupted runs in the background and prompt about them, at startup or on request."""
-        if self.running:
-            self.show()
-        elif not self._asking:
-            self._wanted = wanted
-            self._asking = True
-            in_background(
+        if self.is_running:
+            self.show_screen()
+        elif not self._reading_interrupted:
+            self._user_requested = user_requested
+            self._reading_interrupted = True
+            run_in_background(
                 self.app,
-                lambda: (self.procedures.interrupted(), self.procedures.unattributed()),
-                lambda found: self._show_interrupted(*found),
-                self._not_asked,
+                lambda: (self.procedures.list_interrupted_runs(), self.procedures.list_unattributed_runs()),
+                lambda runs: self._handle_interrupted_runs(*runs),
+                self._handle_journal_error,
                 name="interrupted",
             )
 
-    def ask_before_leaving(self, leave: Callable[[], None]) -> None:
-        from etcdtui.ui.dialogs.question import AskScreen, Option
+    def confirm_quit(self, quit_app: Callable[[], None]) -> None:
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
-        if self.run is None or isinstance(self.app.screen, AskScreen):
+        if self.run is None or isinstance(self.app.screen, QuestionScreen):
             return
         self.app.push_screen(
-            AskScreen(
+            QuestionScreen(
                 f"{self.run.procedure.title} is still running.",
                 ("Commands on the hosts keep running. You can resume the next time you start etcdtui.",),
-                (Option("stay", "s", "Stay"), Option("leave", "l", "Quit anyway", dangerous=True)),
+                (
+                    AnswerOption("stay", "s", "Stay"),
+                    AnswerOption("leave", "l", "Quit anyway", dangerous=True),
+                ),
                 title="Quit?",
             ),
-            lambda choice: leave() if choice == "leave" else None,
+            lambda choice: quit_app() if choice == "leave" else None,
         )
 
-    def _read_changes(self, run: ShownRun) -> None:
+    def _read_changes(self, run: DisplayedRun) -> None:
         """Read from the journal which changes an unfinished restore has left behind."""
-        if run.changed is not None:
+        if run.remaining_changes is not None:
             return
-        run.changed = ()
+        run.remaining_changes = ()
 
-        def told(changed: Sequence[str]) -> None:
-            run.changed = tuple(changed)
-            self._moved()
+        def store_changes(changes: Sequence[str]) -> None:
+            run.remaining_changes = tuple(changes)
+            self._update_screens()
 
-        in_background(
+        run_in_background(
             self.app,
-            lambda: self.procedures.changed_by(run.procedure.id),
-            told,
+            lambda: self.procedures.describe_changes(run.procedure.id),
+            store_changes,
             lambda _: None,
             name="changes",
         )
 
-    def _emit(self, run: ShownRun, event: Event) -> None:
+    def _queue_event(self, run: DisplayedRun, event: Event) -> None:
         self._events.append((run, event))
-        self.app.post_message(ProcedureMoved())
+        self.app.post_message(ProcedureUpdated())
 
-    def _answer_for_the_user(self, run: ShownRun, event: Event) -> None:
+    def _auto_confirm_cancellation(self, run: DisplayedRun, event: Event) -> None:
         """Answer the engine's question whether to stop, since the user has already confirmed that."""
         if run is not self.run or not run.cancelling or not isinstance(event, StepChanged):
             return
-        asked = event.state is StepState.WAITING and set(event.choices) == {Choice.STOP, Choice.WAIT}
-        if asked and run.consented == event.step:
-            self.answer(UserAnswer(Choice.STOP, "", event.step))
+        asks_to_stop = event.state is StepState.WAITING and set(event.choices) == {
+            UserChoice.STOP,
+            UserChoice.WAIT,
+        }
+        if asks_to_stop and run.cancel_confirmed_for == event.step:
+            self.answer(UserAnswer(UserChoice.STOP, "", event.step))
 
-    def _planned(self, procedure: Procedure, *, past: Sequence[StepChanged] | None = None) -> None:
-        self._planning_ended()
-        if not self.running:
-            self.run = ShownRun(procedure, self.app.clock, resumed=past is not None)
-            for settled in past or ():
-                self.run.apply(settled)
-        self.show()
+    def _show_plan(
+        self, procedure: Procedure, *, completed_steps: Sequence[StepChanged] | None = None
+    ) -> None:
+        self._finish_planning()
+        if not self.is_running:
+            self.run = DisplayedRun(procedure, self.app.clock, resumed=completed_steps is not None)
+            for event in completed_steps or ():
+                self.run.apply_event(event)
+        self.show_screen()
 
-    def _not_planned(self, error: EtcdTuiError) -> None:
-        self._planning_ended()
-        self._moved()
-        self.app.tell(error)
+    def _handle_planning_error(self, error: EtcdTuiError) -> None:
+        self._finish_planning()
+        self._update_screens()
+        self.app.show_error(error)
 
-    def _not_started(self, run: ShownRun, error: EtcdTuiError) -> None:
+    def _handle_start_error(self, run: DisplayedRun, error: EtcdTuiError) -> None:
         if run is self.run:
             self.run = None
         self.app.action_home()
-        self.app.tell(error)
+        self.app.show_error(error)
 
-    def _moved(self) -> None:
-        screen = self._screen()
+    def _update_screens(self) -> None:
+        screen = self._find_procedure_screen()
         if screen is not None:
             screen.show_run()
-        self.dashboard.show_running(self.lines)
+        self.dashboard.show_run_progress(self.render_status_lines)
 
-    def _screen(self) -> ProcedureScreen | None:
+    def _find_procedure_screen(self) -> ProcedureScreen | None:
         from etcdtui.ui.procedure.screen import ProcedureScreen
 
-        return next((s for s in self.app.screen_stack if isinstance(s, ProcedureScreen)), None)
+        return next((screen for screen in self.app.screen_stack if isinstance(screen, ProcedureScreen)), None)
 
-    def _not_asked(self, error: EtcdTuiError) -> None:
-        self._asking = False
-        self.app.tell(error)
+    def _handle_journal_error(self, error: EtcdTuiError) -> None:
+        self._reading_interrupted = False
+        self.app.show_error(error)
 
-    def _show_interrupted(self, runs: Sequence[Interrupted], unclear: Sequence[UnclearRun]) -> None:
-        for run in unclear:
+    def _handle_interrupted_runs(
+        self, runs: Sequence[InterruptedRun], unattributed_runs: Sequence[UnclearRun]
+    ) -> None:
+        for run in unattributed_runs:
             self.app.notify(run.message, severity="warning", timeout=UNCLEAR_RUN_NOTICE_SECONDS, markup=False)
-        self._wanted = self._wanted and not unclear
-        self._interrupted(runs)
+        self._user_requested = self._user_requested and not unattributed_runs
+        self._queue_interrupted_prompts(runs)
 
-    def _interrupted(self, runs: Sequence[Interrupted]) -> None:
-        self._earlier, self._asking = runs, False
-        if self._wanted and not runs:
+    def _queue_interrupted_prompts(self, runs: Sequence[InterruptedRun]) -> None:
+        self._pending_interrupted, self._reading_interrupted = runs, False
+        if self._user_requested and not runs:
             self.app.notify("No interrupted procedure.", timeout=4, markup=False)
-        self._wanted = False
+        self._user_requested = False
         self.app.update_state()  # opens the next prompt that is due
 
-    def ask_about_the_next(self) -> None:
+    def prompt_for_next_interrupted(self) -> None:
         """Prompt about the first interrupted run once nothing else is active.
 
         Prompts for the other runs follow, unless the user resumes this one.
         """
-        from etcdtui.ui.dialogs.question import AskScreen, Option
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
-        if not self._earlier or self.running or self._planning or self._screen() or self.app.busy:
+        if (
+            not self._pending_interrupted
+            or self.is_running
+            or self._planning
+            or self._find_procedure_screen()
+            or self.app.is_user_busy
+        ):
             return
-        first, rest = self._earlier[0], self._earlier[1:]
-        self._earlier = ()
-        sentences = [first.truth] if first.truth else []
-        if first.truth and not first.recorded:  # a recorded state may be outdated
-            sentences = [f"Current state: {first.truth}"]
-        if rest:
-            sentences.append(f"{len(rest)} more after this one.")
+        run, remaining = self._pending_interrupted[0], self._pending_interrupted[1:]
+        self._pending_interrupted = ()
+        messages = [run.current_state] if run.current_state else []
+        if run.current_state and not run.state_from_record:  # a recorded state may be outdated
+            messages = [f"Current state: {run.current_state}"]
+        if remaining:
+            messages.append(f"{len(remaining)} more after this one.")
         read_only = self.app.cluster.read_only
-        options = [Option("leave", "l", "Decide later")]
-        if not (read_only and first.locked):
-            options.append(Option("abandon", "a", "Abandon…"))
+        options = [AnswerOption("leave", "l", "Decide later")]
+        if not (read_only and run.holds_lock):
+            options.append(AnswerOption("abandon", "a", "Abandon…"))
         if read_only:
-            sentences.append("To resume it, start etcdtui without --read-only.")
+            messages.append("To resume it, start etcdtui without --read-only.")
         else:
-            options.append(Option("resume", "r", "Resume"))
-        if first.puts_back and not read_only:
-            options.insert(2, Option("put-back", "p", "Undo…"))
-            sentences.append("The files that it moved can be moved back.")
+            options.append(AnswerOption("resume", "r", "Resume"))
+        if run.can_undo and not read_only:
+            options.insert(2, AnswerOption("put-back", "p", "Undo…"))
+            messages.append("The files that it moved can be moved back.")
 
-        def chosen(choice: str | None) -> None:
+        def handle_choice(choice: str | None) -> None:
             if choice == "resume":
-                self._resume(first)
+                self._plan_resume(run)
             elif choice == "abandon":
-                self._abandon(first, rest)
+                self._prompt_to_abandon(run, remaining)
             elif choice == "put-back":
-                self.app.post_message(UndoWanted(first.id))
+                self.app.post_message(UndoRequested(run.id))
             else:
-                self._interrupted(rest)
+                self._queue_interrupted_prompts(remaining)
 
-        question = AskScreen(
-            first.sentence, sentences, options, details=tuple(first.details), title="Interrupted"
+        question = QuestionScreen(
+            run.message, messages, options, details=tuple(run.details), title="Interrupted"
         )
-        self.app.push_screen(question, chosen)
+        self.app.push_screen(question, handle_choice)
 
-    def _resume(self, run: Interrupted) -> None:
-        past: list[StepChanged] = []
+    def _plan_resume(self, run: InterruptedRun) -> None:
+        completed_steps: list[StepChanged] = []
 
-        def plan() -> Procedure:
-            made = self.procedures.resume(run)
-            past.extend(self.procedures.settled(run))
-            return made
+        def make_plan() -> Procedure:
+            procedure = self.procedures.resume(run)
+            completed_steps.extend(self.procedures.list_completed_steps(run))
+            return procedure
 
-        self._plan(plan, "resume", past=past)
+        self._start_planning(make_plan, "resume", completed_steps=completed_steps)
 
-    def _abandon(self, run: Interrupted, rest: Sequence[Interrupted]) -> None:
+    def _prompt_to_abandon(self, run: InterruptedRun, remaining: Sequence[InterruptedRun]) -> None:
         from etcdtui.ui.dialogs.reason import ReasonScreen
 
-        def reasoned(reason: str | None) -> None:
+        def handle_reason(reason: str | None) -> None:
             if reason:
-                in_background(
+                run_in_background(
                     self.app,
                     lambda: self.procedures.abandon(run, reason),
-                    lambda _: self._abandoned(run, rest),
-                    self.app.tell,
+                    lambda _: self._handle_abandoned(run, remaining),
+                    self.app.show_error,
                     name="abandon",
                 )
             else:
-                self._interrupted([run, *rest])
+                self._queue_interrupted_prompts([run, *remaining])
 
-        self.app.push_screen(ReasonScreen("Why abandon it?", run.sentence), reasoned)
+        self.app.push_screen(ReasonScreen("Why abandon it?", run.message), handle_reason)
 
-    def _abandoned(self, run: Interrupted, rest: Sequence[Interrupted]) -> None:
-        if run.puts_back:
-            words = "The files that it moved stay where they are. Use :undo to move them back."
-            self.app.notify(words, timeout=12, markup=False)
-        self._interrupted(rest)
+    def _handle_abandoned(self, run: InterruptedRun, remaining: Sequence[InterruptedRun]) -> None:
+        if run.can_undo:
+            message = "The files that it moved stay where they are. Use :undo to move them back."
+            self.app.notify(message, timeout=12, markup=False)
+        self._queue_interrupted_prompts(remaining)

@@ -4,215 +4,231 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdtui.procedures.engine.procedure import Gate, HostJob, Labelled, ManualTask, Step
-from etcdtui.procedures.states import Choice, GateKind, StepState
-from etcdtui.text import age, clean, command_line, size
-from etcdtui.ui.procedure.banner import WHY, by_human, command_lines
-from etcdtui.ui.procedure.commands import command_of, render_gate_commands
-from etcdtui.ui.procedure.run_state import ShownRun, StepRecord
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, first_of, wrap
+from etcdtui.procedures.engine.procedure import Gate, HostJob, LabelledLines, ManualTask, Step
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.text import format_duration, format_shell_command, format_size, sanitize
+from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step, render_command_lines
+from etcdtui.ui.procedure.commands import format_exact_command, render_gate_commands
+from etcdtui.ui.procedure.run_state import DisplayedRun, DisplayedStep
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, truncate_lines, wrap_line
 
-LABEL = 9  # cells
-BAR = 30  # cells
-SETTLED = (StepState.DONE, StepState.SKIPPED)
+LABEL_WIDTH = 9  # cells
+PROGRESS_BAR_WIDTH = 30  # cells
+COMPLETED_STATES = (StepState.DONE, StepState.SKIPPED)
 
-CHOICES = {
-    Choice.RETRY: ("r", "Retry the step"),
-    Choice.WAIT: ("w", "Keep waiting"),
-    Choice.SKIP: ("x", "Skip the step (asks for a reason)"),
-    Choice.BREAK: ("b", "Break the lock (asks for a reason)"),
-    Choice.STOP: ("s", "Stop here and keep the changes made so far"),
+CHOICE_KEYS = {
+    UserChoice.RETRY: ("r", "Retry the step"),
+    UserChoice.WAIT: ("w", "Keep waiting"),
+    UserChoice.SKIP: ("x", "Skip the step (asks for a reason)"),
+    UserChoice.BREAK_LOCK: ("b", "Break the lock (asks for a reason)"),
+    UserChoice.STOP: ("s", "Stop here and keep the changes made so far"),
 }
 
-STILL = "The checks are still running: nothing has been confirmed."
+CHECKS_RUNNING_MESSAGE = "The checks are still running: nothing has been confirmed."
 
 
-def facts(
-    run: ShownRun, width: int, height: int, *, reasoning: Choice | None = None, said: str = ""
+def render_facts(
+    run: DisplayedRun,
+    width: int,
+    height: int,
+    *,
+    reason_for: UserChoice | None = None,
+    error_message: str = "",
 ) -> list[Line]:
     """Render the facts in at most ``height`` lines, including a blank line above.
 
     A blank line is also added below, unless an input field follows. ``reason_for`` is the choice whose reason
     is being typed.
     """
-    typed = reasoning is not None or GateKind.PHRASE in {run.gate.kind, run.ahead.kind}
-    lines = _facts(run, width, reasoning)
-    if said:
-        lines = [*wrap(((said, Role.BAD),), width), *lines]
-    margin = [()] if lines and not typed else []
-    decisive = _render_confirmation(run, width) if reasoning is None else []
-    room = height - 1 - len(margin)
+    has_input = reason_for is not None or GateKind.PHRASE in {run.gate.kind, run.upcoming_gate.kind}
+    lines = _render_facts_for_state(run, width, reason_for)
+    if error_message:
+        lines = [*wrap_line(((error_message, Role.BAD),), width), *lines]
+    margin = [()] if lines and not has_input else []
+    confirmation = _render_confirmation(run, width) if reason_for is None else []
+    available_lines = height - 1 - len(margin)
     # The command and the prompt are at the end, and are the last to be cut
-    if len(lines) > room:
-        kept = decisive[-max(1, room - 1) :]
-        lines = [*shorten(lines[: len(lines) - len(kept)], room - len(kept)), *kept]
+    if len(lines) > available_lines:
+        kept_confirmation = confirmation[-max(1, available_lines - 1) :]
+        lines = [
+            *shorten_to_height(
+                lines[: len(lines) - len(kept_confirmation)], available_lines - len(kept_confirmation)
+            ),
+            *kept_confirmation,
+        ]
     return [(), *lines, *margin]
 
 
-def shorten(lines: list[Line], height: int) -> list[Line]:
+def shorten_to_height(lines: list[Line], height: int) -> list[Line]:
     """Cut the lines to ``height``. If any are dropped, the last line says where to find them."""
     if len(lines) <= height:
         return lines
     return [*lines[: max(0, height - 1)], (("  … press d for the rest", Role.MUTED),)]
 
 
-def _facts(run: ShownRun, width: int, reasoning: Choice | None) -> list[Line]:
-    step = run.current
+def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoice | None) -> list[Line]:
+    step = run.current_step
     if run.finished is not None:
-        return _next_steps(run.finished.next_steps, width)
-    if not run.started:
-        return _summary(run, width)
+        return _render_next_steps(run.finished.next_steps, width)
+    if not run.has_started:
+        return _render_plan_summary(run, width)
     if step is None:
         return [(("Starting…", Role.MUTED),)]
-    if reasoning is not None:
-        return [((f"{WHY[reasoning]} ", Role.STRONG), ("Press Enter to submit.", Role.MUTED))]
+    if reason_for is not None:
+        return [((f"{REASON_PROMPTS[reason_for]} ", Role.STRONG), ("Press Enter to submit.", Role.MUTED))]
     gate = run.gate
     if gate.kind is not GateKind.NONE:
-        basis = labelled(gate.refresh().facts, width) or _render_instructions(step, gate, width)
-        return [*basis, *([()] if basis else []), *_render_confirmation(run, width)]
-    if run.choices():
-        return _stuck(run, step, width)
-    if run.ahead.kind is not GateKind.NONE and not run.cancelling:
-        return [*_ahead(run.ahead, width), *_progress(run, step, width)]
-    return _progress(run, step, width)
+        background = render_labelled_facts(gate.refresh().facts, width) or _render_instructions(
+            step, gate, width
+        )
+        return [*background, *([()] if background else []), *_render_confirmation(run, width)]
+    if run.list_choices():
+        return _render_choices(run, step, width)
+    if run.upcoming_gate.kind is not GateKind.NONE and not run.cancelling:
+        return [*_render_upcoming_gate(run.upcoming_gate, width), *_render_progress(run, step, width)]
+    return _render_progress(run, step, width)
 
 
-def _next_steps(steps: Sequence[str], width: int) -> list[Line]:
+def _render_next_steps(steps: Sequence[str], width: int) -> list[Line]:
     lines: list[Line] = [(("Next", Role.STRONG),)] if steps else []
-    for number, words in enumerate(steps, 1):
-        step = ((f" {number}  ", Role.KEY), (clean(words, 1000), Role.PLAIN))
-        lines += wrap(step, width, 4)
+    for number, text in enumerate(steps, 1):
+        step = ((f" {number}  ", Role.KEY), (sanitize(text, 1000), Role.PLAIN))
+        lines += wrap_line(step, width, 4)
     return lines
 
 
-def _summary(run: ShownRun, width: int) -> list[Line]:
-    made = run.procedure
-    open_ = [step for step in made.steps if run.records[step.key].state not in SETTLED]  # of a resumed run
-    phrases = [f"“{step.gate.phrase}”" for step in open_ if step.gate.kind is GateKind.PHRASE]
-    typed = (("You type", ", ".join(dict.fromkeys(phrases))),) if phrases else ()
-    if made.summary:
-        return labelled((*made.summary, *typed), width)
-    further = [why for why in made.reasons if why != made.warning][:3]
-    reasons = [line for why in further for line in wrap(((clean(why, 400), Role.PLAIN),), width)]
-    return [*reasons, *labelled(typed, width)]
+def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
+    procedure = run.procedure
+    remaining_steps = [
+        step for step in procedure.steps if run.records[step.key].state not in COMPLETED_STATES
+    ]  # of a resumed run
+    phrases = [f"“{step.gate.phrase}”" for step in remaining_steps if step.gate.kind is GateKind.PHRASE]
+    phrase_rows = (("You type", ", ".join(dict.fromkeys(phrases))),) if phrases else ()
+    if procedure.summary:
+        return render_labelled_facts((*procedure.summary, *phrase_rows), width)
+    other_reasons = [reason for reason in procedure.reasons if reason != procedure.warning][:3]
+    reasons = [
+        line for reason in other_reasons for line in wrap_line(((sanitize(reason, 400), Role.PLAIN),), width)
+    ]
+    return [*reasons, *render_labelled_facts(phrase_rows, width)]
 
 
-def labelled(told: Labelled, width: int) -> list[Line]:
+def render_labelled_facts(facts: LabelledLines, width: int) -> list[Line]:
     """Render each fact in at most two lines, with its label in a separate column."""
-    indent = max(LABEL, *(len(label) + 2 for label, _ in told)) if told else LABEL
+    indent = max(LABEL_WIDTH, *(len(label) + 2 for label, _ in facts)) if facts else LABEL_WIDTH
     lines: list[Line] = []
-    for label, words in told:
-        line = ((f"{label:<{indent}}", Role.MUTED), (clean(words, 1000), Role.PLAIN))
-        lines += first_of(wrap(line, width, indent), 2, width)
+    for label, text in facts:
+        line = ((f"{label:<{indent}}", Role.MUTED), (sanitize(text, 1000), Role.PLAIN))
+        lines += truncate_lines(wrap_line(line, width, indent), 2, width)
     return lines
 
 
 def _render_instructions(step: Step, gate: Gate, width: int) -> list[Line]:
     """Render the step's reason as instructions, if the user has to do or check something by hand."""
-    by_hand = step.action is None or isinstance(step.action, ManualTask)
-    if not by_hand or step.ask is not None or step.why == gate.prompt:
+    is_manual = step.action is None or isinstance(step.action, ManualTask)
+    if not is_manual or step.make_gate is not None or step.explanation == gate.prompt:
         return []
-    return wrap(((clean(step.why, 2000), Role.PLAIN),), width)
+    return wrap_line(((sanitize(step.explanation, 2000), Role.PLAIN),), width)
 
 
-def _render_confirmation(run: ShownRun, width: int) -> list[Line]:
+def _render_confirmation(run: DisplayedRun, width: int) -> list[Line]:
     """Render the commands of the current gate and the phrase to type. Return nothing if there is no gate."""
-    step, gate = run.current, run.gate
+    step, gate = run.current_step, run.gate
     if step is None or gate.kind is GateKind.NONE:
         return []
     lines = render_gate_commands(run.procedure, step, gate, width)
     if gate.kind is GateKind.PHRASE:
-        typed: Line = (
+        prompt: Line = (
             ("Type ", Role.PLAIN),
-            (clean(gate.phrase), Role.KEY),
+            (sanitize(gate.phrase), Role.KEY),
             (" and press Enter:", Role.PLAIN),
         )
-        lines += [*([()] if lines else []), typed]
+        lines += [*([()] if lines else []), prompt]
     return lines
 
 
-def _stuck(run: ShownRun, step: Step, width: int) -> list[Line]:
+def _render_choices(run: DisplayedRun, step: Step, width: int) -> list[Line]:
     """Render the commands to run by hand, if any, then the possible answers with their keys."""
     lines: list[Line] = []
-    if by_human(run):
-        lines += [line for command in step.by_hand for line in command_lines(command, width)]
+    if is_waiting_for_manual_step(run):
+        lines += [line for command in step.manual_commands for line in render_command_lines(command, width)]
         record = run.records[step.key]
-        if record.awaiting not in record.sentence:  # otherwise the banner already shows it
-            lines += [*([()] if lines else []), *_awaited(record, width)]
-    choices = [(key, words) for choice, (key, words) in CHOICES.items() if choice in run.choices()]
+        if record.awaiting not in record.message:  # otherwise the banner already shows it
+            lines += [*([()] if lines else []), *_render_wait_status(record, width)]
+    choices = [(key, text) for choice, (key, text) in CHOICE_KEYS.items() if choice in run.list_choices()]
     if lines and choices:
         lines.append(())
-    if Choice.GO in run.choices():
+    if UserChoice.PROCEED in run.list_choices():
         choices.insert(0, ("enter", "Continue"))
-    return lines + [((f"  {key:<7}", Role.KEY), (words, Role.PLAIN)) for key, words in choices]
+    return lines + [((f"  {key:<7}", Role.KEY), (text, Role.PLAIN)) for key, text in choices]
 
 
-def _ahead(gate: Gate, width: int) -> list[Line]:
+def _render_upcoming_gate(gate: Gate, width: int) -> list[Line]:
     """Render the upcoming question while its checks are still running."""
     if gate.kind is GateKind.PHRASE:
-        words: Line = (
+        line: Line = (
             ("Checking. You can type ", Role.PLAIN),
-            (clean(gate.phrase), Role.KEY),
+            (sanitize(gate.phrase), Role.KEY),
             (" now, and press Enter when prompted.", Role.PLAIN),
         )
     else:
-        words = ((f"{clean(gate.prompt, 600)} ".lstrip(), Role.PLAIN), ("Checking first…", Role.WARN))
-    return wrap(words, width, 2)
+        line = ((f"{sanitize(gate.prompt, 600)} ".lstrip(), Role.PLAIN), ("Checking first…", Role.WARN))
+    return wrap_line(line, width, 2)
 
 
-def _progress(run: ShownRun, step: Step, width: int) -> list[Line]:
+def _render_progress(run: DisplayedRun, step: Step, width: int) -> list[Line]:
     """Render the running step, its progress, what it is waiting for, and its command."""
     record = run.records[step.key]
-    head: Line = (
+    title: Line = (
         ("● ", Role.ADVICE),
-        (clean(step.title, 200), Role.STRONG),
-        (f"  {age(run.elapsed_of(step))}", Role.MUTED),
+        (sanitize(step.title, 200), Role.STRONG),
+        (f"  {format_duration(run.get_step_seconds(step))}", Role.MUTED),
     )
-    lines = wrap(head, width, 2)
+    lines = wrap_line(title, width, 2)
     # The last measurement is smaller than the final size, so it is hidden after the command's end.
-    ended = record.state in {StepState.VERIFYING, StepState.DONE}
-    if record.measured is not None and (record.total or not ended):
-        lines += wrap(_bytes(step, record), width, 2)
-    lines += _awaited(record, width)
-    if step.argv and record.state is StepState.RUNNING and not record.checked:
-        command = (("  $ ", Role.MUTED), (clean(command_line(step.argv), 2000), Role.PLAIN))
-        lines += first_of(wrap(command, width, 4), 2, width)
+    command_finished = record.state in {StepState.VERIFYING, StepState.DONE}
+    if record.measured_bytes is not None and (record.total_bytes or not command_finished):
+        lines += wrap_line(_render_transfer_progress(step, record), width, 2)
+    lines += _render_wait_status(record, width)
+    if step.argv and record.state is StepState.RUNNING and not record.is_prechecking:
+        command = (("  $ ", Role.MUTED), (sanitize(format_shell_command(step.argv), 2000), Role.PLAIN))
+        lines += truncate_lines(wrap_line(command, width, 4), 2, width)
     return lines
 
 
-def _awaited(record: StepRecord, width: int) -> list[Line]:
+def _render_wait_status(record: DisplayedStep, width: int) -> list[Line]:
     if not record.awaiting:
         return []
-    return wrap((("  ", Role.PLAIN), (clean(record.awaiting, 4000), Role.MUTED)), width, 2)
+    return wrap_line((("  ", Role.PLAIN), (sanitize(record.awaiting, 4000), Role.MUTED)), width, 2)
 
 
-def _bytes(step: Step, record: StepRecord) -> Line:
+def _render_transfer_progress(step: Step, record: DisplayedStep) -> Line:
     """Render the bytes transferred, the total, the rate and the time left."""
-    measured = record.measured or 0
-    expected = step.action.expected if isinstance(step.action, HostJob) else None
-    total = record.total or expected or 0
-    about = "" if record.total else "about "
+    measured = record.measured_bytes or 0
+    expected = step.action.expected_bytes if isinstance(step.action, HostJob) else None
+    total = record.total_bytes or expected or 0
+    qualifier = "" if record.total_bytes else "about "
     spans: list[Span] = [("  ", Role.PLAIN)]
     if total:
-        share = min(1.0 if record.total else 0.99, measured / total)
-        full = int(BAR * share)
+        share = min(1.0 if record.total_bytes else 0.99, measured / total)
+        filled_cells = int(PROGRESS_BAR_WIDTH * share)
         spans += [
-            ("█" * full, Role.ADVICE),
-            ("─" * (BAR - full), Role.MUTED),
+            ("█" * filled_cells, Role.ADVICE),
+            ("─" * (PROGRESS_BAR_WIDTH - filled_cells), Role.MUTED),
             (f" {int(100 * share)} %", Role.STRONG),
         ]
-    spans.append((f"  {size(measured)}", Role.STRONG))
-    spans.append((f" of {about}{size(total)}" if total else " written", Role.MUTED))
+    spans.append((f"  {format_size(measured)}", Role.STRONG))
+    spans.append((f" of {qualifier}{format_size(total)}" if total else " written", Role.MUTED))
     if record.rate:
-        spans.append((f"  {size(int(record.rate))}/s", Role.PLAIN))
-    if record.left is not None:
-        spans.append((f"  {age(record.left)} left", Role.PLAIN))
+        spans.append((f"  {format_size(int(record.rate))}/s", Role.PLAIN))
+    if record.seconds_left is not None:
+        spans.append((f"  {format_duration(record.seconds_left)} left", Role.PLAIN))
     return tuple(spans)
 
 
-def copied(run: ShownRun, steps: tuple[Step, ...]) -> str:
+def get_commands_to_copy(run: DisplayedRun, steps: tuple[Step, ...]) -> str:
     """Return the text for the clipboard: the alternative command, the manual commands, or the exact ones."""
-    if not run.started and run.procedure.instead is not None:
-        return run.procedure.instead.command
-    by_hand = [one.command for step in steps for one in step.by_hand]
-    return "\n".join(by_hand or [command_of(step) for step in steps if step.argv])
+    if not run.has_started and run.procedure.alternative_command is not None:
+        return run.procedure.alternative_command.command
+    manual_commands = [manual.command for step in steps for manual in step.manual_commands]
+    return "\n".join(manual_commands or [format_exact_command(step) for step in steps if step.argv])

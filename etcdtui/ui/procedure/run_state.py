@@ -8,55 +8,55 @@ from dataclasses import dataclass, field
 from rich.cells import cell_len
 
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
-from etcdtui.procedures.engine.phases import Phase, phases_of
+from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Step
-from etcdtui.procedures.states import Choice, StepState
-from etcdtui.text import age, clean, clean_lines, size
+from etcdtui.procedures.states import StepState, UserChoice
+from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui.ports import EngineHandle
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit, width_of
-from etcdtui.ui.rendering.symbols import STEP, sign_of
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width
+from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, get_result_symbol
 
-KEPT = 1000  # for each step
-ACTIVE = frozenset({StepState.WAITING, StepState.RUNNING, StepState.VERIFYING})
+MAX_OUTPUT_LINES = 1000  # for each step
+ACTIVE_STATES = frozenset({StepState.WAITING, StepState.RUNNING, StepState.VERIFYING})
 
 
 @dataclass
-class StepRecord:
+class DisplayedStep:
     """The state of a step."""
 
-    state: StepState = StepState.TO_COME
-    sentence: str = ""
+    state: StepState = StepState.PENDING
+    message: str = ""
     warning: str = ""  # of a step that is done
-    choices: tuple[Choice, ...] = ()
+    choices: tuple[UserChoice, ...] = ()
     gate: Gate | None = None  # built when the step was reached
     output: list[tuple[str, bool]] = field(default_factory=list)  # (line, from stderr)
-    open_line: bool = False
+    last_line_incomplete: bool = False
     elapsed: float = 0.0  # seconds in the current state, or in total once the step has finished
-    ran: float = 0.0  # time spent running, before the verification
-    told: float = 0.0  # when ``elapsed`` was last updated, by the app's clock
-    measured: int | None = None
-    total: int | None = None
+    run_seconds: float = 0.0  # time spent running, before the verification
+    updated_at: float = 0.0  # when ``elapsed`` was last updated, by the app's clock
+    measured_bytes: int | None = None
+    total_bytes: int | None = None
     rate: float | None = None  # bytes per second
-    left: float | None = None
+    seconds_left: float | None = None
     awaiting: str = ""
-    asked: float = 0.0  # when the wait for an answer started, by the app's clock
+    prompted_at: float = 0.0  # when the wait for an answer started, by the app's clock
     answered: bool = False
-    omitted: bool = False  # skipped or declined
+    skipped_by_user: bool = False  # skipped or declined
 
     @property
-    def checked(self) -> bool:
+    def is_prechecking(self) -> bool:
         """Whether its prechecks are running, either for the first time or again after an answer."""
-        asked = self.state is StepState.WAITING and self.answered
-        return asked or (self.state is StepState.TO_COME and self.awaiting != "")
+        was_answered = self.state is StepState.WAITING and self.answered
+        return was_answered or (self.state is StepState.PENDING and self.awaiting != "")
 
-    def answer(self, choice: Choice) -> None:
+    def record_answer(self, choice: UserChoice) -> None:
         """Record that the user has answered. A failed step that is retried no longer counts as failed."""
         self.answered = True
-        if self.state is StepState.FAILED and choice is not Choice.STOP:
+        if self.state is StepState.FAILED and choice is not UserChoice.STOP:
             self.state = StepState.WAITING
 
 
-class ShownRun:
+class DisplayedRun:
     """A procedure that is planned, running or finished.
 
     ``clock`` returns seconds. ``resumed`` means that it continues an interrupted run, so some of its steps
@@ -69,164 +69,178 @@ class ShownRun:
         self.clock = clock
         self.handle: EngineHandle | None = None
         self.finished: Finished | None = None
-        self.changed: tuple[str, ...] | None = None  # None until they are read
+        self.remaining_changes: tuple[str, ...] | None = None  # None until they are read
         self.cancelling = False
-        self.consented: str | None = None  # the key of a step
-        self.began: float | None = None
-        self.ended: float | None = None
-        self.records = {step.key: StepRecord() for step in procedure.steps}
-        self.phases = phases_of(procedure.steps)
+        self.cancel_confirmed_for: str | None = None  # the key of a step
+        self.started_at: float | None = None
+        self.finished_at: float | None = None
+        self.records = {step.key: DisplayedStep() for step in procedure.steps}
+        self.phases = group_into_phases(procedure.steps)
 
     @property
-    def started(self) -> bool:
-        return self.began is not None
+    def has_started(self) -> bool:
+        return self.started_at is not None
 
     @property
-    def running(self) -> bool:
-        return self.started and self.finished is None
+    def is_running(self) -> bool:
+        return self.has_started and self.finished is None
 
     @property
-    def current(self) -> Step | None:
+    def current_step(self) -> Step | None:
         """The step that is running, being checked or waiting. Otherwise, the last step that started."""
         records = self.records
-        begun = [s for s in self.procedure.steps if records[s.key].state is not StepState.TO_COME]
-        checked = [s for s in self.procedure.steps if records[s.key].checked]
-        for step in reversed((*begun, *checked)):
+        started_steps = [
+            step for step in self.procedure.steps if records[step.key].state is not StepState.PENDING
+        ]
+        prechecking_steps = [step for step in self.procedure.steps if records[step.key].is_prechecking]
+        for step in reversed((*started_steps, *prechecking_steps)):
             record = records[step.key]
-            if record.state in ACTIVE or record.choices or record.checked:
+            if record.state in ACTIVE_STATES or record.choices or record.is_prechecking:
                 return step
-        return begun[-1] if begun else None
+        return started_steps[-1] if started_steps else None
 
-    def phase(self, step: Step) -> Phase:
+    def find_phase(self, step: Step) -> PlanPhase:
         return next(phase for phase in self.phases if step in phase.steps)
 
-    def number(self, step: Step) -> int:
+    def get_phase_number(self, step: Step) -> int:
         """Return the number of the step's phase, counting from 1."""
-        return self.phases.index(self.phase(step)) + 1
+        return self.phases.index(self.find_phase(step)) + 1
 
     @property
     def gate(self) -> Gate:
         """The current question, which is of kind NONE if there is none."""
-        step = self.current
-        if step is None or Choice.GO not in self.choices():
+        step = self.current_step
+        if step is None or UserChoice.PROCEED not in self.list_choices():
             return Gate()
         record = self.records[step.key]
         return (record.gate or step.gate) if record.state is StepState.WAITING else Gate()
 
     @property
-    def ahead(self) -> Gate:
+    def upcoming_gate(self) -> Gate:
         """The question that follows the current step's checks, if already known."""
-        step = self.current
-        if step is None or not self.running or step.ask is not None:
+        step = self.current_step
+        if step is None or not self.is_running or step.make_gate is not None:
             return Gate()
         record = self.records[step.key]
-        return step.gate if record.checked and record.state is StepState.TO_COME else Gate()
+        return step.gate if record.is_prechecking and record.state is StepState.PENDING else Gate()
 
     @property
     def elapsed(self) -> float:
-        if self.began is None:
+        if self.started_at is None:
             return 0.0
-        return (self.ended if self.ended is not None else self.clock()) - self.began
+        return (self.finished_at if self.finished_at is not None else self.clock()) - self.started_at
 
-    def elapsed_of(self, step: Step) -> float:
+    def get_step_seconds(self, step: Step) -> float:
         """Return the seconds spent in the step, extrapolated since the last progress event."""
         record = self.records[step.key]
-        counts = record.state in ACTIVE and self.running
-        return record.elapsed + (self.clock() - record.told if counts and record.told else 0.0)
+        is_counting = record.state in ACTIVE_STATES and self.is_running
+        return record.elapsed + (
+            self.clock() - record.updated_at if is_counting and record.updated_at else 0.0
+        )
 
-    def choices(self) -> tuple[Choice, ...]:
+    def list_choices(self) -> tuple[UserChoice, ...]:
         """Return the answers that are possible now."""
-        step = self.current
-        if step is None or not self.running or self.records[step.key].answered:
+        step = self.current_step
+        if step is None or not self.is_running or self.records[step.key].answered:
             return ()
         return self.records[step.key].choices
 
     def start(self, handle: EngineHandle | None = None) -> None:
-        self.began = self.clock()
+        self.started_at = self.clock()
         self.handle = handle
 
-    def apply(self, event: Event) -> None:
+    def apply_event(self, event: Event) -> None:
         """Apply an event. Events of unknown steps are ignored."""
         if isinstance(event, Finished):
             self.finished = event
-            self.ended = self.clock()
+            self.finished_at = self.clock()
             return
         record = self.records.get(event.step)
         if record is None:
             return
         if isinstance(event, StepChanged):
-            self._change(record, event)
+            self._apply_step_change(record, event)
         elif isinstance(event, Output):
-            self._print(record, event)
+            self._append_output(record, event)
         elif isinstance(event, Progress):
-            record.elapsed, record.told = event.elapsed, self.clock()
-            record.measured = event.measured if event.measured is not None else record.measured
-            record.total, record.rate, record.left = event.total, event.rate, event.left
+            record.elapsed, record.updated_at = event.elapsed, self.clock()
+            record.measured_bytes = (
+                event.measured_bytes if event.measured_bytes is not None else record.measured_bytes
+            )
+            record.total_bytes, record.rate, record.seconds_left = event.total, event.rate, event.seconds_left
             record.awaiting = event.awaiting
 
-    def _change(self, record: StepRecord, event: StepChanged) -> None:
-        so_far = record.elapsed + (self.clock() - record.told if record.told else 0.0)
+    def _apply_step_change(self, record: DisplayedStep, event: StepChanged) -> None:
+        seconds_in_state = record.elapsed + (self.clock() - record.updated_at if record.updated_at else 0.0)
         if record.state is StepState.RUNNING:
-            record.ran += so_far
-            record.elapsed, record.told, so_far = 0.0, self.clock(), 0.0
-        asks = event.state is StepState.WAITING and record.state is StepState.TO_COME
-        if asks or event.state in {StepState.RUNNING, StepState.VERIFYING}:
-            record.elapsed, record.told = 0.0, self.clock()
+            record.run_seconds += seconds_in_state
+            record.elapsed, record.updated_at, seconds_in_state = 0.0, self.clock(), 0.0
+        starts_waiting = event.state is StepState.WAITING and record.state is StepState.PENDING
+        if starts_waiting or event.state in {StepState.RUNNING, StepState.VERIFYING}:
+            record.elapsed, record.updated_at = 0.0, self.clock()
         elif event.state in {StepState.DONE, StepState.FAILED, StepState.SKIPPED, StepState.CANCELLED}:
-            record.elapsed, record.told, record.ran = record.ran + so_far, 0.0, 0.0
-        record.state = StepState.SKIPPED if event.found_done else event.state
-        record.omitted = event.state is StepState.SKIPPED and not event.needless
-        record.sentence, record.choices = event.sentence, event.choices
+            record.elapsed, record.updated_at, record.run_seconds = (
+                record.run_seconds + seconds_in_state,
+                0.0,
+                0.0,
+            )
+        record.state = StepState.SKIPPED if event.already_done else event.state
+        record.skipped_by_user = event.state is StepState.SKIPPED and not event.not_needed
+        record.message, record.choices = event.message, event.choices
         record.gate, record.warning = event.gate, event.warning
         record.awaiting = ""
-        record.asked, record.answered = self.clock(), False
+        record.prompted_at, record.answered = self.clock(), False
 
-    def _print(self, record: StepRecord, event: Output) -> None:
-        lines = clean_lines(event.text)
-        ended = lines[-1] == ""
-        if ended:
+    def _append_output(self, record: DisplayedStep, event: Output) -> None:
+        lines = sanitize_lines(event.text)
+        ends_with_newline = lines[-1] == ""
+        if ends_with_newline:
             lines.pop()
-        if record.open_line and lines and record.output and record.output[-1][1] == event.stderr:
-            before, _ = record.output.pop()
-            lines[0] = before + lines[0]
+        if record.last_line_incomplete and lines and record.output and record.output[-1][1] == event.stderr:
+            partial_line, _ = record.output.pop()
+            lines[0] = partial_line + lines[0]
         record.output += [(line, event.stderr) for line in lines]
-        record.open_line = not ended
-        del record.output[:-KEPT]
+        record.last_line_incomplete = not ends_with_newline
+        del record.output[:-MAX_OUTPUT_LINES]
 
-    def line(self, width: int, key: str = "b") -> Line:
+    def render_status_line(self, width: int, key: str = "b") -> Line:
         """Render the run on one line of at most ``width`` cells, dropping the least important parts.
 
         ``key`` is the key that opens the run's screen.
         """
         hint: Span = (f"  ({key} to view)", Role.MUTED)
         if self.finished is not None:
-            sign, role = sign_of(self.finished)
-            words = clean(self.finished.sentence)
-            room = width - cell_len(f"{sign} {hint[0]}")
-            words = fit(words, room) if cell_len(words) > room else words
-            return self._short((f"{sign} ", role), ((words, Role.PLAIN),), (), hint, width)
-        step = self.current
+            symbol, role = get_result_symbol(self.finished)
+            text = sanitize(self.finished.message)
+            available_width = width - cell_len(f"{symbol} {hint[0]}")
+            text = fit_to_width(text, available_width) if cell_len(text) > available_width else text
+            return self._fit_status_line((f"{symbol} ", role), ((text, Role.PLAIN),), (), hint, width)
+        step = self.current_step
         if step is None:
-            return self._short(("● ", Role.ADVICE), (("starting", Role.PLAIN),), (), hint, width)
+            return self._fit_status_line(("● ", Role.ADVICE), (("starting", Role.PLAIN),), (), hint, width)
         record = self.records[step.key]
-        shown = StepState.RUNNING if record.checked else record.state
-        sign, role = STEP[shown]
+        displayed_state = StepState.RUNNING if record.is_prechecking else record.state
+        symbol, role = STEP_SYMBOLS[displayed_state]
         facts = [
-            "checking" if record.checked else shown.value,
-            age(self.elapsed_of(step)) if record.elapsed or record.told else "",
-            size(record.measured) if record.measured is not None else "",
+            "checking" if record.is_prechecking else displayed_state.value,
+            format_duration(self.get_step_seconds(step)) if record.elapsed or record.updated_at else "",
+            format_size(record.measured_bytes) if record.measured_bytes is not None else "",
         ]
-        words = "  ".join(part for part in facts if part)
+        text = "  ".join(part for part in facts if part)
         state: Line = (
-            (f"step {self.number(step)} of {len(self.phases)} · ", Role.PLAIN),
-            (words, role if shown is StepState.WAITING else Role.STRONG),
+            (f"step {self.get_phase_number(step)} of {len(self.phases)} · ", Role.PLAIN),
+            (text, role if displayed_state is StepState.WAITING else Role.STRONG),
         )
-        place: Line = ((f"{clean(step.title)} · ", Role.PLAIN),)
-        return self._short((f"{sign} ", role), state, place, hint, width)
+        step_title: Line = ((f"{sanitize(step.title)} · ", Role.PLAIN),)
+        return self._fit_status_line((f"{symbol} ", role), state, step_title, hint, width)
 
-    def _short(self, sign: Span, state: Line, place: Line, hint: Span, width: int) -> Line:
-        title: Span = (f"{clean(self.procedure.title, 60)} · ", Role.PLAIN)
-        for line in ((sign, title, *place, *state, hint), (sign, title, *state, hint), (sign, *state, hint)):
-            if width_of(line) <= width:
+    def _fit_status_line(self, symbol: Span, state: Line, step_title: Line, hint: Span, width: int) -> Line:
+        title: Span = (f"{sanitize(self.procedure.title, 60)} · ", Role.PLAIN)
+        for line in (
+            (symbol, title, *step_title, *state, hint),
+            (symbol, title, *state, hint),
+            (symbol, *state, hint),
+        ):
+            if measure_width(line) <= width:
                 return line
-        return sign, *state
+        return symbol, *state

@@ -11,27 +11,32 @@ from textual.binding import ActiveBinding, BindingType
 from textual.widgets import Input
 
 from etcdtui.procedures.engine.events import UserAnswer
-from etcdtui.procedures.engine.phases import Phase
-from etcdtui.procedures.states import Choice, GateKind
-from etcdtui.text import clean
-from etcdtui.ui import bindings as keys
-from etcdtui.ui.dialogs.question import AskScreen, Option
-from etcdtui.ui.page import Page
-from etcdtui.ui.procedure.banner import banner, kind_of_banner, title
-from etcdtui.ui.procedure.details import DetailsScreen, output
-from etcdtui.ui.procedure.facts import STILL, copied, facts, shorten
-from etcdtui.ui.procedure.run_state import ShownRun
-from etcdtui.ui.procedure.steps import rows
+from etcdtui.procedures.engine.phases import PlanPhase
+from etcdtui.procedures.states import GateKind, UserChoice
+from etcdtui.text import sanitize
+from etcdtui.ui import keys
+from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+from etcdtui.ui.page import BasePage
+from etcdtui.ui.procedure.banner import choose_banner_kind, render_run_banner, render_run_title
+from etcdtui.ui.procedure.details import StepDetailsScreen, render_step_output
+from etcdtui.ui.procedure.facts import (
+    CHECKS_RUNNING_MESSAGE,
+    get_commands_to_copy,
+    render_facts,
+    shorten_to_height,
+)
+from etcdtui.ui.procedure.run_state import DisplayedRun
+from etcdtui.ui.procedure.steps import make_step_entries
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.item_list import Listing
-from etcdtui.ui.widgets.key_debounce import SETTLE
-from etcdtui.ui.widgets.text_view import Lines
+from etcdtui.ui.widgets.item_list import ItemList
+from etcdtui.ui.widgets.key_debounce import DEBOUNCE_SECONDS
+from etcdtui.ui.widgets.text_view import TextView
 
-NEW_PLAN = "This plan has only just appeared. Read it, then press Enter."
-NEW_QUESTION = "The checks have just finished. Read the results, then press Enter."
-REASONED = (Choice.SKIP, Choice.BREAK)
+NEW_PLAN_MESSAGE = "This plan has only just appeared. Read it, then press Enter."
+NEW_QUESTION_MESSAGE = "The checks have just finished. Read the results, then press Enter."
+CHOICES_WITH_REASON = (UserChoice.SKIP, UserChoice.BREAK_LOCK)
 MAX_BAR_ROWS = 200  # in effect unlimited: the height of the terminal decides
 MIN_BANNER_ROWS = 6  # kept for a long message, however long the facts are
 FIXED_ROWS = 3  # the footer and two steps of the list
@@ -39,10 +44,10 @@ INPUT_ROWS = 2
 OUTPUT_ROWS = 3  # its border and two lines
 
 
-class StepList(Listing):
+class StepList(ItemList):
     """The list of steps. Enter continues the procedure, whichever step is selected."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [keys.GO]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.PROCEED]
 
     def __init__(self, screen: ProcedureScreen) -> None:
         super().__init__(id="steps")
@@ -51,41 +56,43 @@ class StepList(Listing):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         return action != "proceed" or self._procedure_screen.check_action(action, parameters)
 
-    def action_go(self) -> None:
-        self._procedure_screen.action_go()
+    def action_proceed(self) -> None:
+        self._procedure_screen.action_proceed()
 
-    def lines_changed(self) -> None:
+    def handle_line_count_change(self) -> None:
         """Limit the list's height to its content."""
-        self.styles.max_height = len(self._wrapped)
+        self.styles.max_height = len(self._wrapped_lines)
 
 
-class ProcedureScreen(Page):
+class ProcedureScreen(BasePage):
     """Renders a run; answers go to the app's controller. Can be closed and reopened at any time."""
 
     CSS_PATH = "../styles/procedure.tcss"
     AUTO_FOCUS = "#steps"
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.PROCEDURE, keys.HELP_HIDDEN, *keys.ADVISED]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.PROCEDURE, keys.HELP_HIDDEN, *keys.NEXT_STEP_KEYS]
 
-    def __init__(self, run: ShownRun) -> None:
+    def __init__(self, run: DisplayedRun) -> None:
         super().__init__()
         self.run = run
-        self.banner = Bar(id="banner", most=MAX_BAR_ROWS)
-        self.facts = Bar(id="facts", most=MAX_BAR_ROWS)
-        self.typed = Input(id="typed", compact=True)
-        self.steps, self.output = StepList(self), Lines(id="output", follow=True)
-        self._followed: str | None = None  # the step that the cursor last moved to
-        self._reasoning: Choice | None = None  # the choice whose reason is being typed
-        self._said = ""
-        self._typing: tuple[str, Choice | None] | None = None  # (step, reason) that the input field is for
-        self._ahead = False
-        self._allowed: object = None  # the state that the footer was built from
+        self.banner = Bar(id="banner", max_lines=MAX_BAR_ROWS)
+        self.facts = Bar(id="facts", max_lines=MAX_BAR_ROWS)
+        self.answer_input = Input(id="typed", compact=True)
+        self.steps, self.output = StepList(self), TextView(id="output", follow=True)
+        self._followed_step_key: str | None = None  # the step that the cursor last moved to
+        self._reason_for: UserChoice | None = None  # the choice whose reason is being typed
+        self._error_message = ""
+        self._input_target: tuple[str, UserChoice | None] | None = (
+            None  # (step, reason) that the input field is for
+        )
+        self._typed_before_prompt = False
+        self._bindings_state: object = None  # the state that the footer was built from
         self._shown_at = 0.0  # time at which this plan appeared, by the run's clock
 
-    def parts(self) -> ComposeResult:
-        return self.banner, self.facts, self.typed, self.steps, self.output
+    def compose_content(self) -> ComposeResult:
+        return self.banner, self.facts, self.answer_input, self.steps, self.output
 
     def on_mount(self) -> None:
-        self.typed.display = False
+        self.answer_input.display = False
         self._shown_at = self.run.clock()
         self.show_run()
         self.set_interval(1.0, self.show_run)
@@ -94,92 +101,108 @@ class ProcedureScreen(Page):
         """Render again, because the width of the step titles depends on the terminal's."""
         self.call_after_refresh(self.show_run)
 
-    def take(self, run: ShownRun) -> None:
+    def switch_to_run(self, run: DisplayedRun) -> None:
         """Switch to another run."""
         if run is not self.run:
             self.run, self._shown_at = run, run.clock()
-            self._followed, self._reasoning, self._said = None, None, ""
-            self._typing = ("", None)  # discards text typed for the previous run
+            self._followed_step_key, self._reason_for, self._error_message = None, None, ""
+            self._input_target = ("", None)  # discards text typed for the previous run
         self.show_run()
 
     def show_run(self) -> None:
         """Render the current state of the run."""
         if not self.is_running:
             return
-        run, current = self.run, self.run.current
-        if self._said == STILL and run.ahead.kind is GateKind.NONE:
-            self._said = ""  # the checks have ended
-        self.title_bar.set_builder(lambda width: title(run, width))
-        kind = kind_of_banner(run)
+        run, current = self.run, self.run.current_step
+        if self._error_message == CHECKS_RUNNING_MESSAGE and run.upcoming_gate.kind is GateKind.NONE:
+            self._error_message = ""  # the checks have ended
+        self.title_bar.set_builder(lambda width: render_run_title(run, width))
+        kind = choose_banner_kind(run)
         for name in ("waiting", "bad", "done"):
             self.banner.set_class(kind == name, f"-{name}")
         # A scrollbar takes a column of the list, and the margins of the input field take two.
-        self.steps.set_items(rows(run, self.app.size.width - 3))
-        if current is not None and current.key != self._followed:
-            self._followed, self._reasoning, self._said = current.key, None, ""
-            self.steps.point_at(run.phase(current).key)
+        self.steps.set_items(make_step_entries(run, self.app.size.width - 3))
+        if current is not None and current.key != self._followed_step_key:
+            self._followed_step_key, self._reason_for, self._error_message = current.key, None, ""
+            self.steps.move_cursor_to(run.find_phase(current).key)
         self._show_output()
         self._show_input()
         self.banner.set_builder(self._render_banner)
         self.facts.set_builder(self._render_facts)
-        self._show_keys()
+        self._update_footer()
 
     def _count_free_rows(self) -> int:
         """Return the number of rows that the banner and the facts share."""
-        taken = FIXED_ROWS + max(1, len(self.title_bar.lines))
-        taken += INPUT_ROWS if self.typed.display else 0
-        taken += OUTPUT_ROWS if self.output.display else 0
-        return self.app.size.height - taken
+        used_rows = FIXED_ROWS + max(1, len(self.title_bar.lines))
+        used_rows += INPUT_ROWS if self.answer_input.display else 0
+        used_rows += OUTPUT_ROWS if self.output.display else 0
+        return self.app.size.height - used_rows
 
     def _render_banner(self, width: int) -> list[Line]:
         """Render the banner, shortened if it would hide the facts, which include the keys and the command."""
         free_rows = self._count_free_rows()
-        fact_lines = facts(self.run, width, free_rows, reasoning=self._reasoning, said=self._said)
-        return shorten(banner(self.run, width), max(MIN_BANNER_ROWS, free_rows - len(fact_lines)))
+        fact_lines = render_facts(
+            self.run, width, free_rows, reason_for=self._reason_for, error_message=self._error_message
+        )
+        return shorten_to_height(
+            render_run_banner(self.run, width), max(MIN_BANNER_ROWS, free_rows - len(fact_lines))
+        )
 
     def _render_facts(self, width: int) -> list[Line]:
         height = self._count_free_rows() - len(self._render_banner(width))
-        return facts(self.run, width, height, reasoning=self._reasoning, said=self._said)
+        return render_facts(
+            self.run, width, height, reason_for=self._reason_for, error_message=self._error_message
+        )
 
     def _show_output(self) -> None:
         """Show the current command's output, or the changes that an unfinished run left, below the list."""
-        run, current = self.run, self.run.current
-        lines = [Paragraph(((clean(line, 1000), Role.PLAIN),), 8) for line in run.changed or ()]
-        following = run.finished is not None and run.finished.next_steps
-        if not lines and current is not None and not run.choices() and not following:
-            lines = output(run, current)
-        self.output.follow = run.running
+        run, current = self.run, self.run.current_step
+        lines = [Paragraph(((sanitize(line, 1000), Role.PLAIN),), 8) for line in run.remaining_changes or ()]
+        has_next_steps = run.finished is not None and run.finished.next_steps
+        if not lines and current is not None and not run.list_choices() and not has_next_steps:
+            lines = render_step_output(run, current)
+        self.output.follow = run.is_running
         self.output.display = bool(lines)
         self.output.set_paragraphs(lines)
 
-    def _show_keys(self) -> None:
+    def _update_footer(self) -> None:
         """Rebuild the footer only if the keys have changed, because it is slow on a busy machine."""
         run = self.run
-        allowed = (run, run.started, run.running, run.cancelling, run.choices(), run.ahead, run.gate)
-        if allowed != self._allowed:
-            self._allowed = allowed
+        bindings_state = (
+            run,
+            run.has_started,
+            run.is_running,
+            run.cancelling,
+            run.list_choices(),
+            run.upcoming_gate,
+            run.gate,
+        )
+        if bindings_state != self._bindings_state:
+            self._bindings_state = bindings_state
             self.refresh_bindings()
 
-    def _shown(self) -> Phase:
+    def _get_selected_phase(self) -> PlanPhase:
         key = self.steps.cursor_key
         return next((phase for phase in self.run.phases if phase.key == key), self.run.phases[0])
 
     def _show_input(self) -> None:
-        ahead = self.run.ahead.kind is GateKind.PHRASE
-        wants_phrase = (ahead or self._phrase() != "") and self._reasoning is None
-        typing = wants_phrase or self._reasoning in self.run.choices()
-        step = self.run.current
-        what = (step.key, self._reasoning) if step is not None and typing else None
-        if what != self._typing:
+        phrase_is_upcoming = self.run.upcoming_gate.kind is GateKind.PHRASE
+        wants_phrase = (phrase_is_upcoming or self._get_required_phrase() != "") and self._reason_for is None
+        needs_input = wants_phrase or self._reason_for in self.run.list_choices()
+        step = self.run.current_step
+        target = (step.key, self._reason_for) if step is not None and needs_input else None
+        if target != self._input_target:
             # Text typed during the checks is kept when they end.
-            self._typing, self._ahead = what, ahead
-            self.typed.value = ""
-            phrase = clean(self._phrase() or self.run.ahead.phrase)
-            self.typed.placeholder = f"type {phrase} here" if wants_phrase else "the reason, in a few words"
-            self.typed.display = typing
-            self.set_focus(self.typed if typing else self.steps)
+            self._input_target, self._typed_before_prompt = target, phrase_is_upcoming
+            self.answer_input.value = ""
+            phrase = sanitize(self._get_required_phrase() or self.run.upcoming_gate.phrase)
+            self.answer_input.placeholder = (
+                f"type {phrase} here" if wants_phrase else "the reason, in a few words"
+            )
+            self.answer_input.display = needs_input
+            self.set_focus(self.answer_input if needs_input else self.steps)
 
-    def _phrase(self) -> str:
+    def _get_required_phrase(self) -> str:
         """Return the phrase that the user must type now, or an empty string if there is none."""
         gate = self.run.gate
         return gate.phrase if gate.kind is GateKind.PHRASE else ""
@@ -189,157 +212,163 @@ class ProcedureScreen(Page):
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
         """The active bindings, labelled with their current effect, such as Remove instead of Start."""
-        found = super().active_bindings
-        names = self._names()
-        if self.typed.has_focus:
-            names["tab"] = "Other keys"
-        for key, name in names.items():
-            if key in found and name:
-                binding = replace(found[key].binding, description=name, show=True)
-                found[key] = found[key]._replace(binding=binding)
-        return found
+        bindings = super().active_bindings
+        labels = self._make_key_labels()
+        if self.answer_input.has_focus:
+            labels["tab"] = "Other keys"
+        for key, label in labels.items():
+            if key in bindings and label:
+                binding = replace(bindings[key].binding, description=label, show=True)
+                bindings[key] = bindings[key]._replace(binding=binding)
+        return bindings
 
-    def _names(self) -> dict[str, str]:
+    def _make_key_labels(self) -> dict[str, str]:
         run = self.run
-        names = {"c": f"Stop the {run.procedure.noun}…"}
-        if not run.started:
-            names["enter"] = f"{run.procedure.action}{' anyway…' if run.procedure.warning else ''}"
+        labels = {"c": f"Stop the {run.procedure.noun}…"}
+        if not run.has_started:
+            labels["enter"] = f"{run.procedure.action}{' anyway…' if run.procedure.warning else ''}"
             if run.resumed:
-                names["enter"] = "Resume"
-        elif self._reasoning is not None:
-            names["enter"] = "Submit reason"
+                labels["enter"] = "Resume"
+        elif self._reason_for is not None:
+            labels["enter"] = "Submit reason"
         elif run.gate.kind is not GateKind.NONE:
-            names["enter"] = run.gate.action
-        elif Choice.GO in run.choices():
-            names["enter"] = "Continue"
-        return names
+            labels["enter"] = run.gate.action
+        elif UserChoice.PROCEED in run.list_choices():
+            labels["enter"] = "Continue"
+        return labels
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         run = self.run
         if action == "proceed":
-            return not run.started or Choice.GO in run.choices() or run.ahead.kind is GateKind.CONFIRM
+            return (
+                not run.has_started
+                or UserChoice.PROCEED in run.list_choices()
+                or run.upcoming_gate.kind is GateKind.CONFIRM
+            )
         if action == "choose":
-            choice = Choice(str(parameters[0]))
-            return choice in run.choices() or (choice is Choice.NO and run.ahead.optional)
+            choice = UserChoice(str(parameters[0]))
+            return choice in run.list_choices() or (choice is UserChoice.NO and run.upcoming_gate.optional)
         # Not offered if "Stop here" is, because one key for stopping is enough
         if action == "cancel":
-            return run.running and not run.cancelling and Choice.STOP not in run.choices()
+            return run.is_running and not run.cancelling and UserChoice.STOP not in run.list_choices()
         return True
 
     def on_key(self) -> None:
         """Keep ignoring keys that were meant for the previous screen until the user pauses typing."""
         now = self.run.clock()
-        if now - self._shown_at < SETTLE:
+        if now - self._shown_at < DEBOUNCE_SECONDS:
             self._shown_at = now
 
-    def action_go(self) -> None:
-        if not self.run.started:
+    def action_proceed(self) -> None:
+        if not self.run.has_started:
             # A key meant for the previous screen must not start a plan or confirm
             # a question that has just appeared.
-            if self.run.clock() - self._shown_at >= SETTLE:
-                self._said = ""
-                self.app.control.start(self.run)
+            if self.run.clock() - self._shown_at >= DEBOUNCE_SECONDS:
+                self._error_message = ""
+                self.app.controller.start(self.run)
             else:
-                self._say(NEW_PLAN)
-        elif self.run.ahead.kind is not GateKind.NONE:
-            self._say(STILL)
-        elif not self._phrase():
-            self._answer(Choice.GO)
+                self._explain_ignored_key(NEW_PLAN_MESSAGE)
+        elif self.run.upcoming_gate.kind is not GateKind.NONE:
+            self._explain_ignored_key(CHECKS_RUNNING_MESSAGE)
+        elif not self._get_required_phrase():
+            self._send_answer(UserChoice.PROCEED)
 
-    def _say(self, words: str) -> None:
+    def _explain_ignored_key(self, message: str) -> None:
         """Explain why a key had no effect. The key is not queued for later."""
-        self._said = words
+        self._error_message = message
         self.show_run()
 
-    def action_choose(self, choice: str) -> None:
-        chosen = Choice(choice)
-        if chosen is Choice.NO and self.run.ahead.optional:
-            self._say(STILL)
-        elif chosen in REASONED and self._reasoning is None:
-            self._reasoning = chosen
+    def action_choose(self, choice_value: str) -> None:
+        choice = UserChoice(choice_value)
+        if choice is UserChoice.NO and self.run.upcoming_gate.optional:
+            self._explain_ignored_key(CHECKS_RUNNING_MESSAGE)
+        elif choice in CHOICES_WITH_REASON and self._reason_for is None:
+            self._reason_for = choice
             self.show_run()
         else:
-            self._answer(chosen)
+            self._send_answer(choice)
 
     def action_cancel(self) -> None:
-        run, step = self.run, self.run.current
+        run, step = self.run, self.run.current_step
 
-        def answered(choice: str | None) -> None:
+        def handle_choice(choice: str | None) -> None:
             if choice == "cancel":
-                self.app.control.cancel(run, step.key if step else "")
+                self.app.controller.cancel(run, step.key if step else "")
 
         noun = self.run.procedure.noun
-        sentence = (step.cancel if step is not None else "") or "The changes made so far are kept."
+        consequence = (step.cancel_note if step is not None else "") or "The changes made so far are kept."
         self.app.push_screen(
-            AskScreen(
+            QuestionScreen(
                 f"Stop the {noun}?",
-                (sentence,),
+                (consequence,),
                 (
-                    Option("on", "k", "Keep running"),
-                    Option("cancel", "c", f"Stop the {noun}", dangerous=True),
+                    AnswerOption("on", "k", "Keep running"),
+                    AnswerOption("cancel", "c", f"Stop the {noun}", dangerous=True),
                 ),
                 title="Stop",
             ),
-            answered,
+            handle_choice,
         )
 
     def action_copy(self) -> None:
-        text = copied(self.run, self._shown().steps)
+        text = get_commands_to_copy(self.run, self._get_selected_phase().steps)
         if text:
             copy_text(self, text)
         else:
             self.notify("This step runs no command.", timeout=1.5, markup=False)
 
     def action_details(self) -> None:
-        self.app.push_screen(DetailsScreen(self.run, self._shown()))
+        self.app.push_screen(StepDetailsScreen(self.run, self._get_selected_phase()))
 
     def action_leave(self) -> None:
         """Discard a partly typed reason, or else close the screen. The procedure keeps running."""
-        if self._reasoning is not None:
-            self._reasoning = None
+        if self._reason_for is not None:
+            self._reason_for = None
             self.show_run()
         else:
             self.app.pop_screen()
 
-    @on(Listing.Chosen)
-    def _chosen(self, event: Listing.Chosen) -> None:
+    @on(ItemList.Chosen)
+    def _ignore_step_click(self, event: ItemList.Chosen) -> None:
         """Ignore a click on the selected step, so that a click never continues the procedure."""
         event.stop()
 
     @on(Input.Submitted, "#typed")
-    def _typed(self, event: Input.Submitted) -> None:
+    def _submit_input(self, event: Input.Submitted) -> None:
         """Send the typed phrase or reason. A wrong phrase or an empty reason shows an error instead."""
         event.stop()
-        if self.run.ahead.kind is GateKind.PHRASE:
-            self._say(STILL)
+        if self.run.upcoming_gate.kind is GateKind.PHRASE:
+            self._explain_ignored_key(CHECKS_RUNNING_MESSAGE)
             return
-        if self._reasoning is not None:
+        if self._reason_for is not None:
             if event.value.strip():
-                self._answer(self._reasoning, event.value.strip())
+                self._send_answer(self._reason_for, event.value.strip())
             else:
-                self._said = "A reason is required. It is recorded in the journal."
-        elif event.value.strip() == self._phrase() != "":
-            if self._ahead and self._just_asked():
-                self._said = NEW_QUESTION
+                self._error_message = "A reason is required. It is recorded in the journal."
+        elif event.value.strip() == self._get_required_phrase() != "":
+            if self._typed_before_prompt and self._is_prompt_too_new():
+                self._error_message = NEW_QUESTION_MESSAGE
             else:
-                self._answer(Choice.GO, event.value.strip())
+                self._send_answer(UserChoice.PROCEED, event.value.strip())
         else:
-            self._said = f"That does not match. Type “{clean(self._phrase())}”."
-            self.typed.action_select_all()  # the next typed text replaces it
+            self._error_message = f"That does not match. Type “{sanitize(self._get_required_phrase())}”."
+            self.answer_input.action_select_all()  # the next typed text replaces it
         self.show_run()
 
-    def _just_asked(self) -> bool:
+    def _is_prompt_too_new(self) -> bool:
         """Return whether the question is so new that a key may have been meant for the previous state."""
-        step = self.run.current
-        return step is not None and self.run.clock() - self.run.records[step.key].asked < SETTLE
+        step = self.run.current_step
+        return (
+            step is not None and self.run.clock() - self.run.records[step.key].prompted_at < DEBOUNCE_SECONDS
+        )
 
-    def _answer(self, choice: Choice, text: str = "") -> None:
-        step = self.run.current
-        if step is None or choice not in self.run.choices():
+    def _send_answer(self, choice: UserChoice, text: str = "") -> None:
+        step = self.run.current_step
+        if step is None or choice not in self.run.list_choices():
             return
         # Typed text is clearly meant for this question, however soon it comes. A single key may not be.
-        if not text and self._just_asked():
-            self._say(NEW_QUESTION)
+        if not text and self._is_prompt_too_new():
+            self._explain_ignored_key(NEW_QUESTION_MESSAGE)
             return
-        self._reasoning, self._said = None, ""
-        self.app.control.answer(UserAnswer(choice, text, step.key))
+        self._reason_for, self._error_message = None, ""
+        self.app.controller.answer(UserAnswer(choice, text, step.key))

@@ -4,100 +4,115 @@ from __future__ import annotations
 
 from rich.cells import cell_len
 
-from etcdtui.procedures.engine.phases import Phase
+from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Step
 from etcdtui.procedures.states import GateKind, StepState
-from etcdtui.text import age, clean
-from etcdtui.ui.procedure.run_state import ACTIVE, ShownRun
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit
-from etcdtui.ui.rendering.symbols import STEP, WARNED
-from etcdtui.ui.widgets.item_list import Item
+from etcdtui.text import format_duration, sanitize
+from etcdtui.ui.procedure.run_state import ACTIVE_STATES, DisplayedRun
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit_to_width
+from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, STEP_WARNING_SYMBOL
+from etcdtui.ui.widgets.item_list import ListEntry
 
-TITLE = 52  # cells
-PHRASE = 16  # longer phrases are not shown in the list
-LEAD = 7  # cells before a title: symbol and number
-GAP = 2  # cells between a title and its note
+MAX_TITLE_WIDTH = 52  # cells
+MAX_PHRASE_LENGTH = 16  # longer phrases are not shown in the list
+PREFIX_WIDTH = 7  # cells before a title: symbol and number
+NOTE_GAP = 2  # cells between a title and its note
 
-SETTLED = frozenset({StepState.DONE, StepState.SKIPPED})
+COMPLETED_STATES = frozenset({StepState.DONE, StepState.SKIPPED})
 
 
-def rows(run: ShownRun, width: int) -> list[Item]:
+def make_step_entries(run: DisplayedRun, width: int) -> list[ListEntry]:
     """Return one entry for each phase: symbol, number, title, and the expected question or the result.
 
     A title is truncated if it leaves no space for that note.
     """
-    titles = [clean(phase.title, 200) for phase in run.phases]
-    column = min(TITLE, max(len(title) for title in titles))
+    titles = [sanitize(phase.title, 200) for phase in run.phases]
+    title_width = min(MAX_TITLE_WIDTH, max(len(title) for title in titles))
     return [
-        Item(phase.key, (Paragraph(_row(run, phase, number, title, column, width - LEAD), LEAD),))
+        ListEntry(
+            phase.key,
+            (
+                Paragraph(
+                    _render_phase_row(run, phase, number, title, title_width, width - PREFIX_WIDTH),
+                    PREFIX_WIDTH,
+                ),
+            ),
+        )
         for number, (phase, title) in enumerate(zip(run.phases, titles, strict=True), 1)
     ]
 
 
-def _row(run: ShownRun, phase: Phase, number: int, title: str, column: int, room: int) -> tuple[Span, ...]:
-    state, left = _state(run, phase)
-    sign, role = STEP[state]
-    if not run.started and state is StepState.TO_COME:
-        sign = " "
-    strong = state in ACTIVE and not left
-    note = "not run" if left else _note(run, phase, state)
+def _render_phase_row(
+    run: DisplayedRun, phase: PlanPhase, number: int, title: str, title_width: int, available_width: int
+) -> tuple[Span, ...]:
+    state, was_not_run = _combine_step_states(run, phase)
+    symbol, role = STEP_SYMBOLS[state]
+    if not run.has_started and state is StepState.PENDING:
+        symbol = " "
+    is_active = state in ACTIVE_STATES and not was_not_run
+    note = "not run" if was_not_run else _format_phase_note(run, phase, state)
     if state is StepState.DONE and any(run.records[step.key].warning for step in phase.steps):
-        (sign, role), note = WARNED, f"warning  {note}".rstrip()
-    omitted = sum(run.records[step.key].omitted for step in phase.steps)
-    if state is StepState.DONE and omitted:
-        (sign, role), note = WARNED, f"{omitted} skipped  {note}".rstrip()
-    note = f"{' ' * GAP}{note}" if note else ""
+        (symbol, role), note = STEP_WARNING_SYMBOL, f"warning  {note}".rstrip()
+    skipped_count = sum(run.records[step.key].skipped_by_user for step in phase.steps)
+    if state is StepState.DONE and skipped_count:
+        (symbol, role), note = STEP_WARNING_SYMBOL, f"{skipped_count} skipped  {note}".rstrip()
+    note = f"{' ' * NOTE_GAP}{note}" if note else ""
     return (
-        (f" {sign} ", role),
+        (f" {symbol} ", role),
         (f"{number:>2}  ", Role.MUTED),
-        (fit(title, min(column, room - cell_len(note))), Role.STRONG if strong else Role.PLAIN),
+        (
+            fit_to_width(title, min(title_width, available_width - cell_len(note))),
+            Role.STRONG if is_active else Role.PLAIN,
+        ),
         (note, Role.WARN if state is StepState.WAITING else Role.MUTED),
     )
 
 
-def _state(run: ShownRun, phase: Phase) -> tuple[StepState, bool]:
+def _combine_step_states(run: DisplayedRun, phase: PlanPhase) -> tuple[StepState, bool]:
     """Return the combined state of the phase's steps, and whether the run finished before the phase ran."""
     records = [run.records[step.key] for step in phase.steps]
-    ended = run.finished is not None
-    if ended and any(record.checked or record.state is StepState.WAITING for record in records):
+    run_finished = run.finished is not None
+    if run_finished and any(record.is_prechecking or record.state is StepState.WAITING for record in records):
         return StepState.WAITING, True
-    if any(record.checked for record in records):
+    if any(record.is_prechecking for record in records):
         return StepState.RUNNING, False
     states = [record.state for record in records]
-    for state in (StepState.FAILED, StepState.CANCELLED, *ACTIVE):
+    for state in (StepState.FAILED, StepState.CANCELLED, *ACTIVE_STATES):
         if state in states:
             return state, False
-    if all(state in SETTLED for state in states):
+    if all(state in COMPLETED_STATES for state in states):
         return StepState.SKIPPED if StepState.DONE not in states else StepState.DONE, False
-    if any(state in SETTLED for state in states) and run.running:
+    if any(state in COMPLETED_STATES for state in states) and run.is_running:
         return StepState.RUNNING, False
-    return StepState.TO_COME, False
+    return StepState.PENDING, False
 
 
-def _note(run: ShownRun, phase: Phase, state: StepState) -> str:
-    if state is StepState.TO_COME:
-        return asks(phase.steps)
+def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) -> str:
+    if state is StepState.PENDING:
+        return describe_user_input(phase.steps)
     if state is StepState.SKIPPED:
         return state.value
-    word = "" if state in {StepState.DONE, StepState.RUNNING, StepState.VERIFYING} else state.value
-    seconds = sum(run.elapsed_of(step) for step in phase.steps)
-    took = age(seconds) if seconds >= 1 or state in ACTIVE else ""
-    done = sum(1 for step in phase.steps if run.records[step.key].state in SETTLED)
-    part = f"{done} of {len(phase.steps)}" if state in ACTIVE and len(phase.steps) > 1 else ""
-    return "  ".join(words for words in (word, part, took) if words)
+    state_label = "" if state in {StepState.DONE, StepState.RUNNING, StepState.VERIFYING} else state.value
+    seconds = sum(run.get_step_seconds(step) for step in phase.steps)
+    duration = format_duration(seconds) if seconds >= 1 or state in ACTIVE_STATES else ""
+    done_count = sum(1 for step in phase.steps if run.records[step.key].state in COMPLETED_STATES)
+    progress = (
+        f"{done_count} of {len(phase.steps)}" if state in ACTIVE_STATES and len(phase.steps) > 1 else ""
+    )
+    return "  ".join(text for text in (state_label, progress, duration) if text)
 
 
-def asks(steps: tuple[Step, ...]) -> str:
+def describe_user_input(steps: tuple[Step, ...]) -> str:
     """Describe the most demanding thing that the user has to do in these steps."""
-    phrase = next((step.gate for step in steps if step.gate.kind is GateKind.PHRASE), None)
-    if phrase is not None:
-        return _typed(phrase)
-    confirmed = [step for step in steps if step.gate.kind is GateKind.CONFIRM]
-    if confirmed:
-        return "confirm" if any(step.skip_if is None for step in confirmed) else "confirm if needed"
+    phrase_gate = next((step.gate for step in steps if step.gate.kind is GateKind.PHRASE), None)
+    if phrase_gate is not None:
+        return _describe_phrase(phrase_gate)
+    confirm_steps = [step for step in steps if step.gate.kind is GateKind.CONFIRM]
+    if confirm_steps:
+        return "confirm" if any(step.skip_if is None for step in confirm_steps) else "confirm if needed"
     return "manual" if any(isinstance(step.action, ManualTask) for step in steps) else ""
 
 
-def _typed(gate: Gate) -> str:
-    phrase = clean(gate.phrase)
-    return f"type {phrase}" if len(phrase) <= PHRASE else "type a phrase"
+def _describe_phrase(gate: Gate) -> str:
+    phrase = sanitize(gate.phrase)
+    return f"type {phrase}" if len(phrase) <= MAX_PHRASE_LENGTH else "type a phrase"

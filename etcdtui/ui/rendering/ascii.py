@@ -7,7 +7,7 @@ import sys
 from rich.cells import get_character_cell_size
 from textual.driver import Driver
 
-_SIGNS = {
+_ASCII_REPLACEMENTS = {
     "●": "*", "○": "o", "✓": "v", "✗": "x", "▲": "!", "⏸": "=", "▸": ">", "×": "x", "◆": "+", "◌": ".",
     "·": "-", "–": "-", "—": "-", "…": "~", "↑": "^", "↓": "v", "→": ">", "≤": "<", "≥": ">", "µ": "u",
     "▁": "_", "▂": ".", "▃": "-", "▄": "=", "▅": "+", "▆": "*", "▇": "#", "█": "@", "‘": "'", "’": "'",
@@ -23,20 +23,23 @@ def to_ascii(text: str) -> str:
     if text.isascii():
         return text
     return "".join(
-        c if c.isascii() else _SIGNS.get(c) or "?" * max(0, get_character_cell_size(c)) for c in text
+        char
+        if char.isascii()
+        else _ASCII_REPLACEMENTS.get(char) or "?" * max(0, get_character_cell_size(char))
+        for char in text
     )
 
 
-def speaks_utf8(encoding: str | None) -> bool:
+def is_utf8(encoding: str | None) -> bool:
     return (encoding or "").lower().replace("-", "").replace("_", "") in {"utf8", "utf8mb4", "cp65001"}
 
 
 def needs_ascii() -> bool:
     files = (sys.__stdout__, sys.__stderr__)
-    return sys.platform != "win32" and not all(file is None or speaks_utf8(file.encoding) for file in files)
+    return sys.platform != "win32" and not all(file is None or is_utf8(file.encoding) for file in files)
 
 
-def driver_for_terminal() -> type[Driver] | None:
+def choose_terminal_driver() -> type[Driver] | None:
     """Return a driver that writes ASCII if the terminal lacks UTF-8, or None for Textual's default."""
     if not needs_ascii():
         return None

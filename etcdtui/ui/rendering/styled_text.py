@@ -48,14 +48,14 @@ class Paragraph:
     indent: int = 0
 
 
-_VARIABLES = {
+_THEME_VARIABLES = {
     Role.GOOD: "text-success",
     Role.ADVICE: "text-primary",
     Role.WARN: "text-warning",
     Role.BAD: "text-error",
     Role.KEY: "text-accent",
 }
-_BADGES = {
+_BADGE_COLOURS = {
     "red": "#c0392b",
     "orange": "#d9822b",
     "yellow": "#e3c23c",
@@ -64,8 +64,8 @@ _BADGES = {
     "purple": "#8e5cc2",
     "grey": "#7d8794",
 }
-_LINES = {Role.FIRST_LINE: "#4a9eea", Role.SECOND_LINE: "#cf6fd8", Role.THIRD_LINE: "#2fb8a0"}
-_BOLD = frozenset({Role.STRONG, Role.BAD, Role.KEY})
+_GRAPH_LINE_COLOURS = {Role.FIRST_LINE: "#4a9eea", Role.SECOND_LINE: "#cf6fd8", Role.THIRD_LINE: "#2fb8a0"}
+_BOLD_ROLES = frozenset({Role.STRONG, Role.BAD, Role.KEY})
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,86 +74,97 @@ class Palette:
 
     styles: Mapping[Role, Style]
     cursor: Style
-    cursor_away: Style
+    unfocused_cursor: Style
 
     def __getitem__(self, role: Role) -> Style:
         return self.styles[role]
 
 
-def palette(variables: Mapping[str, str], *, badge: str = "", colour: bool = True) -> Palette:
+def make_palette(variables: Mapping[str, str], *, badge: str = "", colour: bool = True) -> Palette:
     """Build the styles from a theme's CSS variables. Without colours, the cursor uses reverse video."""
-    styles = {role: Style(bold=role in _BOLD or None) for role in Role}
-    for role, name in _VARIABLES.items():
-        styles[role] += _foreground(variables.get(name, ""))
-    styles |= {role: _foreground(value) for role, value in _LINES.items()}
-    front, back = _colour(variables.get("foreground", "")), _colour(variables.get("background", ""))
-    if not colour or front is None or back is None or front.ansi is not None or back.ansi is not None:
+    styles = {role: Style(bold=role in _BOLD_ROLES or None) for role in Role}
+    for role, name in _THEME_VARIABLES.items():
+        styles[role] += _make_foreground_style(variables.get(name, ""))
+    styles |= {role: _make_foreground_style(value) for role, value in _GRAPH_LINE_COLOURS.items()}
+    foreground, background = (
+        _parse_colour(variables.get("foreground", "")),
+        _parse_colour(variables.get("background", "")),
+    )
+    if (
+        not colour
+        or foreground is None
+        or background is None
+        or foreground.ansi is not None
+        or background.ansi is not None
+    ):
         styles[Role.MUTED] = Style(dim=True) if colour else Style()
         styles[Role.BADGE] = styles[Role.NOTICE] = Style(reverse=True, bold=True)
         return Palette(styles, Style(reverse=True), Style(bold=True))
-    styles[Role.MUTED] = Style(color=front.blend(back, 0.42).rich_color)
-    accent = _colour(variables.get("primary", "")) or front
-    styles[Role.BADGE] = _on(_colour(_BADGES.get(badge, "")) or front.blend(back, 0.7))
-    styles[Role.NOTICE] = _on(_colour(variables.get("warning", "")) or front)
+    styles[Role.MUTED] = Style(color=foreground.blend(background, 0.42).rich_color)
+    accent = _parse_colour(variables.get("primary", "")) or foreground
+    styles[Role.BADGE] = _make_badge_style(
+        _parse_colour(_BADGE_COLOURS.get(badge, "")) or foreground.blend(background, 0.7)
+    )
+    styles[Role.NOTICE] = _make_badge_style(_parse_colour(variables.get("warning", "")) or foreground)
     return Palette(
         styles,
-        Style(bgcolor=back.blend(accent, 0.38).rich_color),
-        Style(bgcolor=back.blend(accent, 0.14).rich_color),
+        Style(bgcolor=background.blend(accent, 0.38).rich_color),
+        Style(bgcolor=background.blend(accent, 0.14).rich_color),
     )
 
 
-def _colour(value: str) -> Color | None:
+def _parse_colour(value: str) -> Color | None:
     try:
         return Color.parse(value)
     except ColorParseError:
         return None
 
 
-def _foreground(value: str) -> Style:
-    colour = _colour(value)
+def _make_foreground_style(value: str) -> Style:
+    colour = _parse_colour(value)
     return Style(color=colour.rich_color) if colour is not None else Style()
 
 
-def _on(back: Color) -> Style:
-    return Style(bold=True, color=back.get_contrast_text(1.0).rich_color, bgcolor=back.rich_color)
+def _make_badge_style(background: Color) -> Style:
+    return Style(bold=True, color=background.get_contrast_text(1.0).rich_color, bgcolor=background.rich_color)
 
 
 class HasPalette(Protocol):
     palette: Palette
 
 
-def palette_of(widget: Widget) -> Palette:
+def get_palette(widget: Widget) -> Palette:
     """Return the palette of the app that a widget belongs to."""
     return cast(HasPalette, widget.app).palette
 
 
-def plain(text: str) -> Line:
+def plain_line(text: str) -> Line:
     return ((text, Role.PLAIN),)
 
 
-def muted(text: str) -> Line:
+def muted_line(text: str) -> Line:
     return ((text, Role.MUTED),)
 
 
-def as_text(line: Line) -> str:
+def to_plain_text(line: Line) -> str:
     return "".join(text for text, _ in line)
 
 
-def width_of(line: Line) -> int:
+def measure_width(line: Line) -> int:
     return sum(cell_len(text) for text, _ in line)
 
 
-def fit(text: str, width: int, *, right: bool = False) -> str:
+def fit_to_width(text: str, width: int, *, align_right: bool = False) -> str:
     """Pad the text with spaces, or truncate it with an ellipsis, to exactly ``width`` cells."""
     length = cell_len(text)
     if length > width:
         return set_cell_size(text, width - 1) + "…" if width > 0 else ""
-    return " " * (width - length) + text if right else text + " " * (width - length)
+    return " " * (width - length) + text if align_right else text + " " * (width - length)
 
 
-def spread(left: Line, right: Line, width: int, *, gap: int = 2) -> list[Line]:
+def align_left_and_right(left: Line, right: Line, width: int, *, gap: int = 2) -> list[Line]:
     """Put the two parts at opposite ends of one line, or on two lines if they do not fit."""
-    free = width - width_of(left) - width_of(right)
+    free = width - measure_width(left) - measure_width(right)
     if free >= gap:
         return [(*left, (" " * free, Role.PLAIN), *right)]
     return [left, right]
@@ -165,67 +176,69 @@ def to_strip(line: Line, width: int, styles: Palette, base: Style) -> Strip:
     return Strip(segments).adjust_cell_length(width, base)
 
 
-def wrap(line: Line, width: int, indent: int = 0) -> list[Line]:
+def wrap_line(line: Line, width: int, indent: int = 0) -> list[Line]:
     """Wrap at spaces to at most ``width`` cells; continuation lines are indented by ``indent``."""
-    if width_of(line) <= width:
+    if measure_width(line) <= width:
         return [line]
     width = max(width, indent + 4)
-    out: list[Line] = []
+    lines: list[Line] = []
     row: list[tuple[str, Role]] = []
-    used = 0
-    for word, role in _words(line):
-        for piece in _pieces(word, width - indent):
+    used_width = 0
+    for word, role in _split_words(line):
+        for piece in _split_long_word(word, width - indent):
             length = cell_len(piece)
-            if used + length > width and piece.strip():
-                out.append(_joined(row))
-                row, used = ([(" " * indent, Role.PLAIN)] if indent else []), indent
-            elif used + length > width:
+            if used_width + length > width and piece.strip():
+                lines.append(_merge_spans(row))
+                row, used_width = ([(" " * indent, Role.PLAIN)] if indent else []), indent
+            elif used_width + length > width:
                 continue  # a space at the line's end
             row.append((piece, role))
-            used += length
-    out.append(_joined(row))
-    return out
+            used_width += length
+    lines.append(_merge_spans(row))
+    return lines
 
 
-def first_of(lines: Sequence[Line], most: int, width: int) -> list[Line]:
+def truncate_lines(lines: Sequence[Line], max_lines: int, width: int) -> list[Line]:
     """Return the first ``max_lines`` lines. If any are dropped, the last one ends with an ellipsis."""
-    if len(lines) <= most:
+    if len(lines) <= max_lines:
         return list(lines)
-    kept: list[Span] = []
-    room = max(0, width - 2)
-    for text, role in lines[most - 1]:
-        kept.append((text if cell_len(text) <= room else set_cell_size(text, room), role))
-        room = max(0, room - cell_len(text))
-    return [*lines[: most - 1], (*kept, (" …", Role.MUTED))]
+    last_line: list[Span] = []
+    available_width = max(0, width - 2)
+    for text, role in lines[max_lines - 1]:
+        last_line.append(
+            (text if cell_len(text) <= available_width else set_cell_size(text, available_width), role)
+        )
+        available_width = max(0, available_width - cell_len(text))
+    return [*lines[: max_lines - 1], (*last_line, (" …", Role.MUTED))]
 
 
-def _words(line: Line) -> Iterable[Span]:
+def _split_words(line: Line) -> Iterable[Span]:
     for text, role in line:
         start = 0
-        for place in range(1, len(text) + 1):
-            if place == len(text) or (text[place] == " ") != (text[start] == " "):
-                yield text[start:place], role
-                start = place
+        for position in range(1, len(text) + 1):
+            if position == len(text) or (text[position] == " ") != (text[start] == " "):
+                yield text[start:position], role
+                start = position
 
 
-def _pieces(word: str, width: int) -> Iterable[str]:
+def _split_long_word(word: str, width: int) -> Iterable[str]:
     """Split a word that is longer than a line."""
     while cell_len(word) > width:
-        taken = set_cell_size(word, width).rstrip(" ") or word[:1]
-        yield taken
-        word = word[len(taken) :]
+        piece = set_cell_size(word, width).rstrip(" ") or word[:1]
+        yield piece
+        word = word[len(piece) :]
     if word:
         yield word
 
 
-def _joined(row: list[Span]) -> Line:
+def _merge_spans(row: list[Span]) -> Line:
     """Merge neighbours of the same role, and strip trailing spaces."""
-    out: list[Span] = []
+    merged: list[Span] = []
     for text, role in row:
-        if out and out[-1][1] is role:
-            out[-1] = (out[-1][0] + text, role)
+        if merged and merged[-1][1] is role:
+            merged[-1] = (merged[-1][0] + text, role)
         else:
-            out.append((text, role))
-    if out:
-        out[-1] = (out[-1][0].rstrip(" "), out[-1][1])
-    return tuple(out)
+            merged.append((text, role))
+    if merged:
+        merged[-1] = (merged[-1][0].rstrip(" "), merged[-1][1])
+    return tuple(merged)

@@ -9,149 +9,162 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.advice.restore import Alternative, AlternativeKind
-from etcdtui.procedures.restore.options import Offer
+from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind
+from etcdtui.procedures.restore.options import RestoreOptions
 from etcdtui.procedures.restore.survey_data import SurveyProgress
-from etcdtui.procedures.restore.text import advice_lines
-from etcdtui.ui import bindings as keys
-from etcdtui.ui import requests
-from etcdtui.ui.background import in_background
-from etcdtui.ui.backups.reading_page import EVERY
+from etcdtui.procedures.restore.text import format_advice_lines
+from etcdtui.ui import keys, requests
+from etcdtui.ui.background import run_in_background
+from etcdtui.ui.backups.reading_page import PROGRESS_INTERVAL
 from etcdtui.ui.messages import MemberChosen
-from etcdtui.ui.restore.base_page import Found, RestorePage
-from etcdtui.ui.restore.text import advice, copied, looking
+from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
+from etcdtui.ui.restore.text import join_text_lines, render_advice, render_survey_progress
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.text_view import Lines
+from etcdtui.ui.widgets.text_view import TextView
 
 
-class RestoreScreen(RestorePage):
+class RestoreAdviceScreen(RestorePage):
     """Starts the survey when opened, and again on r. Results that arrive after it was closed are dropped."""
 
-    NUMBER, QUESTION = 1, "Do you need it?"
+    PAGE_NUMBER, QUESTION = 1, "Do you need it?"
     AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE, *keys.PAGE]
 
     def __init__(self) -> None:
         super().__init__()
-        self._seen: dict[str, SurveyProgress] = {}  # filled by survey threads; replaced for every survey
-        self._began = 0.0
-        self._keys_wait: bool | None = None  # whether the footer was built during a survey
+        self._progress_by_host: dict[
+            str, SurveyProgress
+        ] = {}  # filled by survey threads; replaced for every survey
+        self._survey_started_at = 0.0
+        self._footer_is_for_survey: bool | None = None  # whether the footer was built during a survey
         self._error: EtcdTuiError | None = None
-        self._details = False
-        self.body = Lines(id="text", classes="text")
+        self._show_details = False
+        self.body = TextView(id="text", classes="text")
 
-    def parts(self) -> ComposeResult:
-        return self.body, self.said
+    def compose_content(self) -> ComposeResult:
+        return self.body, self.message_bar
 
     def on_mount(self) -> None:
-        self.said.set_line(())
-        self.set_interval(EVERY, self._tick)
-        self._begin()
+        self.message_bar.set_line(())
+        self.set_interval(PROGRESS_INTERVAL, self._update_survey_progress)
+        self._start_survey()
 
     @property
-    def looking(self) -> bool:
-        return self.found is None and self._error is None
+    def is_surveying(self) -> bool:
+        return self.survey_result is None and self._error is None
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         match action:
             case "choose_backup" | "copy" | "details":
-                return self.found is not None
+                return self.survey_result is not None
             case "reload":
-                return not self.looking
+                return not self.is_surveying
             case "replace":
-                return self._way(AlternativeKind.REPLACE) is not None
+                return self._find_alternative(AlternativeKind.REPLACE) is not None
             case "start":
-                return self._way(AlternativeKind.START) is not None
+                return self._find_alternative(AlternativeKind.START) is not None
             case "deleted":
-                return self._way(AlternativeKind.RECOVER) is not None
+                return self._find_alternative(AlternativeKind.RECOVER) is not None
             case "quorum":
-                return self._way(AlternativeKind.QUORUM) is not None
+                return self._find_alternative(AlternativeKind.QUORUM) is not None
         return True
 
-    def action_again(self) -> None:
-        if not self.looking:
-            self._begin()
+    def action_reload(self) -> None:
+        if not self.is_surveying:
+            self._start_survey()
 
     def action_details(self) -> None:
         """Toggle between details and the short advice."""
-        self._details = not self._details
-        self._show()
+        self._show_details = not self._show_details
+        self._update_page()
         self.body.scroll_home(animate=False)
 
-    def action_go_on(self) -> None:
+    def action_choose_backup(self) -> None:
         from etcdtui.ui.restore.backup_page import RestoreBackupScreen
 
-        if self.found is not None:
-            self.app.push_screen(RestoreBackupScreen(self.found))
+        if self.survey_result is not None:
+            self.app.push_screen(RestoreBackupScreen(self.survey_result))
 
     async def action_deleted(self) -> None:
         await self.app.run_action("app.recover")
 
     def action_replace(self) -> None:
-        way = self._way(AlternativeKind.REPLACE)
-        if way is not None and way.member_id is not None:
-            self.app.control.plan(partial(requests.replace, way.member_id, (way.member_id,)))
+        alternative = self._find_alternative(AlternativeKind.REPLACE)
+        if alternative is not None and alternative.member_id is not None:
+            self.app.controller.plan(
+                partial(requests.make_replace_request, alternative.member_id, (alternative.member_id,))
+            )
 
     def action_start(self) -> None:
         """Open the member's diagnosis, which says why it is stopped, and what to do."""
-        way = self._way(AlternativeKind.START)
-        if way is not None and way.member_id is not None:
-            self.app.post_message(MemberChosen(way.member_id))
+        alternative = self._find_alternative(AlternativeKind.START)
+        if alternative is not None and alternative.member_id is not None:
+            self.app.post_message(MemberChosen(alternative.member_id))
 
     def action_quorum(self) -> None:
         """Plan a restore from one member's data, without a backup."""
-        if self._way(AlternativeKind.QUORUM) is not None:
-            self.plan(requests.restore_quorum)
+        if self._find_alternative(AlternativeKind.QUORUM) is not None:
+            self.plan_from_survey(requests.make_quorum_restore_request)
 
     def action_copy(self) -> None:
-        if self.found is not None:
-            copy_text(self, copied(advice_lines(self.found.offer.advice, details=True)), "The whole advice.")
+        if self.survey_result is not None:
+            copy_text(
+                self,
+                join_text_lines(format_advice_lines(self.survey_result.offer.advice, details=True)),
+                "The whole advice.",
+            )
 
-    def _way(self, kind: AlternativeKind) -> Alternative | None:
-        ways = self.found.offer.advice.ways if self.found is not None else ()
-        return next((way for way in ways if way.kind is kind), None)
+    def _find_alternative(self, kind: AlternativeKind) -> Alternative | None:
+        alternatives = self.survey_result.offer.advice.alternatives if self.survey_result is not None else ()
+        return next((alternative for alternative in alternatives if alternative.kind is kind), None)
 
-    def _begin(self) -> None:
-        self._began, self.found, self._error = self.app.clock(), None, None
-        seen: dict[str, SurveyProgress] = {}
-        self._seen, procedures = seen, self.app.procedures
+    def _start_survey(self) -> None:
+        self._survey_started_at, self.survey_result, self._error = self.app.clock(), None, None
+        progress_by_host: dict[str, SurveyProgress] = {}
+        self._progress_by_host, procedures = progress_by_host, self.app.procedures
 
-        def look() -> Offer:
-            return procedures.offer_restore(lambda one: seen.update({one.host: one}))
+        def run_survey() -> RestoreOptions:
+            return procedures.load_restore_options(
+                lambda progress: progress_by_host.update({progress.host: progress})
+            )
 
-        def came(offer: Offer) -> None:
-            if self._seen is seen:
-                self.found = Found(offer, self.app.clock())
-                self._show()
+        def show_offer(offer: RestoreOptions) -> None:
+            if self._progress_by_host is progress_by_host:
+                self.survey_result = FinishedSurvey(offer, self.app.clock())
+                self._update_page()
 
-        def failed(error: EtcdTuiError) -> None:
-            if self._seen is seen:
+        def show_error(error: EtcdTuiError) -> None:
+            if self._progress_by_host is progress_by_host:
                 self._error = error
-                self._show()
+                self._update_page()
 
-        in_background(self.app, look, came, failed, name="restore-survey")
-        self._show()
+        run_in_background(self.app, run_survey, show_offer, show_error, name="restore-survey")
+        self._update_page()
 
-    def _tick(self) -> None:
-        if self.looking:
-            self._show()
+    def _update_survey_progress(self) -> None:
+        if self.is_surveying:
+            self._update_page()
 
-    def _show(self) -> None:
+    def _update_page(self) -> None:
         if not self.is_running:
             return
-        self.tell_age()
-        found, error = self.found, self._error
-        if found is not None:
-            self.body.set_paragraphs(advice(found.offer, details=self._details))
-            self.said.set_line(())
+        self.refresh_survey_status()
+        result, error = self.survey_result, self._error
+        if result is not None:
+            self.body.set_paragraphs(render_advice(result.offer, details=self._show_details))
+            self.message_bar.set_line(())
         elif error is not None:
             self.body.set_paragraphs(())
-            self.refuse(error)
+            self.show_refusal(error)
         else:
             hosts = [host.name for host in self.app.cluster.view().hosts]
-            self.body.set_paragraphs(looking(hosts, self._seen, self.app.clock() - self._began))
-            self.said.set_line(())
-        if self.looking != self._keys_wait:
-            self._keys_wait = self.looking
+            self.body.set_paragraphs(
+                render_survey_progress(
+                    hosts, self._progress_by_host, self.app.clock() - self._survey_started_at
+                )
+            )
+            self.message_bar.set_line(())
+        if self.is_surveying != self._footer_is_for_survey:
+            self._footer_is_for_survey = self.is_surveying
             self.refresh_bindings()  # rebuilding the footer is expensive
             self.body.scroll_home(animate=False)

@@ -12,134 +12,153 @@ from textual.containers import Horizontal
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.locations import BackupCopy
-from etcdtui.procedures.restore.options import BackupOffer, offer
-from etcdtui.text import clean, grouped
-from etcdtui.ui import bindings as keys
-from etcdtui.ui.backups import details as backup_text
-from etcdtui.ui.backups.symbols import key_of, when, where
-from etcdtui.ui.messages import BackupChosen, CompareWanted
-from etcdtui.ui.rendering.styled_text import Line, Role, wrap
-from etcdtui.ui.restore.base_page import Found, RestorePage
-from etcdtui.ui.restore.text import about_backup, behind, use_of
+from etcdtui.procedures.restore.options import BackupOption, build_restore_options
+from etcdtui.text import format_number, sanitize
+from etcdtui.ui import keys
+from etcdtui.ui.backups import backup_text
+from etcdtui.ui.backups.symbols import format_backup_locations, format_backup_time, make_backup_row_key
+from etcdtui.ui.messages import BackupChosen, CompareRequested
+from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
+from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
+from etcdtui.ui.restore.text import format_loss_cell, format_restorability_cell, render_backup_offer
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.table import Column, Table
-from etcdtui.ui.widgets.text_view import Lines
+from etcdtui.ui.widgets.table import Column, SortableTable
+from etcdtui.ui.widgets.text_view import TextView
 
 
-class OffersTable(Table[BackupOffer]):
+class BackupOfferTable(SortableTable[BackupOption]):
     BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "choose", "Host…", show=True)]
 
     def __init__(self) -> None:
-        columns: list[Column[BackupOffer]] = [
+        columns: list[Column[BackupOption]] = [
             Column(
-                "TAKEN", lambda o: (when(o.backup), Role.PLAIN), lambda o: o.backup.taken or 0.0, least=16
+                "TAKEN",
+                lambda backup_offer: (format_backup_time(backup_offer.backup), Role.PLAIN),
+                lambda backup_offer: backup_offer.backup.taken_at or 0.0,
+                min_width=16,
             ),
-            Column("RESTORE", use_of, lambda o: use_of(o)[0], least=12, most=20),
-            Column("YOU LOSE", behind, _behind, right=True, least=9),
+            Column(
+                "RESTORE",
+                format_restorability_cell,
+                lambda backup_offer: format_restorability_cell(backup_offer)[0],
+                min_width=12,
+                max_width=20,
+            ),
+            Column("YOU LOSE", format_loss_cell, _sort_key_by_loss, align_right=True, min_width=9),
             Column(
                 "REVISION",
-                lambda o: (grouped(o.backup.revision), Role.PLAIN),
-                lambda o: o.backup.revision or 0,
-                right=True,
-                drop=2,
+                lambda backup_offer: (format_number(backup_offer.backup.revision), Role.PLAIN),
+                lambda backup_offer: backup_offer.backup.revision or 0,
+                align_right=True,
+                drop_rank=2,
             ),
-            Column("WHERE", lambda o: where(o.backup, _place), least=8, most=120),
+            Column(
+                "WHERE",
+                lambda backup_offer: format_backup_locations(backup_offer.backup, _format_location),
+                min_width=8,
+                max_width=120,
+            ),
         ]
         super().__init__(columns, id="offers", empty="No reachable location has a backup.")
 
-    def row_key(self, row: BackupOffer) -> str:
-        return key_of(row.backup)
+    def row_key(self, row: BackupOption) -> str:
+        return make_backup_row_key(row.backup)
 
 
 class RestoreBackupScreen(RestorePage):
     """Lists the backups, with the cursor on the proposed one. A wide screen shows details beside the list."""
 
-    NUMBER, QUESTION = 2, "Which backup?"
+    PAGE_NUMBER, QUESTION = 2, "Which backup?"
     AUTO_FOCUS = "#offers"
     HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (140, "-wide")]  # noqa: RUF012
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_BACKUP, *keys.PAGE]
 
-    def __init__(self, found: Found) -> None:
-        super().__init__(found)
-        self.offer = found.offer
-        self._listed: list[tuple[BackupCopy, ...] | None] | None = None  # one for each location
-        self.table = OffersTable()
-        self.beside = Lines(id="beside")  # shown only on wide screens
+    def __init__(self, result: FinishedSurvey) -> None:
+        super().__init__(result)
+        self.offer = result.offer
+        self._last_listings: list[tuple[BackupCopy, ...] | None] | None = None  # one for each location
+        self.table = BackupOfferTable()
+        self.details_pane = TextView(id="beside")  # shown only on wide screens
 
-    def parts(self) -> ComposeResult:
+    def compose_content(self) -> ComposeResult:
         with Horizontal(classes="choice"):
             yield self.table
-            yield self.beside
-        yield self.said
+            yield self.details_pane
+        yield self.message_bar
 
     def on_mount(self) -> None:
         self.table.set_rows(self.offer.backups)
         if self.offer.proposed is not None:
             self.table.cursor_key = self.table.row_key(self.offer.proposed)
             self.call_after_refresh(self.table.action_step, 0)  # scroll to the cursor
-        self._explain()
+        self._explain_selected_backup()
 
-    def tell_age(self) -> None:
+    def refresh_survey_status(self) -> None:
         """Update the title, and the offers if a listing changed, so that a newly verified backup can be
         chosen.
         """
-        super().tell_age()
-        found, places = self.found, self.app.cluster.view().places
-        before, self._listed = self._listed, [place.sets.value for place in places]
-        if found is None or before is None or before == self._listed:
+        super().refresh_survey_status()
+        result, locations = self.survey_result, self.app.cluster.view().locations
+        previous_listings, self._last_listings = (
+            self._last_listings,
+            [location.copies.value for location in locations],
+        )
+        if result is None or previous_listings is None or previous_listings == self._last_listings:
             return
-        looked = replace(found.offer.looked, view=replace(found.offer.looked.view, places=places))
-        self.offer = offer(looked, found.offer.begun)
-        self.found = replace(found, offer=self.offer)
+        survey = replace(result.offer.survey, view=replace(result.offer.survey.view, locations=locations))
+        self.offer = build_restore_options(survey, result.offer.unfinished_message)
+        self.survey_result = replace(result, offer=self.offer)
         self.table.set_rows(self.offer.backups)
-        self._explain()
+        self._explain_selected_backup()
 
     def action_compare(self) -> None:
         if self.table.current is not None:
-            self.app.post_message(CompareWanted(self.table.current.backup, with_cluster=True))
+            self.app.post_message(CompareRequested(self.table.current.backup, with_cluster=True))
 
     def action_details(self) -> None:
         if self.table.current is not None:
             self.app.post_message(BackupChosen(self.table.current.backup))
 
     def action_copy(self) -> None:
-        copy_text(self, self.table.current_text())
+        copy_text(self, self.table.get_selected_text())
 
-    @on(Table.Moved)
-    def _explain(self) -> None:
-        one = self.table.current
-        if one is None:
-            words = "Nothing can be restored. The previous page shows what to do instead."
-            self.refuse(NotAllowed("No backup is known.", words))
+    @on(SortableTable.Moved)
+    def _explain_selected_backup(self) -> None:
+        backup_offer = self.table.current
+        if backup_offer is None:
+            hint = "Nothing can be restored. The previous page shows what to do instead."
+            self.show_refusal(NotAllowed("No backup is known.", hint))
             return
-        self.said.set_builder(lambda width: about_backup(one, width))
-        self.beside.border_title = f"Backup {when(one.backup)}"
-        self.beside.set_paragraphs(backup_text.paragraphs(self.offer.looked.view, one.backup))
-        self.beside.scroll_home(animate=False)
+        self.message_bar.set_builder(lambda width: render_backup_offer(backup_offer, width))
+        self.details_pane.border_title = f"Backup {format_backup_time(backup_offer.backup)}"
+        self.details_pane.set_paragraphs(
+            backup_text.render_details(self.offer.survey.view, backup_offer.backup)
+        )
+        self.details_pane.scroll_home(animate=False)
 
-    @on(Table.Chosen)
-    def _chosen(self, event: Table.Chosen) -> None:
+    @on(SortableTable.Chosen)
+    def _choose_selected_backup(self, event: SortableTable.Chosen) -> None:
         from etcdtui.ui.restore.host_page import RestoreHostScreen
 
         event.stop()
-        one = self.table.current
-        if one is None or self.found is None:
+        backup_offer = self.table.current
+        if backup_offer is None or self.survey_result is None:
             return
-        if one.refusal is None:
-            self.app.push_screen(RestoreHostScreen(self.found, one))
+        if backup_offer.refusal is None:
+            self.app.push_screen(RestoreHostScreen(self.survey_result, backup_offer))
             return
 
-        def no(width: int) -> list[Line]:
-            lines = wrap((("This backup cannot be chosen.", Role.WARN),), width)
-            return [*lines, *about_backup(one, width)]
+        def render_refusal(width: int) -> list[Line]:
+            lines = wrap_line((("This backup cannot be chosen.", Role.WARN),), width)
+            return [*lines, *render_backup_offer(backup_offer, width)]
 
-        self.said.set_builder(no)
+        self.message_bar.set_builder(render_refusal)
 
 
-def _behind(one: BackupOffer) -> float:
-    gap = one.gap
+def _sort_key_by_loss(backup_offer: BackupOption) -> float:
+    gap = backup_offer.gap
     return gap.revisions if gap.revisions is not None else float("inf")
 
 
-def _place(copy: BackupCopy) -> str:
-    return clean(copy.place.label, 100)
+def _format_location(copy: BackupCopy) -> str:
+    return sanitize(copy.location.label, 100)

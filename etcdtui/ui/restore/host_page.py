@@ -11,92 +11,102 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
 from etcdtui.errors import NotAllowed
-from etcdtui.procedures.restore.options import BackupOffer, HostOffer, hosts
-from etcdtui.procedures.restore.text import whole
-from etcdtui.text import clean
-from etcdtui.ui import bindings as keys
-from etcdtui.ui import requests
-from etcdtui.ui.background import in_background
-from etcdtui.ui.backups.symbols import when
-from etcdtui.ui.rendering.styled_text import Role, plain
-from etcdtui.ui.restore.base_page import Found, RestorePage
-from etcdtui.ui.restore.text import copied, host_paragraphs
+from etcdtui.procedures.restore.options import BackupOption, HostOption, list_host_options
+from etcdtui.procedures.restore.text import format_full_plan_lines
+from etcdtui.text import sanitize
+from etcdtui.ui import keys, requests
+from etcdtui.ui.background import run_in_background
+from etcdtui.ui.backups.symbols import format_backup_time
+from etcdtui.ui.rendering.styled_text import Role, plain_line
+from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
+from etcdtui.ui.restore.text import join_text_lines, render_host_offer
 from etcdtui.ui.widgets.clipboard import copy_text
-from etcdtui.ui.widgets.item_list import Item, Listing
+from etcdtui.ui.widgets.item_list import ItemList, ListEntry
 
 
-class HostListing(Listing):
+class HostList(ItemList):
     BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "choose", "Plan…", show=True)]
 
 
 class RestoreHostScreen(RestorePage):
     """Lists the hosts, with the cursor on the proposed one."""
 
-    NUMBER, QUESTION = 3, "On which host?"
+    PAGE_NUMBER, QUESTION = 3, "On which host?"
     AUTO_FOCUS = "#hosts"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_HOST, *keys.PAGE]
 
-    def __init__(self, found: Found, chosen: BackupOffer) -> None:
-        super().__init__(found)
-        self.chosen = chosen
-        self.hosts: dict[str, HostOffer] = {one.name: one for one in hosts(found.offer.looked, chosen.backup)}
-        self.listing = HostListing(id="hosts", classes="text", empty="No control plane host is known.")
+    def __init__(self, survey_result: FinishedSurvey, backup_offer: BackupOption) -> None:
+        super().__init__(survey_result)
+        self.backup_offer = backup_offer
+        self.hosts: dict[str, HostOption] = {
+            host.name: host for host in list_host_options(survey_result.offer.survey, backup_offer.backup)
+        }
+        self.host_list = HostList(id="hosts", classes="text", empty="No control plane host is known.")
 
-    def parts(self) -> ComposeResult:
-        return self.listing, self.said
+    def compose_content(self) -> ComposeResult:
+        return self.host_list, self.message_bar
 
     def on_mount(self) -> None:
-        self.listing.set_items([Item(one.name, host_paragraphs(one)) for one in self.hosts.values()])
-        self._explain()
+        self.host_list.set_items(
+            [ListEntry(host.name, render_host_offer(host)) for host in self.hosts.values()]
+        )
+        self._show_explanation()
 
     def action_copy(self) -> None:
-        copy_text(self, self.listing.current_text())
+        copy_text(self, self.host_list.get_selected_text())
 
-    @on(Listing.Moved)
-    def _explain(self) -> None:
-        words = f"Backup {when(self.chosen.backup)} is restored on one host. The others then join it."
-        self.said.set_lines([plain(words)], indent=0)
+    @on(ItemList.Moved)
+    def _show_explanation(self) -> None:
+        message = (
+            f"Backup {format_backup_time(self.backup_offer.backup)} is restored on one host. "
+            "The others then join it."
+        )
+        self.message_bar.set_lines([plain_line(message)], indent=0)
 
-    @on(Listing.Chosen)
-    def _chosen(self, event: Listing.Chosen) -> None:
+    @on(ItemList.Chosen)
+    def _choose_selected_host(self, event: ItemList.Chosen) -> None:
         event.stop()
-        one = self.hosts.get(event.key)
-        if one is None or self.found is None:
+        host = self.hosts.get(event.key)
+        if host is None or self.survey_result is None:
             return
-        if one.refusal:
-            self._refuse(one)
+        if host.refusal:
+            self._show_host_refusal(host)
         else:
-            self.plan(lambda looked: requests.restore(looked, self.chosen.backup.stamp, one.name))
+            self.plan_from_survey(
+                lambda survey: requests.make_restore_request(
+                    survey, self.backup_offer.backup.stamp, host.name
+                )
+            )
 
     def action_export(self) -> None:
         """Save the whole plan with every step to a file that only its owner can read."""
-        procedures, found, host = self.app.procedures, self.found, self._current
-        if found is None or host is None:
+        procedures, survey_result, host = self.app.procedures, self.survey_result, self._selected_host
+        if survey_result is None or host is None:
             return
         if host.refusal:
-            self._refuse(host)
+            self._show_host_refusal(host)
             return
-        stamp, name = self.chosen.backup.stamp, host.name
+        stamp, name = self.backup_offer.backup.stamp, host.name
 
-        def write() -> Path:
-            offer = found.offer
-            made = procedures.plan(requests.restore(offer.looked, stamp, name))
-            at = time.strftime("%Y-%m-%d %H:%M", time.localtime(offer.looked.view.now))
-            head = f"{clean(made.cluster, 100)}: restore plan, based on the state at {at}."
-            text = f"{head}\n\n{copied(whole(made, offer.advice))}\n"
-            return procedures.keep_restore_plan(made.cluster, text)
+        def write_plan() -> Path:
+            offer = survey_result.offer
+            procedure = procedures.plan(requests.make_restore_request(offer.survey, stamp, name))
+            survey_time = time.strftime("%Y-%m-%d %H:%M", time.localtime(offer.survey.view.now))
+            header = f"{sanitize(procedure.cluster, 100)}: restore plan, based on the state at {survey_time}."
+            text = f"{header}\n\n{join_text_lines(format_full_plan_lines(procedure, offer.advice))}\n"
+            return procedures.save_restore_plan(procedure.cluster, text)
 
-        def written(path: Path) -> None:
-            words = f"Written to {clean(str(path), 1000)}; only you can read it."
-            self.said.set_line((("✓ ", Role.GOOD), (words, Role.PLAIN)))
+        def show_path(path: Path) -> None:
+            message = f"Written to {sanitize(str(path), 1000)}; only you can read it."
+            self.message_bar.set_line((("✓ ", Role.GOOD), (message, Role.PLAIN)))
 
-        in_background(self.app, write, written, self.refuse, name="restore-export")
+        run_in_background(self.app, write_plan, show_path, self.show_refusal, name="restore-export")
 
-    def _refuse(self, host: HostOffer) -> None:
+    def _show_host_refusal(self, host: HostOption) -> None:
         hint = "Fix that and refresh, or choose another host."
-        self.refuse(NotAllowed(f"{host.name}: {host.refusal}", hint))
+        self.show_refusal(NotAllowed(f"{host.name}: {host.refusal}", hint))
 
     @property
-    def _current(self) -> HostOffer | None:
-        item = self.listing.current
+    def _selected_host(self) -> HostOption | None:
+        item = self.host_list.current
         return self.hosts.get(item.key) if item is not None else None

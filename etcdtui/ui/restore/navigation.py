@@ -9,73 +9,75 @@ from textual import on
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.ui import requests
-from etcdtui.ui.background import in_background
+from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
-from etcdtui.ui.messages import UndoWanted
-from etcdtui.ui.procedure.controller import Control
+from etcdtui.ui.messages import UndoRequested
+from etcdtui.ui.procedure.controller import ProcedureController
 
 
 class RestoreActions(BaseApp):
     """Actions that start or undo a restore. None of them blocks."""
 
-    control: Control
-    _seeking_undo = False
+    controller: ProcedureController
+    _finding_undo = False
 
     def action_restore(self) -> None:
         """Open the first page of a restore. If a procedure is running, show that instead."""
-        from etcdtui.ui.restore.advice_page import RestoreScreen
+        from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
 
-        opened = next((page for page in self.screen_stack if isinstance(page, RestoreScreen)), None)
-        if self.control.running:
-            self.control.show()
-        elif opened is not None:
-            self.back_to(opened)
+        open_page = next((page for page in self.screen_stack if isinstance(page, RestoreAdviceScreen)), None)
+        if self.controller.is_running:
+            self.controller.show_screen()
+        elif open_page is not None:
+            self.return_to_screen(open_page)
         else:
-            self.push_screen(RestoreScreen())
+            self.push_screen(RestoreAdviceScreen())
 
-    @on(UndoWanted)
-    def _undo_wanted(self, event: UndoWanted) -> None:
-        self.action_put_back(event.run_id)
+    @on(UndoRequested)
+    def _start_undo(self, event: UndoRequested) -> None:
+        self.action_undo_restore(event.run_id)
 
-    def action_put_back(self, run_id: str = "") -> None:
+    def action_undo_restore(self, run_id: str = "") -> None:
         """Plan the undo of that run, or of the newest restore that can be undone."""
         procedures = self.procedures
-        if self.control.running:
-            self.control.show()
-        elif not self._seeking_undo:
-            self._seeking_undo = True
+        if self.controller.is_running:
+            self.controller.show_screen()
+        elif not self._finding_undo:
+            self._finding_undo = True
 
-            def found() -> tuple[RunRecord | None, bool, Sequence[str]]:
-                chosen = procedures.to_put_back(run_id)
-                if chosen is None:
+            def find_restore() -> tuple[RunRecord | None, bool, Sequence[str]]:
+                run = procedures.find_restore_to_undo(run_id)
+                if run is None:
                     return None, False, ()
-                return chosen, chosen.resumable or chosen.retriable, procedures.changed_by(chosen.id)
+                return run, run.is_resumable or run.is_retriable, procedures.describe_changes(run.id)
 
-            in_background(self, found, self._undo_found, self._undo_not_found, name="undo")
+            run_in_background(
+                self, find_restore, self._confirm_and_plan_undo, self._handle_undo_error, name="undo"
+            )
 
-    def _undo_not_found(self, error: EtcdTuiError) -> None:
-        self._seeking_undo = False
-        self.tell(error)
+    def _handle_undo_error(self, error: EtcdTuiError) -> None:
+        self._finding_undo = False
+        self.show_error(error)
 
-    def _undo_found(self, told: tuple[RunRecord | None, bool, Sequence[str]]) -> None:
-        from etcdtui.ui.dialogs.question import AskScreen, Option
+    def _confirm_and_plan_undo(self, result: tuple[RunRecord | None, bool, Sequence[str]]) -> None:
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
-        self._seeking_undo = False
-        run, unfinished, changed = told
+        self._finding_undo = False
+        run, unfinished, changes = result
         if run is None:
-            words = "There is nothing to undo: no restore has moved any files."
-            self.notify(words, timeout=6, markup=False)
+            message = "There is nothing to undo: no restore has moved any files."
+            self.notify(message, timeout=6, markup=False)
             return
-        wanted = run.id
+        run_id = run.id
         if not unfinished:
-            self.control.plan(lambda: requests.undo(wanted, abandon=False))
+            self.controller.plan(lambda: requests.make_undo_request(run_id, abandon=False))
             return
 
-        def chosen(choice: str | None) -> None:
+        def handle_choice(choice: str | None) -> None:
             if choice == "put-back":
-                self.control.plan(lambda: requests.undo(wanted, abandon=True))
+                self.controller.plan(lambda: requests.make_undo_request(run_id, abandon=True))
 
-        question = AskScreen(
+        question = QuestionScreen(
             f"“{run.title}” is not finished.",
             (
                 "To undo it, you must abandon it permanently. The plan is shown next, and nothing is moved "
@@ -83,10 +85,10 @@ class RestoreActions(BaseApp):
                 "The cluster stays locked for others. Use :undo to see the plan again.",
             ),
             (
-                Option("leave", "l", "Leave it"),
-                Option("put-back", "p", "Abandon it and plan the undo", dangerous=True),
+                AnswerOption("leave", "l", "Leave it"),
+                AnswerOption("put-back", "p", "Abandon it and plan the undo", dangerous=True),
             ),
-            details=tuple(changed),
+            details=tuple(changes),
             title="Undo the restore",
         )
-        self.push_screen(question, chosen)
+        self.push_screen(question, handle_choice)

@@ -5,192 +5,230 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.advice.restore import Alternative, AlternativeKind, Need
+from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind, RestoreNeed
 from etcdtui.model.advice.surviving_data import Survivor
-from etcdtui.model.revision_bump import skipped
-from etcdtui.procedures.restore.options import BackupOffer, HostOffer, Offer
+from etcdtui.model.backups.revision_bump import includes_revision_bump
+from etcdtui.procedures.restore.options import BackupOption, HostOption, RestoreOptions
 from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.text import TextLine
-from etcdtui.text import age, clean, counted, grouped, listed
-from etcdtui.ui.backups.symbols import verdict, when
-from etcdtui.ui.rendering.document_rows import TITLES, failure, heading
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit, muted, plain, wrap
+from etcdtui.text import format_count, format_duration, format_number, join_with_and, sanitize
+from etcdtui.ui.backups.symbols import format_backup_status, format_backup_time
+from etcdtui.ui.rendering.document_rows import TITLE_WIDTH, make_heading, render_error
+from etcdtui.ui.rendering.styled_text import (
+    Line,
+    Paragraph,
+    Role,
+    Span,
+    fit_to_width,
+    muted_line,
+    plain_line,
+    wrap_line,
+)
 
-MOST = 4  # the second page lists all of them
-LOSS = 34  # cells
-KEYS = {
+MAX_FIRST_PAGE_BACKUPS = 4  # the second page lists all of them
+LOSS_COLUMN_OFFSET = 34  # cells
+ALTERNATIVE_KEYS = {
     AlternativeKind.RECOVER: "c",
     AlternativeKind.REPLACE: "X",
     AlternativeKind.START: "s",
     AlternativeKind.QUORUM: "Q",
 }
-PLACES = "backups"
-ANSWERS = {
-    Need.NO: ("● ", Role.GOOD),
-    Need.YES: ("▲ ", Role.BAD),
-    Need.ONLY_IF: ("▲ ", Role.WARN),
-    Need.UNKNOWN: ("? ", Role.WARN),
+LOCATIONS_LABEL = "backups"
+NEED_SYMBOLS = {
+    RestoreNeed.NO: ("● ", Role.GOOD),
+    RestoreNeed.YES: ("▲ ", Role.BAD),
+    RestoreNeed.ONLY_IF: ("▲ ", Role.WARN),
+    RestoreNeed.UNKNOWN: ("? ", Role.WARN),
 }
 
 
-def trail(number: int, question: str, since: float | None) -> Line:
+def render_restore_title(page_number: int, question: str, survey_age: float | None) -> Line:
     """Render the title with the page number and the survey's age in seconds, which is None while it runs."""
     spans: list[Span] = [
         ("Restore · ", Role.STRONG),
         (question, Role.STRONG),
-        (f"  {number} of 3", Role.MUTED),
+        (f"  {page_number} of 3", Role.MUTED),
     ]
-    if since is not None:
-        age_text = "just now" if since < 5 else f"{age(since)} ago"
+    if survey_age is not None:
+        age_text = "just now" if survey_age < 5 else f"{format_duration(survey_age)} ago"
         spans.append((f" · {age_text}", Role.MUTED))
     return tuple(spans)
 
 
-def trouble(error: EtcdTuiError, width: int) -> list[Line]:
+def render_wrapped_error(error: EtcdTuiError, width: int) -> list[Line]:
     """Render an error and its next step, wrapped to this width."""
-    return [part for p in failure(error.message, error.hint) for part in wrap(p.line, width, p.indent)]
+    return [
+        part
+        for paragraph in render_error(error.message, error.hint)
+        for part in wrap_line(paragraph.line, width, paragraph.indent)
+    ]
 
 
 # -- the first page
 
 
-def looking(hosts: Iterable[str], seen: Mapping[str, SurveyProgress], seconds: float) -> list[Paragraph]:
+def render_survey_progress(
+    hosts: Iterable[str], progress_by_host: Mapping[str, SurveyProgress], seconds: float
+) -> list[Paragraph]:
     """Render the progress of the survey, with one row for each host."""
-    out = [
-        Paragraph(plain(f"Checking every host and every backup location: {age(seconds)}, 1 min at most.")),
-        Paragraph(muted("This changes nothing. Press Esc to go back.")),
+    paragraphs = [
+        Paragraph(
+            plain_line(
+                f"Checking every host and every backup location: {format_duration(seconds)}, 1 min at most."
+            )
+        ),
+        Paragraph(muted_line("This changes nothing. Press Esc to go back.")),
         Paragraph(()),
     ]
-    out.append(_seen(PLACES, seen.get("")))
-    out += [_seen(clean(host, 100), seen.get(host)) for host in hosts]
-    return out
+    paragraphs.append(_render_host_progress(LOCATIONS_LABEL, progress_by_host.get("")))
+    paragraphs += [_render_host_progress(sanitize(host, 100), progress_by_host.get(host)) for host in hosts]
+    return paragraphs
 
 
-def _seen(name: str, seen: SurveyProgress | None) -> Paragraph:
-    if seen is None:
-        sign, role, said = "○ ", Role.MUTED, "waiting"
+def _render_host_progress(name: str, progress: SurveyProgress | None) -> Paragraph:
+    if progress is None:
+        symbol, role, message = "○ ", Role.MUTED, "waiting"
     else:
-        sign, role = "◌ ", Role.ADVICE
-        if seen.trouble:
-            sign, role = "✗ ", Role.WARN
-        elif seen.over:
-            sign, role = "✓ ", Role.GOOD
-        said = clean(seen.sentence, 600).removeprefix(f"{name} ")  # the name is already in front
-    words = fit(name, TITLES - 2) if len(name) < TITLES - 2 else f"{name}  "
-    return Paragraph(((sign, role), (words, Role.STRONG), (said, Role.PLAIN)), TITLES)
+        symbol, role = "◌ ", Role.ADVICE
+        if progress.failed:
+            symbol, role = "✗ ", Role.WARN
+        elif progress.finished:
+            symbol, role = "✓ ", Role.GOOD
+        message = sanitize(progress.message, 600).removeprefix(f"{name} ")  # the name is already in front
+    label = fit_to_width(name, TITLE_WIDTH - 2) if len(name) < TITLE_WIDTH - 2 else f"{name}  "
+    return Paragraph(((symbol, role), (label, Role.STRONG), (message, Role.PLAIN)), TITLE_WIDTH)
 
 
-def advice(offer: Offer, *, details: bool) -> list[Paragraph]:
+def render_advice(offer: RestoreOptions, *, details: bool) -> list[Paragraph]:
     """Render whether a restore is needed, the alternatives, the facts, and the loss for each backup.
 
     ``details`` adds the state of every member's data.
     """
-    told = offer.advice
-    out = _begun(offer.begun) if offer.begun else []
-    out.append(Paragraph((ANSWERS[told.need], (clean(told.answer, 1000), Role.STRONG)), 2))
-    for way in told.ways:
-        out += [Paragraph(()), *_way(way)]
-    out.append(Paragraph(()))
-    out += [
-        Paragraph(((f"{label:<6}", Role.MUTED), (clean(fact, 1000), Role.PLAIN)), 6)
-        for label, fact in told.facts
+    advice = offer.advice
+    paragraphs = _render_unfinished_restore(offer.unfinished_message) if offer.unfinished_message else []
+    paragraphs.append(Paragraph((NEED_SYMBOLS[advice.need], (sanitize(advice.answer, 1000), Role.STRONG)), 2))
+    for alternative in advice.alternatives:
+        paragraphs += [Paragraph(()), *_render_alternative(alternative)]
+    paragraphs.append(Paragraph(()))
+    paragraphs += [
+        Paragraph(((f"{label:<6}", Role.MUTED), (sanitize(fact, 1000), Role.PLAIN)), 6)
+        for label, fact in advice.facts
     ]
-    out += _backups(offer, len(offer.backups) if details else MOST)
+    paragraphs += _render_backup_losses(offer, len(offer.backups) if details else MAX_FIRST_PAGE_BACKUPS)
     if details:
-        out += heading("Member data, newest first")
-        out += [
-            Paragraph((_sign(one), (clean(said, 1000), Role.PLAIN)), 2)
-            for one, said in zip(told.ranked, told.survivors, strict=True)
+        paragraphs += make_heading("Member data, newest first")
+        paragraphs += [
+            Paragraph((_choose_survivor_symbol(survivor), (sanitize(message, 1000), Role.PLAIN)), 2)
+            for survivor, message in zip(advice.ranked_survivors, advice.survivor_descriptions, strict=True)
         ]
-    return out
+    return paragraphs
 
 
-def _begun(sentence: str) -> list[Paragraph]:
-    words = f"{clean(sentence, 400)} Use :resume to continue it, or :undo to revert it."
-    return [Paragraph((("▲ ", Role.BAD), (words, Role.BAD)), 2), Paragraph(())]
+def _render_unfinished_restore(message: str) -> list[Paragraph]:
+    text = f"{sanitize(message, 400)} Use :resume to continue it, or :undo to revert it."
+    return [Paragraph((("▲ ", Role.BAD), (text, Role.BAD)), 2), Paragraph(())]
 
 
-def _way(way: Alternative) -> list[Paragraph]:
-    key = KEYS.get(way.kind, "→") if way.kind is not None else "→"
-    out = [Paragraph(((f"{key} ", Role.KEY), (clean(way.title, 400), Role.STRONG)), 2)]
-    if way.reason:
-        out.append(Paragraph((("  ", Role.PLAIN), (clean(way.reason, 1000), Role.PLAIN)), 2))
-    return out
+def _render_alternative(alternative: Alternative) -> list[Paragraph]:
+    key = ALTERNATIVE_KEYS.get(alternative.kind, "→") if alternative.kind is not None else "→"
+    paragraphs = [Paragraph(((f"{key} ", Role.KEY), (sanitize(alternative.title, 400), Role.STRONG)), 2)]
+    if alternative.reason:
+        paragraphs.append(
+            Paragraph((("  ", Role.PLAIN), (sanitize(alternative.reason, 1000), Role.PLAIN)), 2)
+        )
+    return paragraphs
 
 
-def _backups(offer: Offer, most: int) -> list[Paragraph]:
+def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragraph]:
     """Render the backups with what restoring each would lose, restorable ones first."""
     if not offer.backups:
-        return [Paragraph(()), Paragraph(plain("No backup was found."))]
+        return [Paragraph(()), Paragraph(plain_line("No backup was found."))]
     title = "Restore a backup" if offer.advice.recommends_restore else "Restore a backup anyway"
-    out = [Paragraph(()), Paragraph(((fit(f"⏎ {title}", LOSS), Role.STRONG), ("you lose", Role.MUTED)))]
-    ordered = sorted(offer.backups, key=lambda one: one.refusal is not None)
-    for one in ordered[:most]:
-        role = Role.MUTED if one.refusal else Role.PLAIN
-        loss = use_of(one)[0] if one.refusal else one.gap.loss
-        out.append(Paragraph(((fit(f"  {when(one.backup)}", LOSS), role), (clean(loss), role)), LOSS))
-    more = len(ordered) - most
-    return [*out, Paragraph(muted(f"  {counted(more, 'more backup')}"))] if more > 0 else out
+    paragraphs = [
+        Paragraph(()),
+        Paragraph(((fit_to_width(f"⏎ {title}", LOSS_COLUMN_OFFSET), Role.STRONG), ("you lose", Role.MUTED))),
+    ]
+    ordered = sorted(offer.backups, key=lambda backup_offer: backup_offer.refusal is not None)
+    for backup_offer in ordered[:max_rows]:
+        role = Role.MUTED if backup_offer.refusal else Role.PLAIN
+        loss = format_restorability_cell(backup_offer)[0] if backup_offer.refusal else backup_offer.gap.loss
+        paragraphs.append(
+            Paragraph(
+                (
+                    (fit_to_width(f"  {format_backup_time(backup_offer.backup)}", LOSS_COLUMN_OFFSET), role),
+                    (sanitize(loss), role),
+                ),
+                LOSS_COLUMN_OFFSET,
+            )
+        )
+    omitted_count = len(ordered) - max_rows
+    return (
+        [*paragraphs, Paragraph(muted_line(f"  {format_count(omitted_count, 'more backup')}"))]
+        if omitted_count > 0
+        else paragraphs
+    )
 
 
-def _sign(survivor: Survivor) -> Span:
+def _choose_survivor_symbol(survivor: Survivor) -> Span:
     if survivor.running:
         return "● ", Role.GOOD
-    return ("○ ", Role.ADVICE) if survivor.usable else ("✗ ", Role.WARN)
+    return ("○ ", Role.ADVICE) if survivor.is_usable else ("✗ ", Role.WARN)
 
 
 # -- the second page
 
 
-def use_of(one: BackupOffer) -> Span:
+def format_restorability_cell(backup_offer: BackupOption) -> Span:
     """Return a label that says whether the backup can be restored."""
-    if one.refusal is not None:
-        words, role = verdict(one.backup, not one.gap.comparable)
-        return ("✗ not usable", Role.WARN) if role is Role.GOOD else (words, role)
-    if one.proposed:
+    if backup_offer.refusal is not None:
+        text, role = format_backup_status(backup_offer.backup, not backup_offer.gap.comparable)
+        return ("✗ not usable", Role.WARN) if role is Role.GOOD else (text, role)
+    if backup_offer.proposed:
         return "✓ proposed", Role.GOOD
-    return ("▲ needs confirmation", Role.WARN) if one.accept else ("✓ verified", Role.GOOD)
+    return ("▲ needs confirmation", Role.WARN) if backup_offer.risks else ("✓ verified", Role.GOOD)
 
 
-def behind(one: BackupOffer) -> Span:
+def format_loss_cell(backup_offer: BackupOption) -> Span:
     """Return how far the backup is behind the newest data, in revisions or time."""
-    gap = one.gap
+    gap = backup_offer.gap
     if not gap.comparable:
         return "–", Role.MUTED
     if gap.revisions is not None and gap.revisions <= 0:
         return "nothing", Role.GOOD
-    if gap.revisions is not None and not skipped(gap.revisions):
-        return f"{grouped(gap.revisions)} revisions", Role.PLAIN
+    if gap.revisions is not None and not includes_revision_bump(gap.revisions):
+        return f"{format_number(gap.revisions)} revisions", Role.PLAIN
     backup_age = gap.describe_age()
     return (backup_age, Role.PLAIN) if backup_age else ("?", Role.MUTED)
 
 
-def about_backup(one: BackupOffer, width: int) -> list[Line]:
+def render_backup_offer(backup_offer: BackupOption, width: int) -> list[Line]:
     """Render why the backup cannot be restored, or else the data loss and the phrases to type."""
-    if one.refusal is not None:
-        return trouble(one.refusal, width)
-    said = clean(one.gap.sentence, 600)
-    lines = wrap((("✓ " if one.proposed else "· ", Role.GOOD), (said, Role.PLAIN)), width, 2)
-    if one.accept:
-        asked = listed([f"“{ack.phrase}”" for ack in one.accept])
-        lines += wrap((("▲ ", Role.WARN), (f"You will confirm: {clean(asked, 600)}", Role.PLAIN)), width, 2)
+    if backup_offer.refusal is not None:
+        return render_wrapped_error(backup_offer.refusal, width)
+    message = sanitize(backup_offer.gap.description, 600)
+    lines = wrap_line((("✓ " if backup_offer.proposed else "· ", Role.GOOD), (message, Role.PLAIN)), width, 2)
+    if backup_offer.risks:
+        phrases = join_with_and([f"“{ack.phrase}”" for ack in backup_offer.risks])
+        lines += wrap_line(
+            (("▲ ", Role.WARN), (f"You will confirm: {sanitize(phrases, 600)}", Role.PLAIN)), width, 2
+        )
     return lines
 
 
 # -- the third page
 
 
-def host_paragraphs(one: HostOffer) -> tuple[Paragraph, ...]:
+def render_host_offer(host: HostOption) -> tuple[Paragraph, ...]:
     """Render a host's name, and below it the checks it passed or why it cannot be used."""
-    name: Span = (clean(one.name, 100), Role.STRONG)
-    if one.refusal:
-        why = f"  {clean(one.refusal, 1000)}"
-        return (Paragraph((("✗ ", Role.BAD), name), 2), Paragraph(((why, Role.PLAIN),), 2))
-    sign: Span = ("● ", Role.GOOD) if one.proposed else ("○ ", Role.MUTED)
-    word: Span = ("  proposed", Role.GOOD) if one.proposed else ("", Role.PLAIN)
-    checks = clean(" · ".join(one.checks), 1000)
-    return (Paragraph((sign, name, word), 2), Paragraph(((f"  {checks}", Role.PLAIN),), 2))
+    name: Span = (sanitize(host.name, 100), Role.STRONG)
+    if host.refusal:
+        reason = f"  {sanitize(host.refusal, 1000)}"
+        return (Paragraph((("✗ ", Role.BAD), name), 2), Paragraph(((reason, Role.PLAIN),), 2))
+    symbol: Span = ("● ", Role.GOOD) if host.proposed else ("○ ", Role.MUTED)
+    label: Span = ("  proposed", Role.GOOD) if host.proposed else ("", Role.PLAIN)
+    checks = sanitize(" · ".join(host.checks), 1000)
+    return (Paragraph((symbol, name, label), 2), Paragraph(((f"  {checks}", Role.PLAIN),), 2))
 
 
-def copied(lines: Iterable[TextLine]) -> str:
-    return "\n".join(line.line for line in lines)
+def join_text_lines(lines: Iterable[TextLine]) -> str:
+    return "\n".join(line.printable for line in lines)

@@ -9,9 +9,9 @@ from textual import events
 from textual.strip import Strip
 from textual.widget import Widget
 
-from etcdtui.ui.rendering.styled_text import Line, palette_of, to_strip, wrap
+from etcdtui.ui.rendering.styled_text import Line, get_palette, to_strip, wrap_line
 
-Builder = Callable[[int], list[Line]]
+LineBuilder = Callable[[int], list[Line]]
 
 
 class Bar(Widget):
@@ -22,51 +22,51 @@ class Bar(Widget):
     Bar { height: 1; }
     """
 
-    def __init__(self, *, most: int = 3, **named: Any) -> None:
-        super().__init__(**named)
-        self._most = most
-        self._builder: Builder | None = None
+    def __init__(self, *, max_lines: int = 3, **kwargs: Any) -> None:
+        super().__init__(**kwargs)
+        self._max_lines = max_lines
+        self._builder: LineBuilder | None = None
         self._lines: list[Line] = []
-        self._built = False
+        self._is_built = False
 
     @property
     def lines(self) -> list[Line]:
         return self._lines
 
-    def set_builder(self, builder: Builder) -> None:
+    def set_builder(self, builder: LineBuilder) -> None:
         self._builder = builder
-        self._build()
+        self._rebuild_lines()
 
     def set_line(self, line: Line) -> None:
         """Show one line, wrapped if it is too long. An empty line hides the bar."""
         self.set_lines([line] if line else [])
 
     def set_lines(self, lines: Sequence[Line], indent: int = 2) -> None:
-        self.set_builder(lambda width: [part for line in lines for part in wrap(line, width, indent)])
+        self.set_builder(lambda width: [part for line in lines for part in wrap_line(line, width, indent)])
 
     def on_resize(self, event: events.Resize) -> None:
-        self._build()
+        self._rebuild_lines()
 
     def notify_style_update(self) -> None:
         super().notify_style_update()
         self.refresh()
 
-    def _build(self) -> None:
+    def _rebuild_lines(self) -> None:
         # A hidden bar has no width; all bars are as wide as the screen.
         width = self.content_size.width or self.app.size.width - self.gutter.width
         if self._builder is None or not width:
             return
-        lines = self._builder(width)[: self._most]
-        if lines == self._lines and self._built:
+        lines = self._builder(width)[: self._max_lines]
+        if lines == self._lines and self._is_built:
             return
-        if len(lines) != len(self._lines) or not self._built:
+        if len(lines) != len(self._lines) or not self._is_built:
             self.display = bool(lines)
             self.styles.height = max(1, len(lines))
-        self._lines, self._built = lines, True
+        self._lines, self._is_built = lines, True
         self.refresh()
 
     def render_line(self, y: int) -> Strip:
-        base, width = self.rich_style, self.size.width
+        base_style, width = self.rich_style, self.size.width
         if y >= len(self._lines):
-            return Strip.blank(width, base)
-        return to_strip(self._lines[y], width, palette_of(self), base)
+            return Strip.blank(width, base_style)
+        return to_strip(self._lines[y], width, get_palette(self), base_style)

@@ -6,10 +6,10 @@ from typing import Any
 
 from textual.screen import Screen
 
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 
 
-def copy_text(screen: Screen[Any], text: str, what: str = "") -> None:
+def copy_text(screen: Screen[Any], text: str, description: str = "") -> None:
     """Copy ``text`` and show a notification with ``description``, or else with the text's first line.
 
     If the text is empty, the notification says so.
@@ -18,5 +18,5 @@ def copy_text(screen: Screen[Any], text: str, what: str = "") -> None:
         screen.notify("There is nothing to copy here.", timeout=1.5, markup=False)
         return
     screen.app.copy_to_clipboard(text)
-    shown = what or text.strip().splitlines()[0]
-    screen.notify(clean(shown, 120), title="Copied", timeout=1.5, markup=False)
+    message = description or text.strip().splitlines()[0]
+    screen.notify(sanitize(message, 120), title="Copied", timeout=1.5, markup=False)

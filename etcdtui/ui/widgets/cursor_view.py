@@ -11,7 +11,7 @@ from textual.binding import Binding, BindingType
 from textual.message import Message
 from textual.scroll_view import ScrollView
 
-from etcdtui.ui.rendering.styled_text import palette_of
+from etcdtui.ui.rendering.styled_text import get_palette
 
 
 class CursorView(ScrollView, can_focus=True):
@@ -35,7 +35,7 @@ class CursorView(ScrollView, can_focus=True):
     keys: Sequence[str] = ()
     cursor_key: str | None = None
 
-    def show_move(self, before: int) -> None:
+    def show_cursor_move(self, previous_index: int) -> None:
         """Scroll to the cursor and repaint, after it has moved from ``previous_index``."""
         raise NotImplementedError
 
@@ -49,32 +49,32 @@ class CursorView(ScrollView, can_focus=True):
 
     @property
     def cursor_style(self) -> Style:
-        styles = palette_of(self)
-        return self.rich_style + (styles.cursor if self.has_focus else styles.cursor_away)
+        styles = get_palette(self)
+        return self.rich_style + (styles.cursor if self.has_focus else styles.unfocused_cursor)
 
-    def set_keys(self, keys: Sequence[str], place: int) -> None:
+    def set_keys(self, keys: Sequence[str], fallback_index: int) -> None:
         """Replace the keys. The cursor stays on its entry, or moves to ``fallback_index`` if that is gone."""
         self.keys = keys
         if keys and self.cursor_key not in keys:
-            self.cursor_key = keys[min(max(place, 0), len(keys) - 1)]
+            self.cursor_key = keys[min(max(fallback_index, 0), len(keys) - 1)]
 
-    def action_step(self, by: int) -> None:
+    def action_step(self, distance: int) -> None:
         if self.keys:
-            before = self.cursor
-            self.cursor_key = self.keys[max(0, min(len(self.keys) - 1, before + by))]
-            self.show_move(before)
+            previous_index = self.cursor
+            self.cursor_key = self.keys[max(0, min(len(self.keys) - 1, previous_index + distance))]
+            self.show_cursor_move(previous_index)
             self.post_message(self.Moved())
 
     def action_choose(self) -> None:
         if self.keys:
             self.post_message(self.Chosen(self.keys[self.cursor]))
 
-    def click_on(self, place: int) -> None:
+    def handle_click_at(self, index: int) -> None:
         """Move the cursor to the clicked entry, or choose the entry if the cursor is already on it."""
-        if place == self.cursor:
+        if index == self.cursor:
             self.action_choose()
         else:
-            self.action_step(place - self.cursor)
+            self.action_step(index - self.cursor)
 
     def on_focus(self) -> None:
         self.refresh()

@@ -12,7 +12,7 @@ from textual.containers import Vertical
 from textual.screen import ModalScreen
 
 from etcdtui.ui.rendering.styled_text import Paragraph
-from etcdtui.ui.widgets.text_view import Lines
+from etcdtui.ui.widgets.text_view import TextView
 
 Answer = TypeVar("Answer")
 
@@ -29,24 +29,24 @@ class DialogScreen(ModalScreen[Answer]):
     ]
 
     @property
-    def around(self) -> int:
+    def reserved_lines(self) -> int:
         """The lines needed for the frame, input field and buttons, which must stay visible."""
         return 8
 
     def on_resize(self) -> None:
-        for body in self.query(Body):
-            body.grow()
+        for body in self.query(DialogBody):
+            body.fit_height()
 
     def dismiss(self, result: Answer | None = None) -> AwaitComplete:
         """Close the dialog only once. On a repeated key, Textual would also close the screen below."""
         return super().dismiss(result) if self.is_active else AwaitComplete()
 
     def action_scroll_text(self, lines: int) -> None:
-        for body in self.query(Body):
+        for body in self.query(DialogBody):
             body.scroll_relative(y=lines, animate=False)
 
 
-class Body(Lines, can_focus=False):
+class DialogBody(TextView, can_focus=False):
     """The text of a dialog. It grows to fit its content, and scrolls once it fills the screen."""
 
     def __init__(self, paragraphs: Iterable[Paragraph]) -> None:
@@ -55,17 +55,17 @@ class Body(Lines, can_focus=False):
 
     def set_paragraphs(self, paragraphs: Sequence[Paragraph]) -> None:
         super().set_paragraphs(paragraphs)
-        self.grow()
+        self.fit_height()
 
     def on_resize(self, event: events.Resize) -> None:
         super().on_resize(event)
-        self.grow()
+        self.fit_height()
 
-    def grow(self) -> None:
+    def fit_height(self) -> None:
         width = self.scrollable_content_region.width
         if width and isinstance(self.screen, DialogScreen):
-            room = self.app.size.height * 92 // 100 - self.screen.around
-            height = max(1, min(self.height_for(width), room))
+            max_height = self.app.size.height * 92 // 100 - self.screen.reserved_lines
+            height = max(1, min(self.measure_height(width), max_height))
             if self.styles.height is None or self.styles.height.value != height:
                 self.styles.height = height
 
@@ -73,6 +73,6 @@ class Body(Lines, can_focus=False):
 class Dialog(Vertical):
     """The frame of a dialog."""
 
-    def __init__(self, *children: Any, title: str, kind: str = "") -> None:
-        super().__init__(*children, classes=f"dialog {kind}".strip())
+    def __init__(self, *children: Any, title: str, css_class: str = "") -> None:
+        super().__init__(*children, classes=f"dialog {css_class}".strip())
         self.border_title = title

@@ -14,26 +14,26 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 # never dropped: help, back, and the page's main action
-KEPT = ("question_mark", "escape", "enter")
-AROUND = 3  # the spaces around a key; for the palette key, its border and spaces
+ESSENTIAL_KEYS = ("question_mark", "escape", "enter")
+KEY_PADDING_WIDTH = 3  # the spaces around a key; for the palette key, its border and spaces
 
 
 @dataclass(frozen=True, slots=True)
-class Key:
+class KeyHint:
     """A key as the footer shows it. The palette key is shown on the right, after a border."""
 
     key: str
     name: str
-    words: str
+    label: str
     tooltip: str
-    palette: bool = False
+    is_palette: bool = False
 
     @property
     def width(self) -> int:
-        return cell_len(self.name) + cell_len(self.words) + AROUND
+        return cell_len(self.name) + cell_len(self.label) + KEY_PADDING_WIDTH
 
 
-class KeyLine(Widget, can_focus=False):
+class KeyFooter(Widget, can_focus=False):
     """Shows as many keys as fit, preferring the essential ones. Clicking a key presses it.
 
     Textual's own footer scrolls the last keys out of view, and rebuilds a widget for each key whenever the
@@ -54,92 +54,99 @@ class KeyLine(Widget, can_focus=False):
     }
     """
 
-    _keys: tuple[Key, ...] = ()
-    _ready = False  # False until the first bindings are known
+    _keys: tuple[KeyHint, ...] = ()
+    _has_bindings = False  # False until the first bindings are known
 
     def on_mount(self) -> None:
-        self.screen.bindings_updated_signal.subscribe(self, lambda _: self._bindings_changed())
+        self.screen.bindings_updated_signal.subscribe(self, lambda _: self._handle_bindings_updated())
 
-    def _bindings_changed(self) -> None:
+    def _handle_bindings_updated(self) -> None:
         if self.app.app_focus:
-            self._ready = True
+            self._has_bindings = True
             self.update_keys()
 
     def on_resize(self, event: events.Resize) -> None:
-        if self._ready:
+        if self._has_bindings:
             self.update_keys()
 
     def update_keys(self) -> None:
         """Repaint the footer if the active keys have changed."""
         if not self.is_attached:
             return  # its screen was closed meanwhile
-        keys = fitting(self._active(), self.app.size.width)
+        keys = select_fitting_keys(self._list_active_keys(), self.app.size.width)
         if keys != self._keys:
             self._keys = keys
             self.refresh()
 
-    def _active(self) -> list[Key]:
+    def _list_active_keys(self) -> list[KeyHint]:
         """Return one key for each action, followed by the palette key."""
         active = self.screen.active_bindings
-        palette = self.app.COMMAND_PALETTE_BINDING
-        shown: dict[str, ActiveBinding] = {}
-        for one in active.values():
-            if one.binding.show:
-                shown.setdefault(one.binding.action, one)
+        palette_key = self.app.COMMAND_PALETTE_BINDING
+        by_action: dict[str, ActiveBinding] = {}
+        for active_binding in active.values():
+            if active_binding.binding.show:
+                by_action.setdefault(active_binding.binding.action, active_binding)
         return [
-            Key(
-                one.binding.key,
-                self.app.get_key_display(one.binding),
-                one.binding.description,
-                one.tooltip,
-                one.binding.key == palette,
+            KeyHint(
+                active_binding.binding.key,
+                self.app.get_key_display(active_binding.binding),
+                active_binding.binding.description,
+                active_binding.tooltip,
+                active_binding.binding.key == palette_key,
             )
-            for one in (*shown.values(), *([active[palette]] if palette in active else []))
+            for active_binding in (
+                *by_action.values(),
+                *([active[palette_key]] if palette_key in active else []),
+            )
         ]
 
     def render_line(self, y: int) -> Strip:
-        name, words, border = (
-            self.get_component_rich_style(f"keys--{n}") for n in ("name", "words", "border")
+        name_style, label_style, border_style = (
+            self.get_component_rich_style(f"keys--{component}") for component in ("name", "words", "border")
         )
         left: list[Segment] = []
         right: list[Segment] = []
         for key in self._keys:
-            if key.palette:
-                right = [Segment("▏", border), Segment(key.name, name), Segment(f" {key.words} ", words)]
+            if key.is_palette:
+                right = [
+                    Segment("▏", border_style),
+                    Segment(key.name, name_style),
+                    Segment(f" {key.label} ", label_style),
+                ]
             else:
-                left += [Segment(f" {key.name} ", name), Segment(f"{key.words} ", words)]
-        base = self.rich_style
-        room = self.size.width - sum(segment.cell_length for segment in right)
-        return Strip.join([Strip(left).adjust_cell_length(room, base), Strip(right)])
+                left += [Segment(f" {key.name} ", name_style), Segment(f"{key.label} ", label_style)]
+        base_style = self.rich_style
+        left_width = self.size.width - sum(segment.cell_length for segment in right)
+        return Strip.join([Strip(left).adjust_cell_length(left_width, base_style), Strip(right)])
 
-    def key_at(self, x: int) -> Key | None:
+    def find_key_at(self, x: int) -> KeyHint | None:
         """Return the key that is shown at column ``x``."""
-        begin = 0
+        offset = 0
         for key in self._keys:
-            start = self.size.width - key.width if key.palette else begin
+            start = self.size.width - key.width if key.is_palette else offset
             if start <= x < start + key.width:
                 return key
-            begin += key.width
+            offset += key.width
         return None
 
     def on_mouse_move(self, event: events.MouseMove) -> None:
-        key = self.key_at(event.x)
+        key = self.find_key_at(event.x)
         tooltip = key.tooltip if key and key.tooltip else None
         if tooltip != self.tooltip:
             self.tooltip = tooltip
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
-        key = self.key_at(event.x)
+        key = self.find_key_at(event.x)
         if key is not None:
             self.app.simulate_key(key.key)
 
 
-def fitting(keys: Sequence[Key], width: int) -> tuple[Key, ...]:
+def select_fitting_keys(keys: Sequence[KeyHint], width: int) -> tuple[KeyHint, ...]:
     """Return the keys that fit, in order. The palette key is dropped first, since the help mentions it."""
-    left = list(keys)
-    while sum(key.width for key in left) > width + 1:  # the last blank may be cut off
-        spare = [key for key in left if key.key not in KEPT]
-        if not spare:
+    remaining = list(keys)
+    while sum(key.width for key in remaining) > width + 1:  # the last blank may be cut off
+        droppable = [key for key in remaining if key.key not in ESSENTIAL_KEYS]
+        if not droppable:
             break
-        left.remove(spare[-1])
-    return tuple(left)
+        remaining.remove(droppable[-1])
+    return tuple(remaining)

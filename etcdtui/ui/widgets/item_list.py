@@ -9,96 +9,104 @@ from typing import Any
 from rich.style import Style
 from textual import events
 
-from etcdtui.ui.rendering.styled_text import Paragraph, as_text, muted
+from etcdtui.ui.rendering.styled_text import Paragraph, muted_line, to_plain_text
 from etcdtui.ui.widgets.cursor_view import CursorView
-from etcdtui.ui.widgets.wrapped import Wrapped
+from etcdtui.ui.widgets.wrapped import WrappedView
 
-NOWHERE = -2  # for the text of an empty list, which never has the cursor
+NO_ITEM_INDEX = -2  # for the text of an empty list, which never has the cursor
 
 
 @dataclass(frozen=True, slots=True)
-class Item:
+class ListEntry:
     """One entry with its paragraphs."""
 
     key: str
     paragraphs: tuple[Paragraph, ...]
 
 
-class Listing(Wrapped, CursorView):
+class ItemList(WrappedView, CursorView):
     """A list of items with a cursor.
 
     With ``stick_to_top``, a cursor on the first item stays at the top when another item becomes the first.
     """
 
-    def __init__(self, *, empty: str = "", top_first: bool = False, **named: Any) -> None:
-        super().__init__(**named)
-        self._top_first = top_first
-        self._empty = (Paragraph(muted(empty)),) if empty else ()
-        self.items: tuple[Item, ...] = ()
-        self._place_of: tuple[int, ...] = (NOWHERE,)  # the item that each paragraph belongs to
-        self._height = 0  # before the last resize
-        self.set_paragraphs(self._empty)
+    def __init__(self, *, empty: str = "", stick_to_top: bool = False, **kwargs: Any) -> None:
+        super().__init__(**kwargs)
+        self._stick_to_top = stick_to_top
+        self._empty_paragraphs = (Paragraph(muted_line(empty)),) if empty else ()
+        self.items: tuple[ListEntry, ...] = ()
+        self._item_indexes: tuple[int, ...] = (NO_ITEM_INDEX,)  # the item that each paragraph belongs to
+        self._previous_height = 0  # before the last resize
+        self.set_paragraphs(self._empty_paragraphs)
 
     @property
-    def current(self) -> Item | None:
+    def current(self) -> ListEntry | None:
         return self.items[self.cursor] if self.items else None
 
-    def set_items(self, items: Sequence[Item]) -> None:
-        new = tuple(items)
-        if new == self.items:
+    def set_items(self, items: Sequence[ListEntry]) -> None:
+        new_items = tuple(items)
+        if new_items == self.items:
             return
-        place, seen = self.cursor, self._in_sight()
-        self.items = new
-        if self._top_first and place <= 0:
+        index, was_visible = self.cursor, self._is_selection_visible()
+        self.items = new_items
+        if self._stick_to_top and index <= 0:
             self.cursor_key = None
-        self.set_keys([item.key for item in new], place)
-        self._place_of = tuple(place for place, item in enumerate(new) for _ in item.paragraphs) or (NOWHERE,)
-        self.set_paragraphs([p for item in new for p in item.paragraphs] or self._empty)
-        if seen:
+        self.set_keys([item.key for item in new_items], index)
+        self._item_indexes = tuple(
+            index for index, item in enumerate(new_items) for _ in item.paragraphs
+        ) or (NO_ITEM_INDEX,)
+        self.set_paragraphs(
+            [paragraph for item in new_items for paragraph in item.paragraphs] or self._empty_paragraphs
+        )
+        if was_visible:
             # Items above it may have grown.
-            self.call_after_refresh(self.reveal)
+            self.call_after_refresh(self.scroll_to_cursor)
         self.refresh()
 
-    def point_at(self, key: str) -> None:
+    def move_cursor_to(self, key: str) -> None:
         """Move the cursor without posting a message."""
         if key != self.cursor_key:
             self.cursor_key = key
-            self.reveal()
+            self.scroll_to_cursor()
 
-    def current_text(self) -> str:
+    def get_selected_text(self) -> str:
         item = self.current
-        return "\n".join(as_text(p.line) for p in item.paragraphs) if item else ""
+        return "\n".join(to_plain_text(paragraph.line) for paragraph in item.paragraphs) if item else ""
 
     def on_click(self, event: events.Click) -> None:
         row = event.get_content_offset_capture(self).y + self.scroll_offset.y
-        if self.items and 0 <= row < len(self._wrapped):
-            self.click_on(self._place_of[self._wrapped[row][0]])
+        if self.items and 0 <= row < len(self._wrapped_lines):
+            self.handle_click_at(self._item_indexes[self._wrapped_lines[row][0]])
 
-    def show_move(self, before: int) -> None:
-        self.reveal()
+    def show_cursor_move(self, previous_index: int) -> None:
+        self.scroll_to_cursor()
 
-    def base_of(self, paragraph: int) -> Style:
-        return self.cursor_style if self._place_of[paragraph] == self.cursor else self.rich_style
+    def get_paragraph_style(self, paragraph: int) -> Style:
+        return self.cursor_style if self._item_indexes[paragraph] == self.cursor else self.rich_style
 
     def on_resize(self, event: events.Resize) -> None:
         # The previous height counts, because content below the list may have grown.
-        seen = self._in_sight(self._height)
+        was_visible = self._is_selection_visible(self._previous_height)
         super().on_resize(event)
-        self._height = event.size.height
-        if seen:
-            self.call_after_refresh(self.reveal)
+        self._previous_height = event.size.height
+        if was_visible:
+            self.call_after_refresh(self.scroll_to_cursor)
 
-    def _rows(self) -> list[int]:
+    def _find_selected_rows(self) -> list[int]:
         """Return the row numbers of the selected item's lines."""
-        return [row for row, (number, _) in enumerate(self._wrapped) if self._place_of[number] == self.cursor]
+        return [
+            row
+            for row, (paragraph_index, _) in enumerate(self._wrapped_lines)
+            if self._item_indexes[paragraph_index] == self.cursor
+        ]
 
-    def _in_sight(self, height: int | None = None) -> bool:
+    def _is_selection_visible(self, height: int | None = None) -> bool:
         """Return whether the selected item is visible, which means that the user has not scrolled away."""
-        rows, top = self._rows(), self.scroll_offset.y
+        rows, top = self._find_selected_rows(), self.scroll_offset.y
         return bool(rows) and top <= rows[0] < top + (self.size.height if height is None else height)
 
-    def reveal(self) -> None:
-        rows = self._rows()
+    def scroll_to_cursor(self) -> None:
+        rows = self._find_selected_rows()
         height = self.size.height
         if rows and height:
             top = self.scroll_offset.y

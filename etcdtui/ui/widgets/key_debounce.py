@@ -9,7 +9,7 @@ from textual import getters
 from etcdtui.ui.base import BaseApp
 from etcdtui.ui.widgets.dialog import DialogScreen
 
-SETTLE = 0.4
+DEBOUNCE_SECONDS = 0.4
 Answer = TypeVar("Answer")
 
 
@@ -17,16 +17,16 @@ class DebouncedDialog(DialogScreen[Answer]):
     """Base class of dialogs that can pop up unprompted, or whose answer has consequences."""
 
     app = getters.app(BaseApp)
-    _quiet_from = float("inf")  # the pause cannot start before the dialog appears
+    _last_key_at = float("inf")  # the pause cannot start before the dialog appears
 
     def on_mount(self) -> None:
-        self._quiet_from = self.app.clock()
+        self._last_key_at = self.app.clock()
 
-    def deaf(self) -> bool:
+    def should_drop_key(self) -> bool:
         """Return whether to drop a key that arrives now. Each dropped key restarts the pause."""
         now = self.app.clock()
-        if now - self._quiet_from >= SETTLE:
-            self._quiet_from = float("-inf")
+        if now - self._last_key_at >= DEBOUNCE_SECONDS:
+            self._last_key_at = float("-inf")
             return False
-        self._quiet_from = now
+        self._last_key_at = now
         return True

@@ -16,17 +16,17 @@ from textual.binding import Binding, BindingType
 from textual.geometry import Size
 from textual.strip import Strip
 
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit, muted, palette_of, to_strip
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, get_palette, muted_line, to_strip
 from etcdtui.ui.textual_private import refresh_scrollbars
 from etcdtui.ui.widgets.cursor_view import CursorView
 
 T = TypeVar("T")
-Foot = Callable[[int, int], list[Line]]
+FooterBuilder = Callable[[int, int], list[Line]]
 """Builds the fixed lines below the rows, given the width and the maximum number of lines."""
-GAP = 2
-CURSOR = 2  # cells for the cursor symbol and a gap
-OPTIONAL = 5  # columns from this ``drop_rank`` on are shown only if there is spare width
-MEASURED = 200  # rows used to determine column widths
+COLUMN_GAP = 2
+CURSOR_WIDTH = 2  # cells for the cursor symbol and a gap
+OPTIONAL_DROP_RANK = 5  # columns from this ``drop_rank`` on are shown only if there is spare width
+MAX_MEASURED_ROWS = 200  # rows used to determine column widths
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,16 +37,16 @@ class Column(Generic[T]):
     """
 
     title: str
-    cell: Callable[[T], Span]
-    order: Callable[[T], Any] | None = None
-    right: bool = False
-    least: int = 4
-    most: int = 40
-    drop: int = 0
-    comfort: int = 0  # it shrinks to this before non-optional columns are dropped
+    format_cell: Callable[[T], Span]
+    sort_key: Callable[[T], Any] | None = None
+    align_right: bool = False
+    min_width: int = 4
+    max_width: int = 40
+    drop_rank: int = 0
+    preferred_width: int = 0  # it shrinks to this before non-optional columns are dropped
 
 
-class Table(CursorView, Generic[T]):
+class SortableTable(CursorView, Generic[T]):
     """Rows of ``T``. Subclasses define the columns and the row key."""
 
     ALLOW_SELECT = False
@@ -61,48 +61,48 @@ class Table(CursorView, Generic[T]):
         Binding("S", "reverse_order", "Reverse the order", show=False),
     ]
 
-    def __init__(self, columns: Sequence[Column[T]], *, empty: str = "", **named: Any) -> None:
-        super().__init__(**named)
+    def __init__(self, columns: Sequence[Column[T]], *, empty: str = "", **kwargs: Any) -> None:
+        super().__init__(**kwargs)
         self._columns = tuple(columns)
-        self._empty = empty
-        self._all: Sequence[T] = ()
-        self._shown: list[T] = []
+        self._empty_text = empty
+        self._all_rows: Sequence[T] = ()
+        self._visible_rows: list[T] = []
         self._cells: dict[str, tuple[Span, ...]] = {}
-        self._layout: list[tuple[int, int]] = []  # (column index, width)
-        self._sorted: int | None = None  # None keeps the order in which the rows were given
-        self._turned = False
+        self._column_widths: list[tuple[int, int]] = []  # (column index, width)
+        self._sort_column: int | None = None  # None keeps the order in which the rows were given
+        self._is_reversed = False
         self._filter = ""
-        self._foot_of: Foot | None = None
-        self._foot: list[Line] = []
+        self._footer_builder: FooterBuilder | None = None
+        self._footer_lines: list[Line] = []
 
     def row_key(self, row: T) -> str:
         raise NotImplementedError
 
-    def sign_of(self, row: T) -> Span:
+    def get_row_symbol(self, row: T) -> Span:
         """Return the symbol to show between the cursor and the first column."""
         return " ", Role.PLAIN
 
     @property
-    def lead_in(self) -> int:
+    def prefix_width(self) -> int:
         """The number of cells before the first column."""
-        return CURSOR
+        return CURSOR_WIDTH
 
     @property
-    def empty(self) -> str:
+    def empty_text(self) -> str:
         """Text for an empty table."""
-        return self._empty
+        return self._empty_text
 
-    @empty.setter
-    def empty(self, words: str) -> None:
-        if words != self._empty:
-            self._empty = words
-            if not self._shown:
+    @empty_text.setter
+    def empty_text(self, text: str) -> None:
+        if text != self._empty_text:
+            self._empty_text = text
+            if not self._visible_rows:
                 self.refresh()  # unchanged rows would not trigger a repaint
 
     @property
-    def count(self) -> tuple[int, int]:
+    def row_counts(self) -> tuple[int, int]:
         """Number of rows shown, and in total."""
-        return len(self._shown), len(self._all)
+        return len(self._visible_rows), len(self._all_rows)
 
     @property
     def filter(self) -> str:
@@ -110,219 +110,257 @@ class Table(CursorView, Generic[T]):
 
     @property
     def current(self) -> T | None:
-        return self._shown[self.cursor] if self._shown else None
+        return self._visible_rows[self.cursor] if self._visible_rows else None
 
-    def point_at(self, key: str) -> None:
+    def move_cursor_to(self, key: str) -> None:
         """Move the cursor without posting a message; the row may be added later."""
         if key != self.cursor_key:
             self.cursor_key = key
             self.refresh()
 
-    def current_text(self) -> str:
+    def get_selected_text(self) -> str:
         """Return the text of the selected row, for the clipboard."""
         row = self.current
-        return "" if row is None else "\t".join(text for text, _ in self._row_cells(row))
+        return "" if row is None else "\t".join(text for text, _ in self._get_row_cells(row))
 
     def set_rows(self, rows: Sequence[T]) -> None:
         """Replace the rows, in the given order. Repaints only changed ones."""
-        if rows is self._all:
+        if rows is self._all_rows:
             return
         previous_keys, previous_cells = self.keys, dict(self._cells)
-        place = self.cursor
-        self._all = rows
+        fallback_index = self.cursor
+        self._all_rows = rows
         self._cells = {}
-        self._arrange(place)
-        if previous_keys == self.keys and len(self.keys) <= MEASURED:
+        self._filter_and_sort(fallback_index)
+        if previous_keys == self.keys and len(self.keys) <= MAX_MEASURED_ROWS:
             changed = [
-                n
-                for n, row in enumerate(self._shown)
-                if self._row_cells(row) != previous_cells.get(self.keys[n])
+                i
+                for i, row in enumerate(self._visible_rows)
+                if self._get_row_cells(row) != previous_cells.get(self.keys[i])
             ]
-            if self._measure():
+            if self._fit_columns():
                 self.refresh()
             else:
-                for number in changed:
-                    self.refresh_line(number + 1)
+                for index in changed:
+                    self.refresh_line(index + 1)
             return
-        self._resized()
+        self._update_geometry()
 
     def reformat(self) -> None:
         """Reformat the cells of the same rows."""
         self._cells = {}
-        self._measure()
+        self._fit_columns()
         self.refresh()
 
-    def set_foot(self, build: Foot) -> None:
-        self._foot_of = build
-        if self._lay_foot():
-            self._resized()
-            self.call_after_refresh(self.reveal)  # there may be less room for rows
+    def set_footer(self, build: FooterBuilder) -> None:
+        self._footer_builder = build
+        if self._rebuild_footer():
+            self._update_geometry()
+            self.call_after_refresh(self.scroll_to_cursor)  # there may be less room for rows
 
-    def _lay_foot(self) -> bool:
+    def _rebuild_footer(self) -> bool:
         """Rebuild the footer, leaving at least two rows visible. Return True if it changed."""
         # A scrollbar appears without an event, so a cell is reserved for it.
         width = self.scrollable_content_region.width - (not self.show_vertical_scrollbar)
-        rows = min(len(self.keys), 2)
-        most = max(1, self.size.height - 1 - rows)
-        lines = self._foot_of(width, most) if self._foot_of is not None and width > 0 else []
-        changed, self._foot = lines != self._foot, lines
+        min_rows = min(len(self.keys), 2)
+        max_lines = max(1, self.size.height - 1 - min_rows)
+        lines = (
+            self._footer_builder(width, max_lines) if self._footer_builder is not None and width > 0 else []
+        )
+        changed, self._footer_lines = lines != self._footer_lines, lines
         return changed
 
     @property
-    def _room(self) -> int:
+    def _rows_height(self) -> int:
         """Lines available for rows."""
-        return self.size.height - 1 - len(self._foot)
+        return self.size.height - 1 - len(self._footer_lines)
 
     def set_filter(self, text: str) -> None:
         self._filter = text.strip().lower()
-        self._arrange(0)
-        self._resized()
+        self._filter_and_sort(0)
+        self._update_geometry()
 
-    def show_move(self, before: int) -> None:
-        self.reveal()
-        for number in {before, self.cursor}:
-            self.refresh_line(number + 1)
+    def show_cursor_move(self, previous_index: int) -> None:
+        self.scroll_to_cursor()
+        for index in {previous_index, self.cursor}:
+            self.refresh_line(index + 1)
 
-    def action_page(self, by: int) -> None:
-        self.action_step(by * max(1, self._room - 1))
+    def action_page(self, pages: int) -> None:
+        self.action_step(pages * max(1, self._rows_height - 1))
 
-    def action_sort_by(self, by: int) -> None:
-        places = [None, *(n for n, c in enumerate(self._columns) if c.order)]
-        self._sorted = places[(places.index(self._sorted) + by) % len(places)]
-        self._turned = False
-        self._arrange(0)
-        self._resized()
+    def action_sort_by(self, direction: int) -> None:
+        sort_columns = [None, *(i for i, column in enumerate(self._columns) if column.sort_key)]
+        self._sort_column = sort_columns[
+            (sort_columns.index(self._sort_column) + direction) % len(sort_columns)
+        ]
+        self._is_reversed = False
+        self._filter_and_sort(0)
+        self._update_geometry()
 
-    def action_turn_order(self) -> None:
-        self._turned = not self._turned
-        self._arrange(0)
-        self._resized()
+    def action_reverse_order(self) -> None:
+        self._is_reversed = not self._is_reversed
+        self._filter_and_sort(0)
+        self._update_geometry()
 
     def on_click(self, event: events.Click) -> None:
         line = event.get_content_offset_capture(self).y
-        number = line + self.scroll_offset.y - 1
-        if not 0 < line <= self._room:
+        index = line + self.scroll_offset.y - 1
+        if not 0 < line <= self._rows_height:
             return  # the header, or the lines below the rows
-        if 0 <= number < len(self.keys):
-            self.click_on(number)
+        if 0 <= index < len(self.keys):
+            self.handle_click_at(index)
 
     def on_resize(self, event: events.Resize) -> None:
-        if self._lay_foot():
-            self._resized()
-        elif self._measure():
+        if self._rebuild_footer():
+            self._update_geometry()
+        elif self._fit_columns():
             self.refresh()
-        if self._foot:
-            self.call_after_refresh(self.reveal)
+        if self._footer_lines:
+            self.call_after_refresh(self.scroll_to_cursor)
 
     def notify_style_update(self) -> None:
         super().notify_style_update()
         self.refresh()
 
-    def _row_cells(self, row: T) -> tuple[Span, ...]:
+    def _get_row_cells(self, row: T) -> tuple[Span, ...]:
         key = self.row_key(row)
         cells = self._cells.get(key)
         if cells is None:
-            cells = self._cells[key] = tuple(column.cell(row) for column in self._columns)
+            cells = self._cells[key] = tuple(column.format_cell(row) for column in self._columns)
         return cells
 
-    def _arrange(self, place: int) -> None:
+    def _filter_and_sort(self, fallback_index: int) -> None:
         """Filter and sort. The cursor stays on its row, or at its position if the row is gone."""
-        rows = list(self._all)
+        rows = list(self._all_rows)
         if self._filter:
-            rows = [r for r in rows if self._filter in " ".join(t for t, _ in self._row_cells(r)).lower()]
-        if self._sorted is not None:
-            order = self._columns[self._sorted].order
-            assert order is not None
+            rows = [
+                row
+                for row in rows
+                if self._filter in " ".join(cell_text for cell_text, _ in self._get_row_cells(row)).lower()
+            ]
+        if self._sort_column is not None:
+            sort_key = self._columns[self._sort_column].sort_key
+            assert sort_key is not None
             rows.sort(key=self.row_key)
-            rows.sort(key=order)
-        if self._turned:
+            rows.sort(key=sort_key)
+        if self._is_reversed:
             rows.reverse()
-        self._shown = rows
-        self.set_keys([self.row_key(row) for row in rows], place)
+        self._visible_rows = rows
+        self.set_keys([self.row_key(row) for row in rows], fallback_index)
 
-    def _resized(self) -> None:
-        self.virtual_size = Size(self.size.width, len(self._shown) + 1 + len(self._foot))
+    def _update_geometry(self) -> None:
+        self.virtual_size = Size(self.size.width, len(self._visible_rows) + 1 + len(self._footer_lines))
         refresh_scrollbars(self)
-        self._measure()
-        self.reveal()
+        self._fit_columns()
+        self.scroll_to_cursor()
         self.refresh()
 
-    def _measure(self) -> bool:
+    def _fit_columns(self) -> bool:
         """Choose the columns and their widths for the available space. Return True if they changed."""
-        space = self.scrollable_content_region.width
-        if not space:
+        available_width = self.scrollable_content_region.width
+        if not available_width:
             return False
-        sample = [self._row_cells(row) for row in self._shown[:MEASURED]]
+        sample = [self._get_row_cells(row) for row in self._visible_rows[:MAX_MEASURED_ROWS]]
         widths = [
-            min(c.most, max([c.least, cell_len(c.title), *(cell_len(cells[n][0]) for cells in sample)]))
-            for n, c in enumerate(self._columns)
+            min(
+                column.max_width,
+                max([column.min_width, cell_len(column.title), *(cell_len(cells[i][0]) for cells in sample)]),
+            )
+            for i, column in enumerate(self._columns)
         ]
-        kept = list(range(len(self._columns)))
-        self._drop(kept, widths, space, OPTIONAL)
-        self._shrink(kept, widths, space, [c.comfort or c.most for c in self._columns])
-        self._drop(kept, widths, space, 1)
-        self._shrink(kept, widths, space, [c.least for c in self._columns])
-        layout = [(n, widths[n]) for n in kept]
-        changed, self._layout = layout != self._layout, layout
+        visible_columns = list(range(len(self._columns)))
+        self._drop_columns(visible_columns, widths, available_width, OPTIONAL_DROP_RANK)
+        self._shrink_columns(
+            visible_columns,
+            widths,
+            available_width,
+            [column.preferred_width or column.max_width for column in self._columns],
+        )
+        self._drop_columns(visible_columns, widths, available_width, 1)
+        self._shrink_columns(
+            visible_columns, widths, available_width, [column.min_width for column in self._columns]
+        )
+        layout = [(i, widths[i]) for i in visible_columns]
+        changed, self._column_widths = layout != self._column_widths, layout
         return changed
 
-    def _drop(self, kept: list[int], widths: list[int], space: int, least: int) -> None:
+    def _drop_columns(
+        self, visible_columns: list[int], widths: list[int], available_width: int, min_rank: int
+    ) -> None:
         """Drop columns of at least ``min_rank`` until the rest fit, the least important first."""
-        while self._needed(kept, widths) > space and any(self._columns[n].drop >= least for n in kept):
-            kept.remove(max(kept, key=lambda n: self._columns[n].drop))
+        while self._measure_total_width(visible_columns, widths) > available_width and any(
+            self._columns[i].drop_rank >= min_rank for i in visible_columns
+        ):
+            visible_columns.remove(max(visible_columns, key=lambda i: self._columns[i].drop_rank))
 
-    def _shrink(self, kept: list[int], widths: list[int], space: int, floors: list[int]) -> None:
-        over = self._needed(kept, widths) - space
-        for n in sorted(kept, key=lambda n: -widths[n]):
-            cut = min(max(over, 0), max(0, widths[n] - floors[n]))
-            widths[n] -= cut
-            over -= cut
+    def _shrink_columns(
+        self, visible_columns: list[int], widths: list[int], available_width: int, min_widths: list[int]
+    ) -> None:
+        excess = self._measure_total_width(visible_columns, widths) - available_width
+        for i in sorted(visible_columns, key=lambda i: -widths[i]):
+            cut = min(max(excess, 0), max(0, widths[i] - min_widths[i]))
+            widths[i] -= cut
+            excess -= cut
 
-    def _needed(self, kept: list[int], widths: list[int]) -> int:
-        return self.lead_in + sum(widths[n] for n in kept) + GAP * (len(kept) - 1)
+    def _measure_total_width(self, visible_columns: list[int], widths: list[int]) -> int:
+        return (
+            self.prefix_width
+            + sum(widths[i] for i in visible_columns)
+            + COLUMN_GAP * (len(visible_columns) - 1)
+        )
 
-    def reveal(self) -> None:
-        number, rows, top = self.cursor, self._room, self.scroll_offset.y
-        if rows > 0 and number >= 0:
-            if number < top:
-                self.scroll_to(y=number, animate=False)
-            elif number >= top + rows:
-                self.scroll_to(y=number - rows + 1, animate=False)
+    def scroll_to_cursor(self) -> None:
+        index, height, top = self.cursor, self._rows_height, self.scroll_offset.y
+        if height > 0 and index >= 0:
+            if index < top:
+                self.scroll_to(y=index, animate=False)
+            elif index >= top + height:
+                self.scroll_to(y=index - height + 1, animate=False)
 
     def render_line(self, y: int) -> Strip:
-        base, styles, width = self.rich_style, palette_of(self), self.size.width
+        base_style, styles, width = self.rich_style, get_palette(self), self.size.width
         if y == 0:
-            return to_strip(self._head(), width, styles, base)
-        foot = y - 1 - min(max(len(self._shown), 1), self._room)
-        if foot >= 0 and self._foot:
-            return to_strip(self._foot[foot] if foot < len(self._foot) else (), width, styles, base)
-        number = y - 1 + self.scroll_offset.y
-        if not self._shown:
-            words = self.empty
+            return to_strip(self._render_header(), width, styles, base_style)
+        footer_index = y - 1 - min(max(len(self._visible_rows), 1), self._rows_height)
+        if footer_index >= 0 and self._footer_lines:
+            return to_strip(
+                self._footer_lines[footer_index] if footer_index < len(self._footer_lines) else (),
+                width,
+                styles,
+                base_style,
+            )
+        index = y - 1 + self.scroll_offset.y
+        if not self._visible_rows:
+            text = self.empty_text
             if self._filter:
-                words = f"No row matches {self._filter!r}. Press Esc to show all."
-            return to_strip(muted("  " + words) if y == 1 else (), width, styles, base)
-        if number >= len(self._shown):
-            return Strip.blank(width, base)
-        here = number == self.cursor
-        if here:
-            base = self.cursor_style
-        return to_strip(self._line(self._shown[number], here), width, styles, base)
+                text = f"No row matches {self._filter!r}. Press Esc to show all."
+            return to_strip(muted_line("  " + text) if y == 1 else (), width, styles, base_style)
+        if index >= len(self._visible_rows):
+            return Strip.blank(width, base_style)
+        is_selected = index == self.cursor
+        if is_selected:
+            base_style = self.cursor_style
+        return to_strip(self._render_row(self._visible_rows[index], is_selected), width, styles, base_style)
 
-    def _head(self) -> Line:
-        parts: list[Span] = [(" " * self.lead_in, Role.MUTED)]
-        for n, width in self._layout:
-            column = self._columns[n]
-            arrow = ("↓" if self._turned else "↑") if n == self._sorted else ""
-            title = fit(column.title + arrow, width, right=column.right)
-            parts.append((title + " " * GAP, Role.STRONG if arrow else Role.MUTED))
-        return tuple(parts)
+    def _render_header(self) -> Line:
+        spans: list[Span] = [(" " * self.prefix_width, Role.MUTED)]
+        for i, width in self._column_widths:
+            column = self._columns[i]
+            arrow = ("↓" if self._is_reversed else "↑") if i == self._sort_column else ""
+            title = fit_to_width(column.title + arrow, width, align_right=column.align_right)
+            spans.append((title + " " * COLUMN_GAP, Role.STRONG if arrow else Role.MUTED))
+        return tuple(spans)
 
-    def _line(self, row: T, here: bool) -> Line:
-        cells = self._row_cells(row)
-        sign, role = self.sign_of(row)
-        parts: list[Span] = [("▸" if here else " ", Role.KEY), (sign.ljust(self.lead_in - 1), role)]
-        for n, width in self._layout:
-            text, role = cells[n]
-            parts.append((fit(text, width, right=self._columns[n].right) + " " * GAP, role))
-        return tuple(parts)
+    def _render_row(self, row: T, is_selected: bool) -> Line:
+        cells = self._get_row_cells(row)
+        symbol, role = self.get_row_symbol(row)
+        spans: list[Span] = [
+            ("▸" if is_selected else " ", Role.KEY),
+            (symbol.ljust(self.prefix_width - 1), role),
+        ]
+        for i, width in self._column_widths:
+            text, role = cells[i]
+            spans.append(
+                (fit_to_width(text, width, align_right=self._columns[i].align_right) + " " * COLUMN_GAP, role)
+            )
+        return tuple(spans)

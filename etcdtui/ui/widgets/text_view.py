@@ -6,10 +6,10 @@ from typing import Any, ClassVar
 
 from textual.binding import Binding, BindingType
 
-from etcdtui.ui.widgets.wrapped import Wrapped
+from etcdtui.ui.widgets.wrapped import WrappedView
 
 
-class Lines(Wrapped):
+class TextView(WrappedView):
     """Shows paragraphs one below another. ``follow`` keeps the end visible until the user scrolls up."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -19,14 +19,14 @@ class Lines(Wrapped):
         Binding("G", "scroll_end", "Bottom", show=False),
     ]
 
-    def __init__(self, *, follow: bool = False, **named: Any) -> None:
-        super().__init__(**named)
+    def __init__(self, *, follow: bool = False, **kwargs: Any) -> None:
+        super().__init__(**kwargs)
         self.follow = follow
 
     def _rewrap(self) -> None:
-        self._at_end = self.scroll_offset.y >= self.max_scroll_y - 1
+        self._was_at_end = self.scroll_offset.y >= self.max_scroll_y - 1
         super()._rewrap()
 
-    def lines_changed(self) -> None:
-        if self.follow and self._at_end:
+    def handle_line_count_change(self) -> None:
+        if self.follow and self._was_at_end:
             self.call_after_refresh(self.scroll_end, animate=False)

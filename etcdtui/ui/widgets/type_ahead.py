@@ -14,20 +14,20 @@ from textual.message_pump import MessagePump
 from etcdtui.ui.textual_private import copy_as_forwarded
 
 
-class TypedAhead:
+class TypeAhead:
     """Remembers the target of each key, and forwards those meant for a text field."""
 
     def __init__(self) -> None:
-        self._sent_to: WeakKeyDictionary[events.Key, MessagePump | None] = WeakKeyDictionary()
+        self._targets: WeakKeyDictionary[events.Key, MessagePump | None] = WeakKeyDictionary()
 
-    def came(self, event: events.Key, focused: MessagePump | None) -> None:
+    def record_target(self, event: events.Key, focused: MessagePump | None) -> None:
         """Record the target of an incoming key."""
-        self._sent_to[event] = focused
+        self._targets[event] = focused
 
-    def sent_on(self, event: events.Key, field: MessagePump | None) -> bool:
+    def forward_to_field(self, event: events.Key, field: MessagePump | None) -> bool:
         """Forward an unhandled key to ``field``, which now has the focus. Return True if it was sent."""
-        if field is None or self._sent_to.get(event) is field:
+        if field is None or self._targets.get(event) is field:
             return False
-        again = copy_as_forwarded(event)
-        self._sent_to[again] = field
-        return field.post_message(again)
+        forwarded = copy_as_forwarded(event)
+        self._targets[forwarded] = field
+        return field.post_message(forwarded)

@@ -11,11 +11,11 @@ from textual.geometry import Size
 from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
-from etcdtui.ui.rendering.styled_text import Line, Paragraph, as_text, palette_of, to_strip, wrap
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, get_palette, to_plain_text, to_strip, wrap_line
 from etcdtui.ui.textual_private import refresh_scrollbars
 
 
-class Wrapped(ScrollView, can_focus=True):
+class WrappedView(ScrollView, can_focus=True):
     """Base class of text and lists. Repaints only what changed."""
 
     ALLOW_SELECT = False
@@ -23,11 +23,11 @@ class Wrapped(ScrollView, can_focus=True):
     WrappedView { height: 1fr; overflow-x: hidden; overflow-y: auto; scrollbar-size-vertical: 1; }
     """
 
-    def __init__(self, **named: Any) -> None:
-        super().__init__(**named)
+    def __init__(self, **kwargs: Any) -> None:
+        super().__init__(**kwargs)
         self._paragraphs: tuple[Paragraph, ...] = ()
-        self._wrapped: list[tuple[int, Line]] = []  # (number of the paragraph, line)
-        self._width = 0
+        self._wrapped_lines: list[tuple[int, Line]] = []  # (number of the paragraph, line)
+        self._wrap_width = 0
 
     @property
     def paragraphs(self) -> tuple[Paragraph, ...]:
@@ -36,67 +36,67 @@ class Wrapped(ScrollView, can_focus=True):
     @property
     def text(self) -> str:
         """The whole text, for the clipboard."""
-        return "\n".join(as_text(p.line) for p in self._paragraphs)
+        return "\n".join(to_plain_text(paragraph.line) for paragraph in self._paragraphs)
 
     def set_paragraphs(self, paragraphs: Sequence[Paragraph]) -> None:
-        new = tuple(paragraphs)
-        if new != self._paragraphs:
-            self._paragraphs = new
+        new_paragraphs = tuple(paragraphs)
+        if new_paragraphs != self._paragraphs:
+            self._paragraphs = new_paragraphs
             self._rewrap()
 
-    def base_of(self, paragraph: int) -> Style:
+    def get_paragraph_style(self, paragraph: int) -> Style:
         """Return the background style of the paragraph with this index."""
         return self.rich_style
 
-    def height_for(self, width: int) -> int:
+    def measure_height(self, width: int) -> int:
         """Return the number of lines that the text needs at this width."""
-        return sum(len(wrap(p.line, width, p.indent)) for p in self._paragraphs)
+        return sum(len(wrap_line(paragraph.line, width, paragraph.indent)) for paragraph in self._paragraphs)
 
     def on_mount(self) -> None:
         # A scrollbar that comes or goes changes the width without a resize event.
-        self.watch(self, "show_vertical_scrollbar", self._scrollbar_changed, init=False)
+        self.watch(self, "show_vertical_scrollbar", self._handle_scrollbar_change, init=False)
 
-    def _scrollbar_changed(self) -> None:
-        self.call_after_refresh(self.width_changed)
+    def _handle_scrollbar_change(self) -> None:
+        self.call_after_refresh(self.rewrap_if_width_changed)
 
     def on_resize(self, event: events.Resize) -> None:
-        self.width_changed()
+        self.rewrap_if_width_changed()
 
-    def width_changed(self) -> None:
-        if self.scrollable_content_region.width != self._width:
+    def rewrap_if_width_changed(self) -> None:
+        if self.scrollable_content_region.width != self._wrap_width:
             self._rewrap()
 
     def _rewrap(self) -> None:
         # The width with a scrollbar is known only after layout. A hidden widget has
         # no width, so it keeps its last one.
-        self._width = width = self.scrollable_content_region.width or self.size.width or self._width
+        self._wrap_width = width = self.scrollable_content_region.width or self.size.width or self._wrap_width
         if not width:
             return
-        old = self._wrapped
-        self._wrapped = self._lines_at(width)
+        old_lines = self._wrapped_lines
+        self._wrapped_lines = self._wrap_paragraphs(width)
         height = self.size.height
-        if height and len(self._wrapped) > height and not self.show_vertical_scrollbar:
+        if height and len(self._wrapped_lines) > height and not self.show_vertical_scrollbar:
             # The scrollbar appears with the next layout; until then it would hide the ends of lines.
-            self._width = width = width - self.styles.scrollbar_size_vertical
-            self._wrapped = self._lines_at(width)
-        if len(old) == len(self._wrapped):
-            for row, (before, after) in enumerate(zip(old, self._wrapped, strict=True)):
+            self._wrap_width = width = width - self.styles.scrollbar_size_vertical
+            self._wrapped_lines = self._wrap_paragraphs(width)
+        if len(old_lines) == len(self._wrapped_lines):
+            for row, (before, after) in enumerate(zip(old_lines, self._wrapped_lines, strict=True)):
                 if before != after:
                     self.refresh_line(row)
         else:
-            self.virtual_size = Size(width, len(self._wrapped))
+            self.virtual_size = Size(width, len(self._wrapped_lines))
             refresh_scrollbars(self)
             self.refresh()
-            self.lines_changed()
+            self.handle_line_count_change()
 
-    def _lines_at(self, width: int) -> list[tuple[int, Line]]:
+    def _wrap_paragraphs(self, width: int) -> list[tuple[int, Line]]:
         return [
-            (number, part)
-            for number, paragraph in enumerate(self._paragraphs)
-            for part in wrap(paragraph.line, width, paragraph.indent)
+            (paragraph_index, part)
+            for paragraph_index, paragraph in enumerate(self._paragraphs)
+            for part in wrap_line(paragraph.line, width, paragraph.indent)
         ]
 
-    def lines_changed(self) -> None:
+    def handle_line_count_change(self) -> None:
         """React to a change in the number of lines. Subclasses override this."""
 
     def notify_style_update(self) -> None:
@@ -105,7 +105,7 @@ class Wrapped(ScrollView, can_focus=True):
 
     def render_line(self, y: int) -> Strip:
         row, width = y + self.scroll_offset.y, self.size.width
-        if row >= len(self._wrapped):
+        if row >= len(self._wrapped_lines):
             return Strip.blank(width, self.rich_style)
-        number, line = self._wrapped[row]
-        return to_strip(line, width, palette_of(self), self.base_of(number))
+        paragraph_index, line = self._wrapped_lines[row]
+        return to_strip(line, width, get_palette(self), self.get_paragraph_style(paragraph_index))

@@ -28,7 +28,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.lab.members import Gateway
+from etcdtui.lab.members import MemberGateway
 from tests.bench.faults import clients
 from tests.bench.faults.cases import CASES, Case, Scene
 from tests.bench.faults.hosts import ControlPlane, run_control_plane
@@ -79,7 +79,7 @@ def _interrupt(*_: object) -> None:
 def _await_health(plane: ControlPlane, patience: float = 120.0) -> None:
     began = troubled = time.monotonic()
     with ExitStack() as stack:
-        gateways = [stack.enter_context(closing(Gateway(host.node, 0.5))) for host in plane.hosts]
+        gateways = [stack.enter_context(closing(MemberGateway(host.node, 0.5))) for host in plane.hosts]
         while time.monotonic() - troubled < RESTS:
             if troubled - began > patience:
                 raise TimeoutError(f"The cluster is not well after {patience:g} s.")
@@ -103,7 +103,7 @@ def _make(plane: ControlPlane, case: Case) -> Iterator[tuple[str, list[str]]]:
 
 
 def _build_command(plane: ControlPlane, *words: str) -> list[str]:
-    return [sys.executable, "-m", "etcdtui", *words, "--config", str(plane.lab.plan.config)]
+    return [sys.executable, "-m", "etcdtui", *words, "--config", str(plane.lab.layout.config_file)]
 
 
 def _hold(plane: ControlPlane, name: str) -> int:
@@ -121,7 +121,13 @@ def _watch(plane: ControlPlane, minutes: float) -> int:
     env = environment(plane.folder)
     # A cluster without a backup is rightly warned of.
     subprocess.run(_build_command(plane, "backup", "--yes"), env=env, stdout=subprocess.DEVNULL)
-    words = [sys.executable, "-m", "tests.bench.faults.quiet", str(plane.lab.plan.config), str(minutes)]
+    words = [
+        sys.executable,
+        "-m",
+        "tests.bench.faults.quiet",
+        str(plane.lab.layout.config_file),
+        str(minutes),
+    ]
     return subprocess.run(words, env=env).returncode
 
 

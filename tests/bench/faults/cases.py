@@ -10,7 +10,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdtui.children import processes
+from etcdtui.child_processes import processes
 from tests.bench.faults import clients
 from tests.bench.faults.hosts import DISK, ControlPlane, Host
 
@@ -40,13 +40,13 @@ class Scene:
 
     def run_program(self, name: str, source: str, *arguments: object) -> int:
         """Run Python on the host, as a process called ``name``; returns its ID."""
-        program = self.host.node.at(f"/var/tmp/{name}")
+        program = self.host.node.local_path(f"/var/tmp/{name}")
         program.write_text(f"#!{sys.executable} -IS\n{source}")
         program.chmod(0o700)
         process = self.host.start(
             [str(program), *map(str, arguments)], os.environ, program.with_suffix(".log")
         )
-        self.healing.callback(processes.stop, process, 0)
+        self.healing.callback(processes.stop_process_group, process, 0)
         return process.pid
 
 
@@ -59,13 +59,13 @@ def delay_flushes(scene: Scene) -> list[str]:
 def start_neighbour(scene: Scene) -> list[str]:
     """The disk is as fast as ever, but etcd's writes queue behind those of another process."""
     chunk = 80_000_000 if scene.severe else 4_000_000
-    scene.run_program(NEIGHBOUR, _WRITE, scene.host.node.at(f"{DISK}/buffer"), chunk)
+    scene.run_program(NEIGHBOUR, _WRITE, scene.host.node.local_path(f"{DISK}/buffer"), chunk)
     return [NEIGHBOUR]
 
 
 def start_hog(scene: Scene) -> list[str]:
     """etcd shares one core with a process of far more weight."""
-    etcd = scene.plane.lab.fleet.host(scene.host.node.name).kubelet.pid
+    etcd = scene.plane.lab.fleet.get_host(scene.host.node.name).kubelet.pid
     assert etcd is not None
     own = next(
         line for line in Path("/proc/self/cgroup").read_text().split() if "cpu" in _name_controllers(line)
@@ -101,7 +101,9 @@ def _confine(pid: int, group: Path, cores: set[int]) -> None:
 def delay_link(scene: Scene) -> list[str]:
     ends, seconds = scene.far_ends, 0.3 if scene.severe else 0.04
     scene.healing.callback(scene.plane.delay_links, "[]")
-    scene.plane.delay_links(json.dumps([[scene.host.node.peer, end.node.peer, seconds] for end in ends]))
+    scene.plane.delay_links(
+        json.dumps([[scene.host.node.peer_port, end.node.peer_port, seconds] for end in ends])
+    )
     return [end.node.name for end in ends]
 
 

@@ -12,9 +12,9 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 
 from etcdtui.lab import sample_keys
-from etcdtui.lab.members import Gateway, encode
-from etcdtui.lab.paths import Node
-from etcdtui.lab.up import KEYS
+from etcdtui.lab.members import MemberGateway, encode_base64
+from etcdtui.lab.paths import LabNode
+from etcdtui.lab.up import DEFAULT_KEY_COUNT
 from tests.bench.faults.hosts import ControlPlane
 
 SECRETS = "/kubernetes.io/secrets/"
@@ -42,10 +42,10 @@ def repeat(work: Callable[[], object], interval: float) -> Iterator[None]:
         thread.join()
 
 
-def store_secrets(node: Node, count: int = 20_000, size: int = 3000) -> None:
+def store_secrets(node: LabNode, count: int = 20_000, size: int = 3000) -> None:
     """Make the secrets a large list, which hurts nobody until it is asked for."""
     pick = random.Random(1)
-    with closing(Gateway(node, 30)) as gateway:
+    with closing(MemberGateway(node, 30)) as gateway:
         for first in range(0, count, 100):
             keys = (f"{SECRETS}shop-staging/release-{number:05d}" for number in range(first, first + 100))
             puts = [{"requestPut": _build_put(key, pick.randbytes(size))} for key in keys]
@@ -55,58 +55,58 @@ def store_secrets(node: Node, count: int = 20_000, size: int = 3000) -> None:
 @contextmanager
 def run_ordinary_load(plane: ControlPlane) -> Iterator[None]:
     """About 25 writes, 50 reads and 5 small lists a second, of all kinds and through all members."""
-    objects = list(sample_keys.entries(KEYS - 1))
+    objects = list(sample_keys.generate_entries(DEFAULT_KEY_COUNT - 1))
     pick = random.Random(2)
 
-    def ask(gateway: Gateway) -> None:
+    def ask(gateway: MemberGateway) -> None:
         (key, value), chance = pick.choice(objects), pick.random()
-        request = {"key": encode(key.encode())}
+        request = {"key": encode_base64(key.encode())}
         if chance < 0.3:
             gateway.post("/v3/kv/put", _build_put(key, value))
         elif chance < 0.94:
             gateway.post("/v3/kv/range", request)
         else:
-            end = encode(f"{key.rpartition('/')[0]}0".encode())
+            end = encode_base64(f"{key.rpartition('/')[0]}0".encode())
             gateway.post("/v3/kv/range", {**request, "range_end": end, "limit": 50})
 
     with ExitStack() as stack:
         for host in plane.hosts * 2:
-            gateway = stack.enter_context(closing(Gateway(host.node, 5)))
+            gateway = stack.enter_context(closing(MemberGateway(host.node, 5)))
             stack.enter_context(repeat(partial(ask, gateway), 0.075))
         stack.enter_context(repeat(lambda: compact(plane), COMPACTION))
         yield
 
 
 def compact(plane: ControlPlane) -> None:
-    revision = plane.lab.post("/v3/maintenance/status", {})["header"]["revision"]
-    plane.lab.post("/v3/kv/compaction", {"revision": revision})
+    revision = plane.lab.post_to_etcd("/v3/maintenance/status", {})["header"]["revision"]
+    plane.lab.post_to_etcd("/v3/kv/compaction", {"revision": revision})
 
 
-def list_secrets(plane: ControlPlane, node: Node) -> None:
+def list_secrets(plane: ControlPlane, node: LabNode) -> None:
     """Over gRPC, as kube-apiserver does."""
-    certificate, key = node.certificate("peer")
+    certificate, key = node.get_certificate_paths("peer")
     access = [
         f"--endpoints={node.client_url}",
-        f"--cacert={node.ca}",
+        f"--cacert={node.ca_file}",
         f"--cert={certificate}",
         f"--key={key}",
     ]
-    words = [str(plane.lab.plan.image / "etcdctl"), *access, "--command-timeout=20s"]
+    words = [str(plane.lab.layout.image_dir / "etcdctl"), *access, "--command-timeout=20s"]
     quiet = subprocess.DEVNULL
     subprocess.run([*words, "get", "--prefix", SECRETS, "-w", "protobuf"], stdout=quiet, stderr=quiet)
 
 
 @contextmanager
-def rewrite_configmaps(node: Node, size: int, interval: float) -> Iterator[None]:
+def rewrite_configmaps(node: LabNode, size: int, interval: float) -> Iterator[None]:
     value = random.Random(3).randbytes(size)
     keys = (f"/kubernetes.io/configmaps/shop-staging/sync-state-{number}" for number in range(5))
     puts = itertools.cycle([_build_put(key, value) for key in keys])
     with (
-        closing(Gateway(node, 5)) as gateway,
+        closing(MemberGateway(node, 5)) as gateway,
         repeat(lambda: gateway.post("/v3/kv/put", next(puts)), interval),
     ):
         yield
 
 
 def _build_put(key: str, value: bytes) -> dict[str, str]:
-    return {"key": encode(key.encode()), "value": encode(value)}
+    return {"key": encode_base64(key.encode()), "value": encode_base64(value)}

@@ -17,19 +17,19 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from etcdtui.children import processes
-from etcdtui.children.reaper import Reaper
+from etcdtui.child_processes import processes
+from etcdtui.child_processes.reaper import Reaper
 from etcdtui.lab import paths
 from etcdtui.lab.hosts import kubelet
-from etcdtui.lab.paths import Node
-from etcdtui.lab.supervisor import Supervisor
-from etcdtui.lab.timing import Pace
-from etcdtui.lab.up import KEYS
+from etcdtui.lab.paths import LabNode
+from etcdtui.lab.supervisor import LabSupervisor
+from etcdtui.lab.timing import LabDelays
+from etcdtui.lab.up import DEFAULT_KEY_COUNT
 
 DISK = "/var/mnt/disk"  # where a host has the whole of the disk with etcd's data
 _NEW_MOUNTS, _NEW_PIDS, _DETACH = 0x20000, 0x20000000, 2
 _LIBC = ctypes.CDLL(None, use_errno=True)
-_start = processes.start
+_start = processes.start_process
 # Without a journal, an fdatasync is one flush of the device. Process 1 has to reap orphans.
 _BOOT = """set -e
 mkfs.ext4 -q -F -O ^has_journal -E nodiscard -N 1024 "$1"
@@ -44,7 +44,7 @@ Tell = Callable[[object], None]
 class Host:
     """``init``: its process 1, as seen from here. ``delay_flushes`` takes seconds."""
 
-    node: Node
+    node: LabNode
     init: int
     delay_flushes: Tell
 
@@ -64,7 +64,7 @@ class Host:
 class ControlPlane:
     """``delay_links`` takes a line for ``links``."""
 
-    lab: Supervisor
+    lab: LabSupervisor
     hosts: tuple[Host, ...]
     delay_links: Tell
     folder: Path
@@ -87,11 +87,17 @@ def run_control_plane() -> Iterator[ControlPlane]:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="etcdtui-faults-")))
         reaper = Reaper()
         stack.callback(reaper.finish)
-        lab = Supervisor(
-            folder / "lab", reaper, lambda _: None, nodes=3, etcd_dir=None, ssh="openssh", pace=Pace()
+        lab = LabSupervisor(
+            folder / "lab",
+            reaper,
+            lambda _: None,
+            node_count=3,
+            etcd_dir=None,
+            ssh="openssh",
+            pace=LabDelays(),
         )
-        hosts = tuple(stack.enter_context(_boot(node, folder)) for node in lab.plan.nodes)
-        relayed = [f"{host.node.peer}:{_move_peer_port(host.node)}:{host.init}" for host in hosts]
+        hosts = tuple(stack.enter_context(_boot(node, folder)) for node in lab.layout.nodes)
+        relayed = [f"{host.node.peer_port}:{_move_peer_port(host.node)}:{host.init}" for host in hosts]
         links = stack.enter_context(_run_helper([sys.executable, "-m", "tests.bench.faults.links", *relayed]))
 
         def start(words: list[str], *, env: Mapping[str, str], log: Path, cwd: Path) -> object:
@@ -100,20 +106,28 @@ def run_control_plane() -> Iterator[ControlPlane]:
         stack.enter_context(mock.patch.object(processes, "start", start))
         stack.enter_context(mock.patch.object(kubelet, "asdict", _describe_container))
         stack.callback(lab.close)
-        lab.start(KEYS)
+        lab.start(DEFAULT_KEY_COUNT)
         yield ControlPlane(lab, hosts, _tell(links), folder)
 
 
 @contextmanager
-def _boot(node: Node, folder: Path) -> Iterator[Host]:
+def _boot(node: LabNode, folder: Path) -> Iterator[Host]:
     served = folder / f"{node.name}-disk"
     served.mkdir()
     with ExitStack() as stack:
         stack.callback(_LIBC.umount2, os.fsencode(served), _DETACH)
         disk = stack.enter_context(_run_helper([sys.executable, "-m", "tests.bench.faults.disk", served]))
-        boot = ["sh", "-c", _BOOT, "boot", served / "disk", node.at(DISK), node.at(paths.DATA)]
+        boot = [
+            "sh",
+            "-c",
+            _BOOT,
+            "boot",
+            served / "disk",
+            node.local_path(DISK),
+            node.local_path(paths.DATA_DIR),
+        ]
         unshare = stack.enter_context(_run_helper(["unshare", "--pid", "--fork", "--mount-proc", *boot]))
-        yield Host(node, processes.family([unshare.pid])[1], _tell(disk))
+        yield Host(node, processes.list_process_tree([unshare.pid])[1], _tell(disk))
 
 
 @contextmanager
@@ -143,10 +157,10 @@ def _tell(process: subprocess.Popen[str]) -> Tell:
     return lambda line: print(line, file=process.stdin, flush=True)
 
 
-def _move_peer_port(node: Node) -> int:
+def _move_peer_port(node: LabNode) -> int:
     """Let etcd listen on another port than it advertises; returns that port."""
-    (port,) = paths.free_ports(1)
-    manifest, flag = node.at(f"{paths.MANIFESTS}/etcd-pod.yaml"), "--listen-peer-urls="
+    (port,) = paths.find_free_ports(1)
+    manifest, flag = node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml"), "--listen-peer-urls="
     moved = manifest.read_text().replace(flag + node.peer_url, f"{flag}https://{node.address}:{port}")
     manifest.write_text(moved)
     return port

@@ -9,30 +9,30 @@ import sys
 import time
 from pathlib import Path
 
-from etcdtui.cli.cluster import cluster_of
-from etcdtui.cli.session import LONGEST, SETTLE, await_sources
-from etcdtui.config.clusters import load
-from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.findings.all_rules import find
+from etcdtui.cli.cluster import make_cluster
+from etcdtui.cli.session import ETCD_CONNECT_TIMEOUT, SOURCES_TIMEOUT, wait_for_sources
+from etcdtui.config.clusters import load_config
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Severity
 
 
 def watch(config: Path, minutes: float) -> int:
-    cluster = cluster_of(load(config).cluster(None))
+    cluster = make_cluster(load_config(config).get_cluster(None))
     cluster.start()
-    cluster.keep_diagnosing()
+    cluster.start_diagnosing()
     began, count, before = time.monotonic(), 0, dict[str, str]()
     try:
-        await_sources(cluster, SETTLE, LONGEST)
+        wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
         while (seconds := time.monotonic() - began) < minutes * 60:
             view = cluster.view()
-            health = judge(view)
+            health = assess_cluster_health(view)
             now = {
-                f"{finding.code} {finding.key}": finding.sentence
-                for finding in find(view, health)
+                f"{finding.code} {finding.key}": finding.summary
+                for finding in collect_findings(view, health)
                 if finding.severity in (Severity.CRITICAL, Severity.WARNING)
             }
-            if health.level is not Level.HEALTHY:
+            if health.level is not HealthLevel.HEALTHY:
                 now["verdict"] = health.level.name
             for key in now.keys() - before.keys():
                 count += 1

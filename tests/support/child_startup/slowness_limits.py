@@ -5,13 +5,22 @@ Timeouts are not among them: a member that does not answer at all is noticed as 
 
 LIMITS = {
     "etcdtui.model.cluster.measurements.latency": (
-        "SLOW_FLUSH",
-        "FSYNC_ALERT",
-        "COMMIT_ALERT",
-        "RTT_ADVICE",
-        "RTT_ALERT",
+        "SLOW_FSYNC_SECONDS",
+        "FSYNC_ALERT_SECONDS",
+        "COMMIT_ALERT_SECONDS",
+        "RTT_RECOMMENDED_SECONDS",
+        "RTT_ALERT_SECONDS",
     ),
-    "etcdtui.model.cluster.member_state": ("SLOW_READ",),
-    "etcdtui.model.cluster.measurements.slowness": ("MILD_FLUSH", "READS_ALERT", "WRITES_ALERT"),
-    "etcdtui.model.diagnosis.bottlenecks": ("LATE", "WAITING", "STALL", "STOLEN"),
+    "etcdtui.model.cluster.member_state": ("SLOW_READ_SECONDS",),
+    "etcdtui.model.cluster.measurements.slowness": (
+        "ELEVATED_FSYNC_SECONDS",
+        "READ_ALERT_SECONDS",
+        "WRITE_ALERT_SECONDS",
+    ),
+    "etcdtui.model.diagnosis.bottlenecks": (
+        "SLOW_RESPONSE_SECONDS",
+        "HIGH_CPU_WAIT_RATIO",
+        "FSYNC_STALL_SECONDS",
+        "HIGH_STEAL_FRACTION",
+    ),
 }

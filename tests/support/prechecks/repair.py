@@ -5,19 +5,26 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.cluster.platform import DiskSpace, NodeFacts, NodeUpdate
-from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
-from etcdtui.model.problems import Fault
-from etcdtui.openshift.api_objects import ETCD, VERSION
+from etcdtui.model.cluster.probe import (
+    ConnectionAttempt,
+    ContainerInfo,
+    HostInspection,
+    MemberProbeResult,
+    Port,
+    ServerCertificate,
+)
+from etcdtui.model.sources.problems import Fault
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from tests.procedures import FakeRunner, FakeWorld, plan_of
 from tests.replacing import FakeApi
 from tests.support.prechecks.scene import Scene, fail_second_member, make_read_only
 from tests.views import MIB, NOW, api, endpoint, gone, healthy, leaderless, member
 
-RUNNING = ContainerSeen("4f2a", "running", process="S", started=NOW - 9000)
+RUNNING = ContainerInfo("4f2a", "running", process_state="S", started=NOW - 9000)
 EXITED = replace(RUNNING, state="exited", exit_code=0)
 DISK = DiskSpace("/var", 100 * MIB, 50 * MIB)
-HEALTHY = HostSeen("masternode3", "masternode3", 0.0, True, "/m", True, (RUNNING,), "active", disk=DISK)
+HEALTHY = HostInspection("masternode3", "masternode3", 0.0, True, "/m", True, (RUNNING,), "active", disk=DISK)
 STATE = "state\nkubelet active\nrevision 8 /r/etcd-pod-8/etcd-pod.yaml\nend\n"
 USAGE = "state\nold 2048\t/var/lib/etcd-replaced-x\nend\n"
 CHRONY = "Reference ID    : C0A83201 (ntp1)\nSystem time     : 90.5 seconds fast of NTP time\n"
@@ -47,10 +54,10 @@ def lose_quorum(scene: Repair) -> None:
 
 
 def begin_rollout(scene: Repair, version: str = "4.17.0") -> None:
-    objects = scene.world.objects().objects
-    objects[VERSION]["status"]["desired"]["version"] = version
+    objects = scene.context.get_api_client().objects
+    objects[CLUSTER_VERSION_PATH]["status"]["desired"]["version"] = version
     nodes = [{"nodeName": "masternode2", "currentRevision": 7, "targetRevision": 8}]
-    objects[ETCD]["status"] = {"latestAvailableRevision": 8, "nodeStatuses": nodes}
+    objects[ETCD_PATH]["status"] = {"latestAvailableRevision": 8, "nodeStatuses": nodes}
 
 
 EVERY_REPAIR = (make_read_only, update_node, delete_node, swap_machine)
@@ -76,19 +83,23 @@ class Repair(Scene):
         runner.on("etcdtui-repair-state", out=STATE)
         runner.on("etcdtui-disk-usage", out=USAGE)
         runner.on("chronyc", "tracking", out=CHRONY)
-        self.world = FakeWorld(healthy(), runner)
-        self.world.examine, self.world.objects = self.examine, lambda: objects
+        self.context = FakeWorld(healthy(), runner)
+        self.context.probe_member, self.context.get_api_client = self.probe_member, lambda: objects
         self.set_endpoint(self.third)
-        self.steps = plan_of(RepairRequest(member(3).id), self.world).steps
+        self.steps = plan_of(RepairRequest(member(3).id), self.context).steps
 
-    def examine(self, member_id: int, hear: object) -> Probe:
-        problem = next(e.status.problem for e in self.world.shown.endpoints if e.member_id == member_id)
-        attempt = Try("", Port.CLIENT, "192.168.50.12:2379", connected=problem is None, problem=problem)
+    def probe_member(self, member_id: int, on_progress: object) -> MemberProbeResult:
+        problem = next(e.status.problem for e in self.context.shown.endpoints if e.member_id == member_id)
+        attempt = ConnectionAttempt(
+            "", Port.CLIENT, "192.168.50.12:2379", connected=problem is None, problem=problem
+        )
         if self.expired:
-            shown = Shown("CN = masternode3", "CN = signer", NOW - 9000, NOW - 3600, ("masternode3",))
-            attempt = replace(attempt, connected=True, certificate=shown, verified=10)
+            shown = ServerCertificate(
+                "CN = masternode3", "CN = signer", NOW - 9000, NOW - 3600, ("masternode3",)
+            )
+            attempt = replace(attempt, connected=True, certificate=shown, verify_code=10)
         tries = tuple(replace(attempt, host=host) for host in ("masternode1", "masternode2"))
-        return Probe(NOW, tries, self.own, took=0.5)
+        return MemberProbeResult(NOW, tries, self.own, duration=0.5)
 
 
 class RepairKubelet(Repair):
@@ -100,7 +111,7 @@ class RepairHungContainer(Repair):
 
 
 class RepairManifest(Repair):
-    own = replace(HEALTHY, containers=(EXITED,), manifest=False)
+    own = replace(HEALTHY, containers=(EXITED,), has_manifest=False)
 
 
 class RepairCertificate(Repair):

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.model.cluster.probe import Page, Probe
+from etcdtui.model.cluster.probe import HealthResponse, MemberProbeResult
 from etcdtui.model.cluster.view import EndpointView
-from etcdtui.model.readings import Reading
-from etcdtui.openshift.machines import MACHINES
+from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.machine_api import MACHINES_PATH
 from etcdtui.procedures.engine.procedure import HostCommand, Step
 from tests.replacing import NEW, FakeApi, Situation, one_down, tried
 from tests.support.prechecks.scene import Scene, fail_second_member, make_read_only
@@ -25,18 +25,18 @@ def fail_second_of_five(scene: Scene) -> None:
 
 
 def swap_cluster(scene: Scene) -> None:
-    scene.change_view(members=Reading(replace(scene.world.shown.members.value, cluster_id=0xC2), NOW))
-    for one in scene.world.shown.endpoints:
+    scene.change_view(members=Reading(replace(scene.context.shown.members.value, cluster_id=0xC2), NOW))
+    for one in scene.context.shown.endpoints:
         scene.set_endpoint(change_status(one, cluster_id=0xC2))
 
 
 def answer_probe(scene: Scene) -> None:
-    answered = replace(tried("masternode2", answered=True), health=Page(200))
-    scene.world.seen = Probe(tries=(tried("masternode1"), answered), took=0.1)
+    answered = replace(tried("masternode2", answered=True), health=HealthResponse(200))
+    scene.context.seen = MemberProbeResult(attempts=(tried("masternode1"), answered), duration=0.1)
 
 
 def break_etcdctl_host(scene: Scene) -> None:
-    scene.world.refuses["true"] = "fork: Cannot allocate memory"
+    scene.context.refuses["true"] = "fork: Cannot allocate memory"
 
 
 def swap_machine(scene: Scene) -> None:
@@ -49,35 +49,35 @@ def swap_machine_unnoticed(scene: Scene) -> None:
 
 
 def restart_etcd(scene: Scene) -> None:
-    scene.world.lying.add("running")
+    scene.context.lying.add("running")
 
 
 def put_manifest_back(scene: Scene) -> None:
-    scene.world.lying.add("manifest")
+    scene.context.lying.add("manifest")
 
 
 def silence_crictl(scene: Scene) -> None:
-    scene.world.lying.add("no-runtime")
+    scene.context.lying.add("no-runtime")
 
 
 def mount_data_folder(scene: Scene) -> None:
-    scene.world.lying.add("apart")
+    scene.context.lying.add("apart")
 
 
 def reassign_machine(scene: Scene) -> None:
-    scene.world.api_.objects[f"{MACHINES}/prod-master-2"]["status"]["nodeRef"]["name"] = "masternode2"
+    scene.context.api_.objects[f"{MACHINES_PATH}/prod-master-2"]["status"]["nodeRef"]["name"] = "masternode2"
 
 
 def rejoin_member(scene: Scene) -> None:
-    scene.world.set_members([*scene.world.members, member(3, id=NEW)])
+    scene.context.set_members([*scene.context.members, member(3, id=NEW)])
 
 
 def add_other_learner(scene: Scene) -> None:
-    scene.world.set_members([*scene.world.members, member(7, learner=True)])
+    scene.context.set_members([*scene.context.members, member(7, learner=True)])
 
 
 def expect_more_nodes(scene: Scene) -> None:
-    scene.change_view(api=api(word=None, replicas=5))
+    scene.change_view(api=api(member_report=None, replicas=5))
 
 
 MAY_GO = (swap_cluster, answer_probe, make_read_only, fail_second_member)
@@ -125,33 +125,33 @@ WITHOUT_OPERATOR = {
 class Replacement(Scene):
     def apply(self, step: Step) -> None:
         if isinstance(step.action, HostCommand):
-            self.world.run(step.host, step.argv)
+            self.context.run(step.host, step.argv)
 
 
 class ReplaceLostMachine(Replacement):
     faults = LOST_MACHINE
 
     def __init__(self) -> None:
-        self.world = Situation()
-        self.steps = self.world.plan().steps
+        self.context = Situation()
+        self.steps = self.context.plan().steps
 
 
 class ReplaceCrashingMember(Replacement):
     faults = CRASHING
 
     def __init__(self) -> None:
-        self.world = Situation(one_down(crashing=True))
-        self.steps = self.world.plan().steps
+        self.context = Situation(one_down(crashing=True))
+        self.steps = self.context.plan().steps
 
 
 class RemoveSurplusMember(Replacement):
     faults = SURPLUS
 
     def __init__(self) -> None:
-        self.world = Situation(healthy(api=api(word=None)))
-        self.world.set_members([*self.world.members, member(4, name="etcd-bootstrap")])
+        self.context = Situation(healthy(api=api(member_report=None)))
+        self.context.set_members([*self.context.members, member(4, name="etcd-bootstrap")])
         self.set_endpoint(gone(4))
-        self.steps = self.world.plan(member(4).id).steps
+        self.steps = self.context.plan(member(4).id).steps
 
 
 class ReplaceWithoutOperator(Replacement):
@@ -160,11 +160,11 @@ class ReplaceWithoutOperator(Replacement):
     faults = WITHOUT_OPERATOR
 
     def __init__(self) -> None:
-        self.world = Situation(one_down(api=Reading(), api_configured=False), FakeApi())
-        self.world.set_members([member(n) for n in range(1, 6)])
+        self.context = Situation(one_down(api=Reading(), api_configured=False), FakeApi())
+        self.context.set_members([member(n) for n in range(1, 6)])
         for n in (1, 2, 4, 5):
             self.set_endpoint(change_status(endpoint(n), version=NEW_ETCD))
-        self.steps = self.world.plan().steps
+        self.steps = self.context.plan().steps
 
 
 SCENES = (ReplaceLostMachine, ReplaceCrashingMember, RemoveSurplusMember, ReplaceWithoutOperator)

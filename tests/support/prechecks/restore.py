@@ -12,20 +12,20 @@ from unittest.mock import patch
 
 from etcdtui import lab
 from etcdtui.errors import Unreachable
-from etcdtui.model.members import MemberList
-from etcdtui.model.readings import Reading
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
-from etcdtui.openshift.releases import Ovn
-from etcdtui.openshift.restore_scripts import recognise
+from etcdtui.openshift.releases import OvnCleanup
+from etcdtui.openshift.restore_scripts import recognise_restore_script
 from etcdtui.procedures.engine.procedure import HostJob, Step
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob
 from etcdtui.procedures.restore import undo_steps
-from etcdtui.procedures.restore.decision import FreshBackup, Master, QuorumDecision, RestoreTargets
-from etcdtui.procedures.restore.step_order import steps_of
-from etcdtui.procedures.restore.steps.moved_files import moved
-from etcdtui.remote.etcd_data import SECTOR
-from etcdtui.remote.jobs import Job
-from etcdtui.remote.runner import Completed
+from etcdtui.procedures.restore.decision import ControlPlaneNode, FreshBackup, QuorumDecision, RestoreTargets
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
+from etcdtui.procedures.restore.steps.moved_files import make_move_change
+from etcdtui.remote.background_jobs import Job
+from etcdtui.remote.etcd_data import SECTOR_BYTES
+from etcdtui.remote.runner import CommandResult
 from tests.procedures import FakeWorld, command_step
 from tests.restoring import OLD, RESTORED, Node, NodeJobs, decided
 from tests.snapshotfiles import RAISED, REAL
@@ -35,7 +35,7 @@ from tests.views import NOW, endpoint, gone, healthy, leaderless, member
 FILES = Path(lab.__file__).parent / "files"
 SCRIPT = (FILES / "cluster-restore.sh").read_text()
 TOOLS = (FILES / "etcd-common-tools").read_text().replace("@ROOT@", "")
-CONTAINERS = recognise("masternode1", SCRIPT, TOOLS).does.containers
+CONTAINERS = recognise_restore_script("masternode1", SCRIPT, TOOLS).traits.containers
 LAYOUT = Layout(sudo=())
 DATA = "/var/lib/etcd/member"
 DATABASES = {OLD: RAISED, RESTORED: REAL["3.5.1"]}
@@ -54,7 +54,7 @@ class Host(Node):
         self.digests = {file.name: file.sha256 for file in decided().backup.files}
         self.state: list[str] = []  # further lines of the script that tells its state
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if self.off:
             raise Unreachable(f"{self.host}: no route to host.")
         match argv[3:]:
@@ -69,10 +69,10 @@ class Host(Node):
                 out = f"etcdtui database\ndb {size} 1\nend\n".encode()
             case ("etcdtui-read-page", path, first, count):
                 database = DATABASES[self.paths[path.removesuffix("/snap/db")]]
-                out = database[int(first) * SECTOR :][: int(count) * SECTOR]
+                out = database[int(first) * SECTOR_BYTES :][: int(count) * SECTOR_BYTES]
             case _:
                 return super().run(argv, timeout=timeout)
-        return Completed(tuple(argv), 0, out, b"")
+        return CommandResult(tuple(argv), 0, out, b"")
 
     def _state(self, data: str, aside: str, copies: tuple[str, str], rest: list[str]) -> str:
         return (
@@ -274,8 +274,10 @@ UNDO = {
 }
 
 
-def make_master(number: int, **changes: object) -> Master:
-    return Master(f"masternode{number}", f"masternode{number}", LAYOUT, endpoint(number).url, **changes)
+def make_master(number: int, **changes: object) -> ControlPlaneNode:
+    return ControlPlaneNode(
+        f"masternode{number}", f"masternode{number}", LAYOUT, endpoint(number).url, **changes
+    )
 
 
 class Restore(Scene):
@@ -285,11 +287,11 @@ class Restore(Scene):
 
     def __init__(self) -> None:
         self.decision = self.decide()
-        self.steps = steps_of(self.decision)
+        self.steps = make_steps_for_decision(self.decision)
         self.hosts = {f"masternode{n}": Host(f"masternode{n}") for n in (1, 2, 3, 4)}
         self.hosts["masternode3"].off = True
-        self.world = FakeWorld(healthy(endpoints=(leaderless(1), gone(2), gone(3))), *self.hosts.values())
-        self.world.layout = LAYOUT
+        self.context = FakeWorld(healthy(endpoints=(leaderless(1), gone(2), gone(3))), *self.hosts.values())
+        self.context.layout = LAYOUT
         # The script starts etcd alone, so that the other manifests remain to be copied.
         self.jobs = NodeJobs(self.hosts, self.decision, fail="late")
 
@@ -303,7 +305,7 @@ class Restore(Scene):
             recovery=make_master(1),
             others=(make_master(2, disabled="/disabled"), make_master(3, reached=False), make_master(4)),
             waiting_pods=CONTAINERS,
-            ovn=Ovn.BY_DOCUMENT,
+            ovn=OvnCleanup.MANUAL,
             fresh=FreshBackup("masternode1", 4096),
         )
 
@@ -311,16 +313,16 @@ class Restore(Scene):
         host = self.hosts.get(step.host)
         if step.key.startswith(("stop ", "aside ")):
             (change,) = step.changes
-            host.move(change.path, change.kept)
+            host.move(change.path, change.moved_to)
         elif isinstance(step.action, HostJob) and step.key != "fresh":
-            self.jobs.start(host, replace(JOB, id=f"job-{len(self.jobs.began)}", argv=step.argv), 1)
+            self.jobs.start_job(host, replace(JOB, id=f"job-{len(self.jobs.began)}", argv=step.argv), 1)
 
 
 class OvnRestore(Restore):
     """OpenShift 4.14 to 4.17: OVN-Kubernetes is restarted on each host."""
 
     def decide(self) -> RestoreTargets:
-        return replace(super().decide(), ovn=Ovn.PER_NODE, api=True)
+        return replace(super().decide(), ovn=OvnCleanup.PER_NODE, api=True)
 
 
 class EtcdOnlyRestore(Restore):
@@ -352,12 +354,12 @@ class Undo(Restore):
         for host in self.hosts.values():
             host.paths |= dict.fromkeys(Node("").stands().paths, RESTORED)
         self.change_view(members=Reading(MemberList(0xC1, (member(1), member(2)), 0xA1), NOW))
-        file = moved(self.decision.recovery, "/etc/file", "/etc/file.old", what="a file")
-        self.hosts["masternode1"].paths[file.kept] = OLD
+        file = make_move_change(self.decision.recovery, "/etc/file", "/etc/file.old", description="a file")
+        self.hosts["masternode1"].paths[file.moved_to] = OLD
         unfinished = (UnfinishedJob("restore", "masternode1", JOB),)
-        undo = undo_steps.Undo("20260921-160000", True, NOW - 600, unfinished, beside=())
+        undo = undo_steps.UndoParameters("20260921-160000", True, NOW - 600, unfinished, beside=())
         with patch.object(undo_steps, "steps_of", return_value=(*self.steps, command_step(changes=(file,)))):
-            self.steps = undo_steps.undo_steps(self.decision, undo)
+            self.steps = undo_steps.make_undo_steps(self.decision, undo)
 
 
 SCENES = (Restore, OvnRestore, EtcdOnlyRestore, QuorumRestore, Undo)

@@ -14,8 +14,8 @@ from etcdtui.model.cluster.view import EndpointView
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Check, HostJob, LocalWork, Step
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Choice
-from etcdtui.remote.runner import Completed
+from etcdtui.procedures.states import UserChoice
+from etcdtui.remote.runner import CommandResult
 from tests.procedures import FakeJobs, Human, go, procedure, run
 from tests.views import gone
 
@@ -23,7 +23,7 @@ from tests.views import gone
 class Scene:
     """A plan and its cluster. ``faults``: by a pattern of step keys, what must make those steps refuse."""
 
-    world: Any
+    context: Any
     steps: Sequence[Step]
     step: Step
     faults: Mapping[str, Sequence[Callable[[Any], None]]]
@@ -44,10 +44,10 @@ class Scene:
         """Give the cluster the effect of a step, without the engine."""
 
     def change_view(self, **changes: object) -> None:
-        self.world.shown = replace(self.world.shown, **changes)
+        self.context.shown = replace(self.context.shown, **changes)
 
     def set_endpoint(self, endpoint: EndpointView) -> None:
-        others = (one for one in self.world.shown.endpoints if one.url != endpoint.url)
+        others = (one for one in self.context.shown.endpoints if one.url != endpoint.url)
         self.change_view(endpoints=(*others, endpoint))
 
     def find_refusing_prechecks(self) -> list[int]:
@@ -56,7 +56,7 @@ class Scene:
 
     def _passes(self, check: Check) -> bool:
         try:
-            return check(self.world).allowed
+            return check(self.context).allowed
         except EtcdTuiError:
             return False
 
@@ -66,9 +66,9 @@ class Scene:
         The action is recorded and not carried out, so its result is not waited for.
         """
         started: list[object] = []
-        jobs, find_runner = FakeJobs(needs=0), self.world.runner
+        jobs, find_runner = FakeJobs(needs=0), self.context.runner
 
-        def work(world: object, report: object) -> CheckResult:
+        def work(context: object, report: object) -> CheckResult:
             started.append(self.step.key)
             return CheckResult(True, "Done.")
 
@@ -77,9 +77,11 @@ class Scene:
             action = replace(action, run=work)
         elif isinstance(action, HostJob):
             action = replace(action, watch=None)
-        step = replace(self.step, action=action, verify=None)
-        self.world.runner = lambda host: _Interceptor(host, find_runner(host), step.argv, started)
-        finished, _ = run(procedure(step), Journal(journal), world=self.world, jobs=jobs, human=Confirmer())
+        step = replace(self.step, action=action, goal=None)
+        self.context.runner = lambda host: _Interceptor(host, find_runner(host), step.argv, started)
+        finished, _ = run(
+            procedure(step), Journal(journal), context=self.context, jobs=jobs, human=Confirmer()
+        )
         return finished, bool(started or jobs.begun)
 
 
@@ -92,11 +94,11 @@ class _Interceptor:
     command: tuple[str, ...]
     started: list[object]
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if tuple(argv) != self.command:
             return self.runner.run(argv, timeout=timeout, stdin=stdin)
         self.started.append(argv)
-        return Completed(self.command, 0, b"", b"")
+        return CommandResult(self.command, 0, b"", b"")
 
 
 class Confirmer(Human):
@@ -104,7 +106,7 @@ class Confirmer(Human):
 
     def __call__(self, event: Event) -> None:
         if isinstance(event, StepChanged) and event.choices:
-            self.answers.append(go(event.gate.phrase) if event.gate else UserAnswer(Choice.STOP))
+            self.answers.append(go(event.gate.phrase) if event.gate else UserAnswer(UserChoice.STOP))
         super().__call__(event)
 
 
@@ -115,7 +117,7 @@ def confirm_after(change: Callable[[], object]) -> Human:
         change()
         human.engine.answer(go(human.questions[0].gate.phrase))
 
-    human = Human(answer, UserAnswer(Choice.STOP))
+    human = Human(answer, UserAnswer(UserChoice.STOP))
     return human
 
 

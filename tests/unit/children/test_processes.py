@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.children import processes
+from etcdtui.child_processes import processes
 from tests.waiting import GIVE_UP, HANGS, until
 
 
@@ -20,10 +20,12 @@ def test_they_are_found_without_ps(tmp_path, monkeypatch):
     with subprocess.Popen(["sleep", str(HANGS)], env=environment) as child:
         monkeypatch.setenv("PATH", str(tmp_path))
         try:
-            assert child.pid in processes.family([os.getpid()])
-            assert until(lambda: processes.carrying(mark, "HOME=/a folder/")) == [child.pid]
-            assert processes.carrying(mark, "HOME=/elsewhere/") == []
-            assert not processes.wait_gone([child.pid], 0)
+            assert child.pid in processes.list_process_tree([os.getpid()])
+            assert until(lambda: processes.find_processes_with_variable(mark, "HOME=/a folder/")) == [
+                child.pid
+            ]
+            assert processes.find_processes_with_variable(mark, "HOME=/elsewhere/") == []
+            assert not processes.wait_for_exit([child.pid], 0)
         finally:
             child.kill()
-        assert processes.wait_gone([child.pid], GIVE_UP)
+        assert processes.wait_for_exit([child.pid], GIVE_UP)

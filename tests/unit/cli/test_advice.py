@@ -10,18 +10,18 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli.main import COMMANDS, _parser, main
-from etcdtui.cli.options import list_where
-from etcdtui.model.diagnosis.causes import Cause, word_step
-from etcdtui.model.hints import ReadKey, advise_diagnosis, name_command, word_hints
-from etcdtui.model.write_keys import WriteKey, advise_repair
-from etcdtui.ui.commands import find_name
+from etcdtui.cli.main import COMMANDS, build_parser, main
+from etcdtui.cli.options import list_cluster_options
+from etcdtui.guidance.hints import ReadKey, advise_diagnosis, format_cli_command, use_hint_style
+from etcdtui.guidance.write_keys import WriteKey, advise_repair
+from etcdtui.model.diagnosis.causes import Cause, format_default_step
+from etcdtui.ui.commands import find_command_by_name
 
 PACKAGE = Path(__file__).parents[3] / "etcdtui"
 PRINTED = ("model", "procedures", "monitoring", "remote", "openshift", "stores", "config")
 FILES = [file for folder in PRINTED for file in sorted((PACKAGE / folder).rglob("*.py"))]
 # Only the dashboard plans a replacement.
-NOT_PRINTED = ("replace/plan.py", "replace/verdict.py", "replace/reasons.py", "model/write_keys.py")
+NOT_PRINTED = ("replace/plan.py", "replace/verdict.py", "replace/reasons.py", "guidance/write_keys.py")
 KEY = re.compile(
     r"(?:^|\(|: |\. |, or |, then |\b[Pp]ress |with )"
     r"(?:[B-HJ-Zb-z]|enter|esc)(?:: |\)| on | in its(?! details in the dashboard)|\.(?: |$)|,|$| shows)"
@@ -98,7 +98,7 @@ def test_named_commands_have_their_required_arguments() -> None:
     named = [words for file in (*FILES, *PACKAGE.glob("cli/**/*.py")) for words in list_named_commands(file)]
     assert len(named) > 30
     for words in named:
-        _parser(words).parse_args(words)
+        build_parser(words).parse_args(words)
 
 
 def test_no_hint_is_worded_on_import() -> None:
@@ -114,15 +114,15 @@ def test_no_hint_is_worded_on_import() -> None:
 
 @pytest.mark.parametrize("key", [*ReadKey, *WriteKey])
 def test_key_becomes_a_command_that_exists(key: ReadKey | WriteKey) -> None:
-    with word_hints(()):
+    with use_hint_style(()):
         first, second, *_ = str(key).split()
-    assert second in COMMANDS if first == "etcdtui" else find_name(first.removeprefix(":"))
+    assert second in COMMANDS if first == "etcdtui" else find_command_by_name(first.removeprefix(":"))
 
 
 def test_no_usual_step_names_a_key_on_the_command_line() -> None:
-    assert word_step(Cause.BUSY) == "Wait, then diagnose again (r). Do not restart etcd"
-    with word_hints(()):
-        assert [step for step in map(word_step, Cause) if KEY.search(step)] == []
+    assert format_default_step(Cause.HOST_OVERLOADED) == "Wait, then diagnose again (r). Do not restart etcd"
+    with use_hint_style(()):
+        assert [step for step in map(format_default_step, Cause) if KEY.search(step)] == []
 
 
 @pytest.mark.parametrize(
@@ -148,9 +148,13 @@ def test_no_usual_step_names_a_key_on_the_command_line() -> None:
             "enter: diagnose m2 (10.0.0.2).",
             "See why: etcdtui diagnose 'm2 (10.0.0.2)'",
         ),
-        (lambda: WriteKey.BACKUP.to("take one", False), "b: take one.", "Take one: etcdtui backup"),
         (
-            lambda: WriteKey.BACKUP.to("take one", True),
+            lambda: WriteKey.BACKUP.format_instruction("take one", False),
+            "b: take one.",
+            "Take one: etcdtui backup",
+        ),
+        (
+            lambda: WriteKey.BACKUP.format_instruction("take one", True),
             ":help backup: how to take one.",
             "How to take one: etcdtui help backup",
         ),
@@ -158,9 +162,9 @@ def test_no_usual_step_names_a_key_on_the_command_line() -> None:
     ],
 )
 def test_advice_keeps_its_meaning_and_its_node(advise, dashboard: str, command_line: str) -> None:
-    with word_hints(()):
+    with use_hint_style(()):
         assert advise() == command_line
-        with word_hints(None):
+        with use_hint_style(None):
             assert advise() == dashboard
     assert advise() == dashboard
 
@@ -178,15 +182,15 @@ def test_advice_keeps_its_meaning_and_its_node(advise, dashboard: str, command_l
     [
         lambda: advise_repair("start etcd", False, "m2"),
         lambda: advise_diagnosis("m2"),
-        lambda: WriteKey.BACKUP.to("take one", False),
+        lambda: WriteKey.BACKUP.format_instruction("take one", False),
         lambda: f"Read it: {ReadKey.JOURNAL}",
-        lambda: f"Continue it: {name_command('resume', 'run-1')}",
+        lambda: f"Continue it: {format_cli_command('resume', 'run-1')}",
     ],
 )
 def test_advised_command_reaches_the_cluster_that_was_asked(advise, where: tuple[str, ...]) -> None:
-    with word_hints(where):
+    with use_hint_style(where):
         words = shlex.split(advise().partition(": etcdtui ")[2])
-    assert list_where(_parser(words).parse_args(words)) == where
+    assert list_cluster_options(build_parser(words).parse_args(words)) == where
     assert where[0] not in advise()
 
 

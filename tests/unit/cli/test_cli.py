@@ -12,17 +12,17 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli import main as cli
-from etcdtui.cli.backup import backups as cli_backups
-from etcdtui.cli.cluster import cluster_config
+from etcdtui.cli import main
+from etcdtui.cli.backup import backups
+from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.dashboard import open_dashboard
-from etcdtui.cli.status_text import as_json, as_lines
-from etcdtui.config import clusters as config
-from etcdtui.model.backups.retention import Rule
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.findings.all_rules import find
-from etcdtui.model.readings import Reading
+from etcdtui.cli.status_text import format_status, status_to_json
+from etcdtui.config import clusters
+from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.sources.readings import Reading
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import BackupsConfig, StoreConfig
 from tests.views import endpoint, gone, healthy, host, with_endpoints
@@ -38,7 +38,7 @@ users: [{name: admin, user: {token: x}}]
 
 def run(*words: str) -> int:
     try:
-        return cli.main(words)
+        return main.main(words)
     except SystemExit as end:
         return int(end.code or 0)
 
@@ -117,15 +117,17 @@ def test_a_home_is_found_where_no_shell_put_it_in(
     monkeypatch.setenv("HOME", str(tmp_path))
     assert run("status", "--config=~/none.toml") == 64
     assert f"There is no configuration file {tmp_path}/none.toml." in capsys.readouterr().err
-    asked = cli._parser().parse_args(["backups", "--metrics-file=~/m.prom"])
+    asked = main.build_parser().parse_args(["backups", "--metrics-file=~/m.prom"])
     assert asked.metrics_file == tmp_path / "m.prom"
 
 
 def test_a_context_beside_a_host_is_one_of_the_kubeconfig() -> None:
-    asked = cli._parser().parse_args(["status", "--ssh", "core@m1", "--context", "admin"])
-    chosen = cluster_config(asked)
+    asked = main.build_parser().parse_args(["status", "--ssh", "core@m1", "--context", "admin"])
+    chosen = load_cluster_config(asked)
     assert (chosen.kubeconfig, chosen.context) == ("", "admin"), "it is looked for, not passed over"
-    assert cluster_config(cli._parser().parse_args(["status", "--ssh", "core@m1"])).kubeconfig is None
+    assert (
+        load_cluster_config(main.build_parser().parse_args(["status", "--ssh", "core@m1"])).kubeconfig is None
+    )
 
 
 @pytest.mark.parametrize(
@@ -198,7 +200,7 @@ def test_a_defect_is_told_as_one_and_is_no_verdict(
     def broken(options: object) -> int:
         raise ZeroDivisionError("oops \x1b[2J")
 
-    monkeypatch.setattr("etcdtui.cli.status._run", broken)
+    monkeypatch.setattr("etcdtui.cli.status._run_status_command", broken)
     assert run("status") == 70
     told = capsys.readouterr().err
     assert "a defect of it" in told and "\x1b" not in told
@@ -210,7 +212,7 @@ def test_a_screen_that_broke_is_told_by_the_exit_code(
     (tmp_path / "clusters.toml").write_text(CONFIG.format(folder=tmp_path / "backups"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     screen = type("Screen", (), {"run": lambda self, mouse: None, "return_code": 1, "failure": None})
-    cluster = config.load(tmp_path / "clusters.toml").cluster(None)
+    cluster = clusters.load_config(tmp_path / "clusters.toml").get_cluster(None)
     assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 70
     screen.return_code = 0  # type: ignore[attr-defined]
     assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 0
@@ -248,17 +250,21 @@ def test_an_empty_journal(
 def test_a_kubeconfig_alone_names_the_cluster_after_its_server(tmp_path: Path) -> None:
     file = tmp_path / "kubeconfig"
     file.write_text(KUBECONFIG)
-    found = config.from_kubeconfig(str(file), None).cluster(None)
+    found = clusters.make_config_from_kubeconfig(str(file), None).get_cluster(None)
     assert (found.name, found.ssh.user, found.discover) == ("prod.example.com", "core", True)
     (tmp_path / "broken").write_text("][")
-    assert config.from_kubeconfig(str(tmp_path / "broken"), "admin").cluster(None).name.startswith("admin-")
+    assert (
+        clusters.make_config_from_kubeconfig(str(tmp_path / "broken"), "admin")
+        .get_cluster(None)
+        .name.startswith("admin-")
+    )
 
 
 class TestStatus:
     def test_the_json_says_what_the_screen_says(self) -> None:
         view = with_endpoints(endpoint(1), endpoint(2), gone(3))
-        health = judge(view)
-        told = as_json(view, health, find(view, health))
+        health = assess_cluster_health(view)
+        told = status_to_json(view, health, collect_findings(view, health))
         assert json.loads(json.dumps(told)) == told
         assert (told["verdict"], told["exit_code"], told["can_lose"]) == ("DEGRADED", 1, 0)
         assert [m["fault"] for m in told["members"]] == [None, None, "refused"]
@@ -266,35 +272,43 @@ class TestStatus:
 
     def test_each_host_says_how_it_is_reached(self) -> None:
         new = host(3, name="new", link=Reading())
-        view = healthy(hosts=(host(1), host(2, reach=Reach.API), host(3, address="local"), new))
-        told = as_json(view, judge(view), ())
+        view = healthy(
+            hosts=(host(1), host(2, access_method=AccessMethod.API), host(3, address="local"), new)
+        )
+        told = status_to_json(view, assess_cluster_health(view), ())
         assert [one["reach"] for one in told["hosts"]] == ["ssh", "api", "local", None]
 
     def test_the_lines_say_what_only_the_api_reaches(self) -> None:
-        view = healthy(hosts=(host(1), host(2, reach=Reach.API), host(3, reach=Reach.API, link=Reading())))
-        lines = list(as_lines(view, judge(view), ()))
+        view = healthy(
+            hosts=(
+                host(1),
+                host(2, access_method=AccessMethod.API),
+                host(3, access_method=AccessMethod.API, link=Reading()),
+            )
+        )
+        lines = list(format_status(view, assess_cluster_health(view), ()))
         assert lines[2] == "  Reached through the API alone: masternode2."
-        assert "API" not in "".join(as_lines(healthy(), judge(healthy()), ()))
+        assert "API" not in "".join(format_status(healthy(), assess_cluster_health(healthy()), ()))
 
     def test_the_lines_hold_nothing_that_a_terminal_obeys(self) -> None:
         view = healthy(name="\x1b[2J[/red]")
-        health = judge(view)
-        lines = list(as_lines(view, health, find(view, health)))
+        health = assess_cluster_health(view)
+        lines = list(format_status(view, health, collect_findings(view, health)))
         assert lines[0].startswith("\\x1b[2J[/red]: HEALTHY, 3/3 healthy, tolerates 1 failure")
         assert not any("\x1b" in line for line in lines)
 
 
 def test_a_rule_that_is_given_is_for_here_and_for_places_that_have_one() -> None:
-    one, two, given = Rule(count=2), Rule(daily=3), Rule(count=1)
+    one, two, given = RetentionRule(count=2), RetentionRule(daily=3), RetentionRule(count=1)
     where = DirectorySettings(Path("/mnt"))
     stores = (StoreConfig("ruled", where, keep=one), StoreConfig("archive", where))
-    ruled = config.ClusterConfig("prod", stores=stores)
-    kept = cli_backups._kept_by(ruled, given)
-    assert kept.backups.keep == given and kept.backups.keep_on_hosts.empty
-    assert [store.keep for store in kept.stores] == [given, Rule()]
+    ruled = clusters.ClusterConfig("prod", stores=stores)
+    kept = backups._override_retention(ruled, given)
+    assert kept.backups.keep == given and kept.backups.keep_on_hosts.is_empty
+    assert [store.keep for store in kept.stores] == [given, RetentionRule()]
     on_hosts = replace(ruled, backups=BackupsConfig(keep_on_hosts=two))
-    assert cli_backups._kept_by(on_hosts, given).backups.keep_on_hosts == given
-    assert cli_backups._kept_by(on_hosts, None) == on_hosts
+    assert backups._override_retention(on_hosts, given).backups.keep_on_hosts == given
+    assert backups._override_retention(on_hosts, None) == on_hosts
 
 
 @pytest.mark.parametrize(
@@ -322,4 +336,4 @@ def test_the_closest_word_is_named_first(
 
 
 def test_an_option_cut_short_is_still_one() -> None:
-    assert cli._parser().parse_args(["--read", "status", "--time", "3"]).timeout == 3
+    assert main.build_parser().parse_args(["--read", "status", "--time", "3"]).timeout == 3

@@ -12,19 +12,18 @@ from typing import Any
 
 import pytest
 
-from etcdtui.cli import main as cli
-from etcdtui.cli.backup import backups as cli_backups
-from etcdtui.cli.backup import prometheus as metricsfile
-from etcdtui.cli.backup.backups_text import table
-from etcdtui.cli.backup.prometheus import MetricsFile
+from etcdtui.cli import main
+from etcdtui.cli.backup import backups, prometheus_metrics
+from etcdtui.cli.backup.backups_text import format_backup_table
+from etcdtui.cli.backup.prometheus_metrics import MetricsFile
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import NotAllowed
-from etcdtui.model.backups.locations import HERE, LocationView
-from etcdtui.model.backups.retention import Rule
+from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
+from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Work
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.planning import PlanRequest
@@ -39,8 +38,8 @@ from tests.views import NOW, api, healthy
 
 GONE = LocationView(NEXUS, Reading(None, None, Problem(Fault.UNREACHABLE, "nexus is down")))
 EMPTY = LocationView(NEXUS, Reading((), NOW))
-PROVEN = LocationView(HERE, Reading((placed(HERE, manifest()),), NOW))
-RULED = ClusterConfig("prod", backups=BackupsConfig(Path("/srv"), keep=Rule(count=1)))
+PROVEN = LocationView(LOCAL_MACHINE, Reading((placed(LOCAL_MACHINE, manifest()),), NOW))
+RULED = ClusterConfig("prod", backups=BackupsConfig(Path("/srv"), keep=RetentionRule(count=1)))
 
 
 class Now:
@@ -49,16 +48,16 @@ class Now:
     def __init__(self, journal: Path, view: ClusterView, plan: Procedure | Exception) -> None:
         self.seen, self.made = view, plan
         self.run = begin(journal)
-        store: Any = SimpleNamespace(name="nexus", rule=Rule(count=1))
+        store: Any = SimpleNamespace(name="nexus", rule=RetentionRule(count=1))
         self.backup_locations = BackupLocations("prod", Path("/srv"), (store,), max_age=1e12)
 
     def view(self) -> ClusterView:
         return self.seen
 
-    def wait(self, settled, timeout):
+    def wait(self, condition, timeout):
         return self.seen
 
-    def look_at_places(self, timeout: float) -> ClusterView:
+    def refresh_backup_listings(self, timeout: float) -> ClusterView:
         return self.seen
 
     def plan(self, request: PlanRequest) -> Procedure:
@@ -66,26 +65,26 @@ class Now:
             raise self.made
         return self.made
 
-    def interrupted(self, *, look: bool) -> list[object]:
+    def list_interrupted_runs(self, *, query_hosts: bool) -> list[object]:
         if isinstance(self.made, JournalError):
             raise self.made
         return []
 
-    def may_go_on(self, run_id: str) -> bool:
+    def can_resume(self, run_id: str) -> bool:
         return False
 
 
 @pytest.fixture
 def at(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
     def put(*places: LocationView, plan: Procedure | Exception | None = None, **seen: Any) -> None:
-        good = procedure(work_step(lambda world, report: CheckResult(True, "It is there.")))
-        now = Now(tmp_path / "journal", healthy(places=places, **seen), plan or good)
+        good = procedure(work_step(lambda context, report: CheckResult(True, "It is there.")))
+        now = Now(tmp_path / "journal", healthy(locations=places, **seen), plan or good)
 
         @contextmanager
         def opened(config: ClusterConfig) -> Iterator[Any]:
             yield now, now
 
-        monkeypatch.setattr(cli_backups, "opened", opened)
+        monkeypatch.setattr(backups, "open_cluster", opened)
 
     return put
 
@@ -107,7 +106,7 @@ def test_a_silent_place_counts_where_it_could_change_the_answer(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     at(*places)
-    assert cli_backups.backups(RULED, as_json=False, metrics=None) == code
+    assert backups.list_backups(RULED, as_json=False, metrics_path=None) == code
     assert said in capsys.readouterr().out
 
 
@@ -115,15 +114,19 @@ def test_the_list_says_what_is_foreign_forced_and_too_old(
     at: Callable[..., None], capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Another identity of OpenShift decides, as everywhere else: a clone has the same members."""
-    clone = placed(HERE, manifest(openshift_id="77aa"))
+    clone = placed(LOCAL_MACHINE, manifest(openshift_id="77aa"))
     stamp = "2026-09-20_020000"
-    forced = placed(HERE, stamp=stamp, mark="__POSSIBLY_DIRTY__")
-    at(LocationView(HERE, Reading((clone, forced), NOW)), api=api(cluster_id="8c1f"), max_backup_age=60.0)
-    cli_backups.backups(RULED, as_json=False, metrics=None)
+    forced = placed(LOCAL_MACHINE, stamp=stamp, mark="__POSSIBLY_DIRTY__")
+    at(
+        LocationView(LOCAL_MACHINE, Reading((clone, forced), NOW)),
+        api=api(cluster_id="8c1f"),
+        max_backup_age=60.0,
+    )
+    backups.list_backups(RULED, as_json=False, metrics_path=None)
     lines = {line.split()[0]: line for line in capsys.readouterr().out.splitlines()}
     assert "▲ other cluster" in lines[STAMP] and ", old" in lines[STAMP]
     assert "▲ inconsistent?" in lines[stamp]
-    cli_backups.backups(RULED, as_json=True, metrics=None)
+    backups.list_backups(RULED, as_json=True, metrics_path=None)
     told = {found["stamp"]: found for found in json.loads(capsys.readouterr().out)["backups"]}
     assert told[STAMP]["foreign"] is True and told[stamp]["foreign"] is None
 
@@ -131,8 +134,8 @@ def test_the_list_says_what_is_foreign_forced_and_too_old(
 def test_what_could_not_be_listed_is_not_called_empty(
     at: Callable[..., None], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    at(LocationView(HERE, Reading()), hosts=())
-    assert cli_backups.backups(RULED, as_json=False, metrics=None) == 3
+    at(LocationView(LOCAL_MACHINE, Reading()), hosts=())
+    assert backups.list_backups(RULED, as_json=False, metrics_path=None) == 3
     assert capsys.readouterr().out.splitlines() == [
         "No backup of prod in the places that could be listed.",
         "here could not be listed: it has not answered yet.",
@@ -144,7 +147,7 @@ def test_thinning_out_names_the_places_that_it_could_not_list(
     store: LocationView, code: int, at: Callable[..., None], capsys: pytest.CaptureFixture[str]
 ) -> None:
     at(PROVEN, store)
-    assert cli_backups.prune(RULED, yes=True, as_json=False) == code
+    assert backups.prune_backups(RULED, yes=True, as_json=False) == code
     said = "nexus could not be listed: nexus is down. Nothing was removed there."
     assert (said in capsys.readouterr().err) is (code == 2)
 
@@ -152,9 +155,9 @@ def test_thinning_out_names_the_places_that_it_could_not_list(
 @pytest.mark.parametrize(
     ("work", "yes", "code"),
     [
-        (lambda world, report: CheckResult(True, "3 removed."), True, 0),
-        (lambda world, report: CheckResult(True, "3 removed."), False, 0),
-        (lambda world, report: CheckResult(False, "The share is full of old ones."), True, 1),
+        (lambda context, report: CheckResult(True, "3 removed."), True, 0),
+        (lambda context, report: CheckResult(True, "3 removed."), False, 0),
+        (lambda context, report: CheckResult(False, "The share is full of old ones."), True, 1),
     ],
     ids=["thinned", "declined", "failed"],
 )
@@ -162,14 +165,14 @@ def test_old_ones_that_could_not_be_removed_are_no_success(
     work: Work, yes: bool, code: int, at: Callable[..., None], tmp_path: Path
 ) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=True)
-    at(PROVEN, plan=procedure(replace(work_step(work, ask=lambda world: gate), key="thin")))
+    at(PROVEN, plan=procedure(replace(work_step(work, make_gate=lambda context: gate), key="thin")))
     assert backup(tmp_path / "etcdtui.prom", yes=yes) == code
 
 
 def backup(metrics: Path, *, yes: bool = True, second_node: bool = False) -> int:
     how = {"host": None, "stores": None, "second_node": second_node, "yes": yes, "as_json": False}
-    with MetricsFile(metrics, metricsfile.failed("prod", NOW)) as file:
-        return cli_backups.backup(RULED, **how, metrics=file)  # type: ignore[arg-type]
+    with MetricsFile(metrics, prometheus_metrics.format_failed_backup_metrics("prod", NOW)) as file:
+        return backups.take_backup(RULED, **how, metrics=file)  # type: ignore[arg-type]
 
 
 def test_a_copy_that_no_other_node_could_take_is_lacking(at: Callable[..., None], tmp_path: Path) -> None:
@@ -207,13 +210,13 @@ def test_metrics_tell_of_a_run_that_never_began(
     config.write_text("[[clusters.prod.hosts]]\nname = 'masternode1'\n")
     metrics.write_text('etcdtui_backup_last_run_success{cluster="prod"} 1\n')
     asked = ["--config", str(config), "--cluster", "prod", *words]
-    assert cli.main(["backup", "--metrics-file", str(metrics), *asked]) == 64
+    assert main.main(["backup", "--metrics-file", str(metrics), *asked]) == 64
     name = "nosuch" if "--cluster" in words else "prod"
     assert f'etcdtui_backup_last_run_success{{cluster="{name}"}} 0' in metrics.read_text()
 
 
 def test_the_age_of_a_backup_from_the_future_is_not_known() -> None:
     ahead = "2026-09-29_020000"
-    seen = LocationView(HERE, Reading((placed(HERE, manifest(ahead), stamp=ahead),), NOW))
-    (row,) = (line for line in table(healthy(places=(seen,))) if line.startswith(ahead))
+    seen = LocationView(LOCAL_MACHINE, Reading((placed(LOCAL_MACHINE, manifest(ahead), stamp=ahead),), NOW))
+    (row,) = (line for line in format_backup_table(healthy(locations=(seen,))) if line.startswith(ahead))
     assert row.split()[1] == "?"

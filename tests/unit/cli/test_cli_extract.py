@@ -9,7 +9,7 @@ from base64 import b64encode
 import pytest
 import yaml
 
-from etcdtui.cli.main import _parser, main
+from etcdtui.cli.main import build_parser, main
 from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.openshift.objects.encryption import parse_keys
 from etcdtui.openshift.objects.manifest import MASK
@@ -184,5 +184,5 @@ def test_configuration_may_be_yaml():
 
 @pytest.mark.parametrize("words", [["secrets", "-n", "shop"], ["-n", "shop", "secrets"]])
 def test_kind_may_stand_before_or_after_an_option(words):
-    options = _parser().parse_args(["extract", "backup", *words])
+    options = build_parser().parse_args(["extract", "backup", *words])
     assert (options.what, options.namespace) == ("secrets", "shop")

@@ -12,7 +12,7 @@ import pytest
 
 from etcdtui.cli import procedure
 from etcdtui.cli.main import main
-from etcdtui.cli.session import member_called
+from etcdtui.cli.session import find_member
 from etcdtui.errors import ConfigError, NotAllowed, NothingToDo
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
@@ -46,10 +46,10 @@ def ran(monkeypatch: pytest.MonkeyPatch, plan: Callable[..., Procedure], **optio
     def opened(config: object) -> Iterator[tuple[Cluster, object]]:
         yield Cluster(), SimpleNamespace(plan=lambda request: request)
 
-    monkeypatch.setattr(procedure, "opened", opened)
-    monkeypatch.setattr(procedure, "run_to_end", lambda *_, **__: 77)
+    monkeypatch.setattr(procedure, "open_cluster", opened)
+    monkeypatch.setattr(procedure, "run_to_completion", lambda *_, **__: 77)
     given = {"dry_run": False, "yes": False, "as_json": False} | options
-    return procedure.run(None, plan, **given)  # type: ignore[arg-type]
+    return procedure.plan_and_run(None, plan, **given)  # type: ignore[arg-type]
 
 
 def test_nothing_runs_without_a_yes(
@@ -96,16 +96,18 @@ def test_a_command_plans_its_kind_of_procedure(
 ) -> None:
     asked = []
     cluster = SimpleNamespace(view=lambda: ONE_DEAD)
-    monkeypatch.setattr(procedure, "run", lambda config, request, **_: asked.append(request(cluster)) or 0)
+    monkeypatch.setattr(
+        procedure, "plan_and_run", lambda config, request, **_: asked.append(request(cluster)) or 0
+    )
     assert main([*words, "--ssh", "core@masternode1"]) == 0
     assert asked == [planned]
 
 
 def test_a_member_is_found_by_all_that_status_shows_of_it() -> None:
     """The name alone is that of the node; a former member of that name goes by its address."""
-    found = [member_called(ONE_DEAD, name).hex_id for name in ("masternode3", "a9", "192.168.50.18:2380")]
+    found = [find_member(ONE_DEAD, name).hex_id for name in ("masternode3", "a9", "192.168.50.18:2380")]
     assert found == ["a3", "a9", "a9"]
-    former = member_called(ONE_DEAD, "a9")
-    assert former.label != former.name and member_called(ONE_DEAD, former.label) is former
+    former = find_member(ONE_DEAD, "a9")
+    assert former.label != former.name and find_member(ONE_DEAD, former.label) is former
     with pytest.raises(ConfigError, match=re.escape(former.label)):
-        member_called(ONE_DEAD, "masternode9")
+        find_member(ONE_DEAD, "masternode9")

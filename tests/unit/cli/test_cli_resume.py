@@ -17,7 +17,7 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.interruptions import Interruption, UnclearRun
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Choice, Ending
+from etcdtui.procedures.states import Ending, UserChoice
 from tests.procedures import procedure, run
 from tests.unit.procedures.engine.test_engine_work import work_step
 
@@ -31,13 +31,13 @@ class Past:
     def __init__(self, *found: Interruption) -> None:
         self.found = found
 
-    def interrupted(self) -> Sequence[Interruption]:
+    def list_interrupted_runs(self) -> Sequence[Interruption]:
         return self.found
 
-    def unattributed(self) -> Sequence[UnclearRun]:
+    def list_unattributed_runs(self) -> Sequence[UnclearRun]:
         return ()
 
-    def interruption(self, run_id: str) -> Interruption:
+    def get_interruption(self, run_id: str) -> Interruption:
         raise NotAllowed(f"{run_id} is done: it lies everywhere.", "Start it again.")
 
 
@@ -46,8 +46,8 @@ def resume(monkeypatch: pytest.MonkeyPatch, past: Past, *words: str, as_json: bo
     def opened(config: ClusterConfig) -> Iterator[Any]:
         yield None, past
 
-    monkeypatch.setattr(cli_resume, "opened", opened)
-    return cli_resume.resume(ClusterConfig("prod"), *(words or (None,)), yes=False, as_json=as_json)
+    monkeypatch.setattr(cli_resume, "open_cluster", opened)
+    return cli_resume.resume_procedure(ClusterConfig("prod"), *(words or (None,)), yes=False, as_json=as_json)
 
 
 def test_nothing_was_interrupted(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
@@ -63,7 +63,7 @@ def test_several_were_and_one_must_be_named(
     assert resume(monkeypatch, Past(FIRST, SECOND)) == 3
     header, *said = capsys.readouterr().out.splitlines()
     assert header.split() == ["ID", "STATE"]
-    assert said[0] == f"backup-1  {FIRST.sentence} It has ended well." and said[1].startswith("prune-2")
+    assert said[0] == f"backup-1  {FIRST.message} It has ended well." and said[1].startswith("prune-2")
     assert "etcdtui resume ID" in said[-1]
     assert resume(monkeypatch, Past(FIRST, SECOND), as_json=True) == 3
     assert [each["id"] for each in json.loads(capsys.readouterr().out)["runs"]] == ["backup-1", "prune-2"]
@@ -79,16 +79,16 @@ def test_one_that_cannot_be_gone_on_with(
 @pytest.mark.parametrize("may", [True, False])
 def test_work_that_failed_may_be_tried_again(tmp_path: Path, may: bool) -> None:
     """Not so what was refused before it began."""
-    checks = () if may else (lambda world: CheckResult(False, "Not now."),)
-    step = work_step(lambda world, report: CheckResult(False, "The disk is full."), prechecks=checks)
+    checks = () if may else (lambda context: CheckResult(False, "Not now."),)
+    step = work_step(lambda context, report: CheckResult(False, "The disk is full."), prechecks=checks)
     journal, made = Journal(tmp_path), procedure(step)
-    run(made, journal, UserAnswer(Choice.STOP))
-    found = journal.read(made.id)
+    run(made, journal, UserAnswer(UserChoice.STOP))
+    found = journal.read_run(made.id)
     assert found.ending is (Ending.FAILED if may else Ending.REFUSED)
-    assert found.retriable is may and not found.resumable
+    assert found.is_retriable is may and not found.is_resumable
     if may:
         journal.abandon(made.id, "not wanted", 0.0)
-        assert not journal.read(made.id).retriable
+        assert not journal.read_run(made.id).is_retriable
 
 
 def test_run_under_a_former_name_is_mentioned_and_adopted_on_request(
@@ -99,14 +99,14 @@ def test_run_under_a_former_name_is_mentioned_and_adopted_on_request(
     class FormerPast(Past):
         adopt = adopted.append
 
-        def unattributed(self) -> Sequence[UnclearRun]:
+        def list_unattributed_runs(self) -> Sequence[UnclearRun]:
             return [UnclearRun("prune-3", "If it was this one: etcdtui resume prune-3 --adopt")]
 
     assert resume(monkeypatch, FormerPast()) == 0
     assert "resume prune-3 --adopt" in capsys.readouterr().err
     resume(monkeypatch, FormerPast(), "prune-3")
     assert not adopted
-    cli_resume.resume(ClusterConfig("prod"), "prune-3", yes=False, as_json=False, adopt=True)
+    cli_resume.resume_procedure(ClusterConfig("prod"), "prune-3", yes=False, as_json=False, adopt=True)
     assert adopted == ["prune-3"]
 
 
@@ -115,8 +115,11 @@ def test_adopting_a_finished_run_succeeds(monkeypatch: pytest.MonkeyPatch) -> No
         def adopt(self, run_id: str) -> bool:
             return True
 
-        def may_go_on(self, run_id: str) -> bool:
+        def can_resume(self, run_id: str) -> bool:
             return False
 
     assert resume(monkeypatch, FinishedPast(), "restore-1") == 2
-    assert cli_resume.resume(ClusterConfig("prod"), "restore-1", yes=False, as_json=False, adopt=True) == 0
+    assert (
+        cli_resume.resume_procedure(ClusterConfig("prod"), "restore-1", yes=False, as_json=False, adopt=True)
+        == 0
+    )

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli import main as cli
+from etcdtui.cli import main
 from tests.recorded import VERSIONS
 from tests.shelved import placed
 from tests.snapshotfiles import REAL
@@ -34,7 +34,7 @@ def manifest_is_a_folder(folder: Path) -> None:
 
 def beside(folder: Path, *, bad: bool) -> None:
     """A second backup in the same folder."""
-    there = Path(placed(folder.parent / "more", LATER, NEW).set.directory)
+    there = Path(placed(folder.parent / "more", LATER, NEW).file_set.directory)
     for file in there.iterdir():
         shutil.copy(file, folder)
     if bad:
@@ -74,20 +74,20 @@ def test_how_it_ends(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     (tmp_path / "more").mkdir()
-    folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
+    folder = Path(placed(tmp_path, STAMP, OLD).file_set.directory)
     situation(folder)
-    assert cli.main(["verify", str(folder / asked)]) == code
+    assert main.main(["verify", str(folder / asked)]) == code
     told = capsys.readouterr()
     assert sentence in told.out + told.err
     if code == 2 and asked == "":
         assert f"{SNAPSHOT} is good" in told.out  # what was proven is told
     if not told.err:
-        assert cli.main(["verify", "--json", str(folder / asked)]) == code
+        assert main.main(["verify", "--json", str(folder / asked)]) == code
         assert json.loads(capsys.readouterr().out)["good"] is (code == 0)
 
 
 def test_nobody_of_that_name(capsys: pytest.CaptureFixture[str]) -> None:
-    assert cli.main(["verify", "~nosuch/x"]) == 64
+    assert main.main(["verify", "~nosuch/x"]) == 64
     assert "nobody of that name" in capsys.readouterr().err
 
 
@@ -95,16 +95,16 @@ def test_an_empty_name_is_told_as_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """As a script gives it whose variable is not set."""
-    monkeypatch.chdir(placed(tmp_path, STAMP, OLD).set.directory)
-    assert cli.main(["verify", ""]) == 64
+    monkeypatch.chdir(placed(tmp_path, STAMP, OLD).file_set.directory)
+    assert main.main(["verify", ""]) == 64
     assert "etcdtui: An empty name is no file, no folder" in capsys.readouterr().err
 
 
 def test_what_cannot_be_read_loses_no_proof(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
+    folder = Path(placed(tmp_path, STAMP, OLD).file_set.directory)
     (folder / PACKED).unlink()
     (folder / PACKED).mkdir()
-    assert cli.main(["verify", "--json", str(folder)]) == 2
+    assert main.main(["verify", "--json", str(folder)]) == 2
     files = json.loads(capsys.readouterr().out)["files"]
     assert [file["good"] for file in files] == [True, None]
     assert "is not a file" in files[1]["verdict"]
@@ -114,20 +114,20 @@ def test_a_stamp_means_every_folder_of_it(tmp_path: Path, monkeypatch: pytest.Mo
     config = tmp_path / "clusters.toml"
     host = '[[clusters.prod.hosts]]\nname = "m1"\naddress = "h"\n'
     config.write_text(f'[clusters.prod.backups]\ndirectory = "{tmp_path}"\n{host}')
-    folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
+    folder = Path(placed(tmp_path, STAMP, OLD).file_set.directory)
     other = shutil.copytree(folder, folder.with_name(f"{STAMP}-masternode2"))
-    assert cli.main(["verify", "--config", str(config), STAMP]) == 0
+    assert main.main(["verify", "--config", str(config), STAMP]) == 0
     (other / SNAPSHOT).write_bytes(REAL[NEW])
-    assert cli.main(["verify", "--config", str(config), STAMP]) == 1
+    assert main.main(["verify", "--config", str(config), STAMP]) == 1
 
 
 def test_what_no_check_tells_is_told_too(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    folder = Path(placed(tmp_path, STAMP, NEW).set.directory)
-    assert cli.main(["verify", str(folder / SNAPSHOT), "--hash"]) == 0
+    folder = Path(placed(tmp_path, STAMP, NEW).file_set.directory)
+    assert main.main(["verify", str(folder / SNAPSHOT), "--hash"]) == 0
     said = capsys.readouterr().out
     for title in ("raft", "history", "leases", "auth", "alarms", "etcd's hash"):
         assert f"  · {title}: " in said
-    assert cli.main(["verify", "--json", str(folder)]) == 0
+    assert main.main(["verify", "--json", str(folder)]) == 0
     snapshot, packed = json.loads(capsys.readouterr().out)["files"]
     facts = snapshot["facts"]
     assert facts["revision"] > 0 and facts["auth"] == {"enabled": False, "users": 0, "roles": 0}
@@ -142,16 +142,16 @@ def test_what_is_encrypted_is_not_called_bad(
     for name in (SNAPSHOT, PACKED):
         (tmp_path / f"{name}.age").write_bytes(b"age-encryption.org/v1")
     for command in ("verify", "rehearse"):
-        assert cli.main([command, str(tmp_path / asked)]) == 2
+        assert main.main([command, str(tmp_path / asked)]) == 2
         said = capsys.readouterr().err
         assert "is encrypted" in said and f"etcdtui fetch {STAMP}" in said
 
 
 def test_on_a_terminal_it_tells_how_far_it_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stderr", screen := Terminal())
-    monkeypatch.setattr("etcdtui.cli.backup.verify.EVERY", 0.0)
-    folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
-    assert cli.main(["verify", str(folder)]) == 0
+    monkeypatch.setattr("etcdtui.cli.backup.verify.PROGRESS_INTERVAL", 0.0)
+    folder = Path(placed(tmp_path, STAMP, OLD).file_set.directory)
+    assert main.main(["verify", str(folder)]) == 0
     assert f" of 96K  {SNAPSHOT}" in screen.getvalue() and screen.getvalue().endswith("\r\x1b[K")
 
 
@@ -167,11 +167,11 @@ def test_on_a_terminal_it_tells_how_far_it_is(tmp_path: Path, monkeypatch: pytes
 def test_of_a_packed_snapshot_nothing_is_found_out(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], start: bytes, kind: str
 ) -> None:
-    folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
+    folder = Path(placed(tmp_path, STAMP, OLD).file_set.directory)
     (folder / SNAPSHOT).unlink()
     (folder / f"{SNAPSHOT}.gz").write_bytes(start)
     for asked in (str(folder / f"{SNAPSHOT}.gz"), str(folder)):
-        assert cli.main(["verify", asked]) == 2
+        assert main.main(["verify", asked]) == 2
         told = capsys.readouterr().out
         assert f"is packed with {kind}" in told and "NOT good" not in told
 
@@ -185,7 +185,7 @@ def test_a_stamp_is_found_without_a_cluster(
     folder = tmp_path / "etcdtui" / "backups" / "prod"
     folder.mkdir(parents=True)
     placed(folder, STAMP, OLD)
-    assert cli.main(["verify", STAMP]) == 0
+    assert main.main(["verify", STAMP]) == 0
     assert "is good" in capsys.readouterr().out
-    assert cli.main(["verify", "--cluster", "stage", STAMP]) == 64
+    assert main.main(["verify", "--cluster", "stage", STAMP]) == 64
     assert "no cluster to look at" in capsys.readouterr().err

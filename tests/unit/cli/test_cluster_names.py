@@ -9,13 +9,18 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdtui.cli.backup.backups import _kept_by
-from etcdtui.cli.cluster import cluster_config, cluster_of
+from etcdtui.cli.backup.backups import _override_retention
+from etcdtui.cli.cluster import load_cluster_config, make_cluster
 from etcdtui.cli.contexts import Contexts
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.config.user import backups_directory, state_directory
-from etcdtui.model.backups.retention import Rule
-from etcdtui.monitoring.saved_inventory import Inventory, Memory, path_of, remember
+from etcdtui.config.user import get_backups_directory, get_state_directory
+from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.monitoring.saved_inventory import (
+    Inventory,
+    SavedClusterState,
+    get_inventory_path,
+    save_inventory,
+)
 
 PROD, TEST = "https://api.prod.invalid:6443", "https://api.test.invalid:6443"
 
@@ -52,26 +57,30 @@ def configure(home: Path, text: str) -> None:
 
 
 def select(**flags: object) -> ClusterConfig:
-    return cluster_config(argparse.Namespace(**flags))
+    return load_cluster_config(argparse.Namespace(**flags))
 
 
 def switch_to(name: str) -> ClusterConfig:
     contexts = Contexts(argparse.Namespace(context="test"), select(context="test"))
     contexts.prepare(name)
-    return contexts.take(name).config
+    return contexts.switch_to(name).config
 
 
 def list_records(config: ClusterConfig) -> set[object]:
-    return {config.name, config.backups.directory, path_of(state_directory(), config.name)}
+    return {config.name, config.backups.directory, get_inventory_path(get_state_directory(), config.name)}
 
 
 def save_hosts(config: ClusterConfig) -> None:
     inventory = Inventory((("master-0", "192.0.2.1"),), api_cluster=config.api_cluster)
-    remember(path_of(state_directory(), config.name), inventory)
+    save_inventory(get_inventory_path(get_state_directory(), config.name), inventory)
 
 
 def recall_hosts(config: ClusterConfig) -> tuple[tuple[str, str], ...]:
-    return Memory(path_of(state_directory(), config.name), config.api_cluster).recall().hosts
+    return (
+        SavedClusterState(get_inventory_path(get_state_directory(), config.name), config.api_cluster)
+        .load()
+        .hosts
+    )
 
 
 def test_cluster_in_a_later_file_has_one_name_by_every_route(home: Path) -> None:
@@ -209,27 +218,27 @@ stores = [{{ name = "nas", kind = "directory", path = "{home}/nas", keep = {{ mo
 """
 
 
-@pytest.mark.parametrize("keep", [None, Rule(count=2)])
-def test_flags_prune_nothing_of_a_configured_cluster(home: Path, keep: Rule | None) -> None:
+@pytest.mark.parametrize("keep", [None, RetentionRule(count=2)])
+def test_flags_prune_nothing_of_a_configured_cluster(home: Path, keep: RetentionRule | None) -> None:
     configure(home, RULED.format(home=home))
     routes = {
         "prod.invalid": select(kubeconfig=str(home / "prod")),
         "m1.invalid_2201": select(ssh="m1.invalid:2201"),
     }
     for directory, selected in routes.items():
-        config = _kept_by(selected, keep)
-        assert (config.name, config.stores, config.backups.keep_on_hosts) == ("live", (), Rule())
+        config = _override_retention(selected, keep)
+        assert (config.name, config.stores, config.backups.keep_on_hosts) == ("live", (), RetentionRule())
         assert (config.backups.directory, config.backups.keep) == (
-            backups_directory(directory),
-            keep or Rule(),
+            get_backups_directory(directory),
+            keep or RetentionRule(),
         )
         assert home / "kept" in config.former_directories
-    assert backups_directory("prod.invalid") in select(cluster="live").former_directories
+    assert get_backups_directory("prod.invalid") in select(cluster="live").former_directories
 
 
 def test_context_in_a_later_file_does_not_prune_the_directory_of_another_route(home: Path) -> None:
     renamed, unchanged = select(context="prod"), select(kubeconfig=str(home / "prod"))
-    assert unchanged.backups.directory == backups_directory("prod.invalid") != renamed.backups.directory
+    assert unchanged.backups.directory == get_backups_directory("prod.invalid") != renamed.backups.directory
     assert unchanged.backups.directory in renamed.former_directories
     assert renamed.backups.directory in unchanged.former_directories
 
@@ -238,11 +247,11 @@ def test_flags_reach_the_hosts_as_without_clusters_toml(home: Path) -> None:
     alone = select(kubeconfig=str(home / "prod"))
     save_hosts(alone)
     configure(home, RULED.format(home=home))
-    remember(path_of(state_directory(), "live"), Inventory((("tunnel", "m1.invalid"),)))
+    save_inventory(get_inventory_path(get_state_directory(), "live"), Inventory((("tunnel", "m1.invalid"),)))
     config = select(kubeconfig=str(home / "prod"))
     for option in ("hosts", "discover", "reach", "ssh", "layout"):
         assert getattr(config, option) == getattr(alone, option)
-    assert cluster_of(config)._watched._memory.recall().hosts == (("master-0", "192.0.2.1"),)
+    assert make_cluster(config)._watchers._saved_state.load().hosts == (("master-0", "192.0.2.1"),)
     assert switch_to("prod").reach == "ssh"
 
 
@@ -250,5 +259,5 @@ def test_name_that_a_configured_cluster_has_stays_a_former_name_of_the_flags(hom
     configure(home, '[clusters."prod.invalid"]\nhosts = ["m1.invalid"]\n[clusters.test]\n')
     config = select(kubeconfig=str(home / "prod"), cluster="prod.invalid")
     assert config.name != "prod.invalid" and "prod.invalid" in config.former_names
-    assert backups_directory("prod.invalid") in config.former_directories
+    assert get_backups_directory("prod.invalid") in config.former_directories
     assert select(context="test", cluster="test").name == "test.invalid"

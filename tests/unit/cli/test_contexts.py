@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from etcdtui.cli.cluster import cluster_config
+from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.contexts import Contexts
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError
@@ -39,12 +39,12 @@ def configure(home: Path, text: str) -> None:
 
 def start(**given: object) -> Contexts:
     options = argparse.Namespace(**given)
-    return Contexts(options, cluster_config(options))
+    return Contexts(options, load_cluster_config(options))
 
 
 def switch(contexts: Contexts, name: str) -> ClusterConfig:
     contexts.prepare(name)
-    return contexts.take(name).config
+    return contexts.switch_to(name).config
 
 
 def list_names(contexts: Contexts) -> list[str]:

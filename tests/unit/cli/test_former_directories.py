@@ -4,15 +4,15 @@ import argparse
 
 import pytest
 
-from etcdtui.cli import main as cli
-from etcdtui.cli.cluster import backup_folders, cluster_config
-from etcdtui.config.user import backups_directory, state_directory
+from etcdtui.cli import main
+from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
+from etcdtui.config.user import get_backups_directory, get_state_directory
 from etcdtui.errors import ConfigError
-from etcdtui.model.backups.verification import Outcome
-from etcdtui.model.members import Member, MemberList
-from etcdtui.monitoring.saved_inventory import Inventory, path_of, remember
+from etcdtui.model.backups.verification import CheckOutcome
+from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, save_inventory
 from etcdtui.procedures.backup import rehearsal
-from etcdtui.stores.search import find
+from etcdtui.stores.search import find_local_backups
 from tests.recorded import VERSIONS
 from tests.shelved import placed
 from tests.unit.cli.test_cluster_names import configure, home  # noqa: F401
@@ -24,7 +24,7 @@ OTHERS = (Member(2, "master-0", ("https://192.0.2.2:2380",)),)
 
 @pytest.fixture(autouse=True)
 def shared_directory(home):  # noqa: F811
-    directory = backups_directory("cluster")
+    directory = get_backups_directory("cluster")
     directory.mkdir(parents=True)
     for stamp, members in ((OURS, OWN), (THEIRS, OTHERS)):
         placed(directory, stamp, VERSIONS[0], members=members, cluster="cluster")
@@ -36,18 +36,18 @@ def rehearsed(monkeypatch):
 
     def rehearse(path, *_):
         names.append(path.name)
-        return rehearsal.Rehearsed(path, Outcome.OK, "")
+        return rehearsal.RehearsalResult(path, CheckOutcome.OK, "")
 
-    monkeypatch.setattr(rehearsal, "rehearse", rehearse)
+    monkeypatch.setattr(rehearsal, "rehearse_restore", rehearse)
     return names
 
 
 def save_members(name):
-    remember(path_of(state_directory(), name), Inventory(members=MemberList(7, OWN)))
+    save_inventory(get_inventory_path(get_state_directory(), name), Inventory(members=MemberList(7, OWN)))
 
 
 def find_stamp(stamp, **flags):
-    return find(stamp, lambda: backup_folders(argparse.Namespace(**flags)))
+    return find_local_backups(stamp, lambda: list_backup_directories(argparse.Namespace(**flags)))
 
 
 def test_stamp_is_found_only_if_its_backup_names_the_members(tmp_path):
@@ -63,19 +63,19 @@ def test_stamp_is_found_only_if_its_backup_names_the_members(tmp_path):
 
 def test_directory_that_the_flags_had_is_read_with_a_warning_while_no_member_is_known(capsys):
     (found,) = find_stamp(THEIRS, kubeconfig="")
-    assert str(found.folder) in capsys.readouterr().err
+    assert str(found.directory) in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("flags", [[], ["--context", "prod"]])
 def test_last_backup_of_a_renamed_cluster_is_rehearsed(flags, rehearsed):
-    save_members(cluster_config(argparse.Namespace()).name)
-    assert cli.main(["rehearse", "last", *flags]) == 0
+    save_members(load_cluster_config(argparse.Namespace()).name)
+    assert main.main(["rehearse", "last", *flags]) == 0
     assert rehearsed == [f"snapshot_{OURS}.db"]
 
 
 def test_last_backup_of_the_flags_is_rehearsed_under_the_configured_name(tmp_path, rehearsed):
     configure(tmp_path, f'[clusters.live]\nkubeconfig = "{tmp_path}/prod"')
-    backups_directory("prod.invalid").mkdir()
-    placed(backups_directory("prod.invalid"), "2026-11-01_020000", VERSIONS[0], cluster="prod.invalid")
-    assert cli.main(["rehearse", "last", "--kubeconfig", str(tmp_path / "prod")]) == 0
+    get_backups_directory("prod.invalid").mkdir()
+    placed(get_backups_directory("prod.invalid"), "2026-11-01_020000", VERSIONS[0], cluster="prod.invalid")
+    assert main.main(["rehearse", "last", "--kubeconfig", str(tmp_path / "prod")]) == 0
     assert rehearsed == ["snapshot_2026-11-01_020000.db"]

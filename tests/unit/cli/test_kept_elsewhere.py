@@ -15,21 +15,21 @@ from typing import Any
 
 import pytest
 
-from etcdtui.cli import main as cli
+from etcdtui.cli import main
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.local_files import LocalFault
-from etcdtui.model.backups.grouping import join_places
-from etcdtui.model.backups.locations import HERE, Backup
-from etcdtui.model.backups.origin import Origin, identify
-from etcdtui.model.cluster.backup_inventory import identity_of
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import LocalFileError
+from etcdtui.model.backups.grouping import group_copies_into_backups
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
+from etcdtui.model.backups.origin import Origin, identify_origin
+from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.monitoring.watchers.backup_watchers import list_folder
-from etcdtui.procedures.backup.adopt import adopt
-from etcdtui.procedures.backup.inspect import ReadProgress, prove_again, snapshot_here
-from etcdtui.procedures.restore import choose
-from etcdtui.procedures.restore.acceptance import to_accept
-from etcdtui.refusals import Refusal
+from etcdtui.monitoring.watchers.backup_watchers import list_backup_directory
+from etcdtui.procedures.backup.adopt import adopt_backup
+from etcdtui.procedures.backup.local_backups import ReadProgress, require_local_snapshot, reverify_backup
+from etcdtui.procedures.restore import selection
+from etcdtui.procedures.restore.acceptance import list_restore_risks
 from etcdtui.stores import archive
 from tests.shelved import packed, placed
 from tests.snapshotfiles import PAGE, REAL, database, sealed, written
@@ -77,7 +77,7 @@ def entry(name: str, kind: bytes = tarfile.REGTYPE, link: str = "") -> tarfile.T
 
 
 def verify(capsys: Capture, *words: object) -> tuple[int, dict[str, Any]]:
-    code = cli.main(["verify", "--json", *map(str, words)])
+    code = main.main(["verify", "--json", *map(str, words)])
     return code, json.loads(capsys.readouterr().out)
 
 
@@ -102,17 +102,17 @@ def test_a_volume_with_an_encrypted_backup_is_not_called_good(tmp_path: Path, ca
 def test_headers_that_unpack_beyond_the_limit_end_the_reading(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
-    monkeypatch.setattr("etcdtui.etcd.snapshot.verify_resources.LARGEST", 1 << 20)
+    monkeypatch.setattr("etcdtui.etcd.snapshot.resources_archive.MAX_UNPACKED_BYTES", 1 << 20)
     assert verify(capsys, pack(tmp_path / "large.tgz", {**PAIR, "wal": bytes(2 << 20)}))[0] == 0
     assert verify(capsys, pack(tmp_path / "long.tgz", PAIR, entry("n" * (2 << 20))))[0] == 1
 
 
 def test_the_last_line_of_verify_is_the_verdict_on_all_files(tmp_path: Path, capsys: Capture) -> None:
     fill(tmp_path / "b", PAIR)
-    assert cli.main(["verify", str(tmp_path)]) == 0
+    assert main.main(["verify", str(tmp_path)]) == 0
     assert capsys.readouterr().out.splitlines()[-1].startswith("Good: 2 files")
     fill(tmp_path / "a", {**PAIR, SNAPSHOT: GOOD[:-32]})
-    assert cli.main(["verify", str(tmp_path)]) == 1
+    assert main.main(["verify", str(tmp_path)]) == 1
     last = capsys.readouterr().out.splitlines()[-1]
     assert last.startswith("NOT good: 1 of 4 files") and f"{tmp_path / 'a'}: {SNAPSHOT}" in last
 
@@ -145,33 +145,33 @@ def test_a_second_file_of_another_name_is_still_verified(tmp_path: Path, capsys:
         ([entry(SNAPSHOT, tarfile.LNKTYPE, f"night/{SNAPSHOT}")], Refusal.UNSAFE_ARCHIVE),
         ([entry("db", tarfile.FIFOTYPE)], Refusal.UNSAFE_ARCHIVE),
         ([entry(f"night/{SNAPSHOT}")], Refusal.UNSAFE_ARCHIVE),
-        ([entry("a/" * archive.DEEPEST + "db")], Refusal.OVER_LIMIT),
+        ([entry("a/" * archive.MAX_PATH_DEPTH + "db")], Refusal.OVER_LIMIT),
         ([entry(str(number)) for number in range(50)], Refusal.OVER_LIMIT),
     ],
 )
 def test_an_unsafe_or_excessive_archive_is_refused(
     more: list[tarfile.TarInfo], code: Refusal, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(archive, "MOST", 50)
+    monkeypatch.setattr(archive, "MAX_ARCHIVE_FILES", 50)
     path = pack(tmp_path / "night.tar.gz", PAIR, *more)
     with pytest.raises(NotAllowed) as refused:
-        adopt(str(path), healthy(), tmp_path / "home")
+        adopt_backup(str(path), healthy(), tmp_path / "home")
     assert refused.value.code is code
-    assert cli.main(["verify", str(path)]) == 2
+    assert main.main(["verify", str(path)]) == 2
     assert os.listdir(tmp_path) == [path.name]
 
 
 def test_a_huge_entry_is_refused_by_its_header(tmp_path: Path) -> None:
     huge = entry("db")
-    huge.size = archive.LARGEST + 1
+    huge.size = archive.MAX_UNPACKED_BYTES + 1
     with pytest.raises(NotAllowed) as refused:
-        adopt(str(written(tmp_path, huge.tobuf(), "huge.tar")), healthy(), tmp_path / "home")
+        adopt_backup(str(written(tmp_path, huge.tobuf(), "huge.tar")), healthy(), tmp_path / "home")
     assert refused.value.code is Refusal.OVER_LIMIT
 
 
 def test_only_wanted_files_are_unpacked_and_for_us_alone(tmp_path: Path) -> None:
     path = pack(tmp_path / "night.tar", PAIR, entry("latest", tarfile.SYMTYPE, "night"), under="")
-    with archive.unpack(path, lambda name: name == SNAPSHOT) as folder:
+    with archive.unpack_archive(path, lambda name: name == SNAPSHOT) as folder:
         modes = {each.name: stat.S_IMODE(each.lstat().st_mode) for each in (folder, *folder.iterdir())}
     assert modes == {folder.name: 0o700, SNAPSHOT: 0o600}
 
@@ -184,7 +184,7 @@ def test_verify_knows_a_stamp_in_a_folder_of_any_name(tmp_path: Path, capsys: Ca
     fill(tmp_path / "night-1", {**PAIR, f"snapshot_{LATER}.db": b"another one"})
     code, told = verify(capsys, "--config", config, STAMP)
     assert (code, len(told["files"])) == (0, 2)
-    assert cli.main(["verify", "--config", str(config), "2026-01-01_000000"]) == 64
+    assert main.main(["verify", "--config", str(config), "2026-01-01_000000"]) == 64
     assert "fetch 2026-01-01_000000" in " ".join(capsys.readouterr().err.split())
 
 
@@ -205,7 +205,7 @@ def test_a_database_copy_is_neither_good_nor_bad_and_can_be_restored(
     (file,) = told["files"]
     assert (code, file["good"], file["kind"], file["contents"]["keys"]) == (2, None, kind, 74)
     assert "--skip-hash-check" in file["verdict"] and "NOT good" not in told["verdict"]
-    assert prove(written(tmp_path, sealed(content), SNAPSHOT)).good
+    assert verify_snapshot(written(tmp_path, sealed(content), SNAPSHOT)).is_good
 
 
 @pytest.mark.parametrize(
@@ -233,7 +233,7 @@ def test_a_cut_snapshot_or_a_damaged_copy_is_not_good(
 
 def own_view(tmp_path: Path) -> ClusterView:
     """A cluster with the members of the recorded snapshot."""
-    facts, view = prove(written(tmp_path, GOOD)).facts, healthy()
+    facts, view = verify_snapshot(written(tmp_path, GOOD)).facts, healthy()
     assert facts is not None and view.members.value is not None
     listed = replace(view.members.value, members=facts.members)
     return replace(view, members=replace(view.members, value=listed))
@@ -241,10 +241,10 @@ def own_view(tmp_path: Path) -> ClusterView:
 
 def restorable(path: Path, tmp_path: Path) -> Backup:
     view = own_view(tmp_path)
-    stamp, folder = adopt(str(path), view, tmp_path / "home")
-    assert adopt(str(path), view, tmp_path / "home") == (stamp, folder)
-    (backup,) = join_places(list_folder(HERE, folder, view.now))
-    assert choose.chosen(view, backup, "masternode1").stamp == stamp
+    stamp, folder = adopt_backup(str(path), view, tmp_path / "home")
+    assert adopt_backup(str(path), view, tmp_path / "home") == (stamp, folder)
+    (backup,) = group_copies_into_backups(list_backup_directory(LOCAL_MACHINE, folder, view.now))
+    assert selection.choose_backup_files(view, backup, "masternode1").stamp == stamp
     assert [stat.S_IMODE(file.stat().st_mode) for file in folder.iterdir()] == [0o600] * 3
     return backup
 
@@ -270,7 +270,7 @@ def test_a_restore_takes_a_database_copy_as_possibly_dirty(second: str, named: s
 
 
 def test_a_restore_compares_a_folder_with_its_manifest(tmp_path: Path) -> None:
-    folder = Path(placed(tmp_path, STAMP, "3.5.1").set.directory)
+    folder = Path(placed(tmp_path, STAMP, "3.5.1").file_set.directory)
     assert restorable(folder, tmp_path).stamp == STAMP
     (folder / SNAPSHOT).write_bytes(REAL["3.4.23"])
     with pytest.raises(NotAllowed) as refused:
@@ -293,7 +293,7 @@ def test_a_restore_compares_a_folder_with_its_manifest(tmp_path: Path) -> None:
 def test_a_refused_path_leaves_no_copy(files: dict[str, bytes], code: Refusal, tmp_path: Path) -> None:
     view = healthy() if code is Refusal.OTHER_CLUSTER else own_view(tmp_path)
     with pytest.raises(NotAllowed) as refused:
-        adopt(str(fill(tmp_path / "night", files)), view, tmp_path / "home")
+        adopt_backup(str(fill(tmp_path / "night", files)), view, tmp_path / "home")
     assert refused.value.code is code
     assert list(tmp_path.glob("home/*")) == []
 
@@ -333,7 +333,7 @@ def test_rehearse_reports_each_bad_archive_and_goes_on(tmp_path: Path, capsys: C
     pack(volume / "c.tgz", {f"{SNAPSHOT}.age": b"age"})
     for name in ("d.tgz", "e.tgz"):
         pack(volume / name, {SNAPSHOT: GOOD[:-1]})
-    assert cli.main(["rehearse", "--json", "--metrics-file", str(metrics), str(volume)]) == 1
+    assert main.main(["rehearse", "--json", "--metrics-file", str(metrics), str(volume)]) == 1
     told = json.loads(capsys.readouterr().out)["rehearsals"]
     assert [each["restored"] for each in told] == [False, None, None, False, False]
     series = [line for line in metrics.read_text().splitlines() if line.startswith("etcdtui_rehearsal_succ")]
@@ -344,10 +344,10 @@ def test_rehearse_reports_each_bad_archive_and_goes_on(tmp_path: Path, capsys: C
 def test_an_adopted_database_copy_stays_unproven(content: bytes, tmp_path: Path, capsys: Capture) -> None:
     backup = restorable(fill(tmp_path / "left", {"db": content, SECOND: packed()}), tmp_path)
     view = own_view(tmp_path)
-    risks = to_accept(view, backup, choose.chosen(view, backup, "masternode1"), ())
+    risks = list_restore_risks(view, backup, selection.choose_backup_files(view, backup, "masternode1"), ())
     assert "database-copy" in [risk.key for risk in risks]
-    assert prove_again(backup, ReadProgress(), view).good
-    code, told = verify(capsys, snapshot_here(backup))
+    assert reverify_backup(backup, ReadProgress(), view).is_good
+    code, told = verify(capsys, require_local_snapshot(backup))
     assert (code, told["files"][0]["kind"]) == (2, "database-copy")
 
 
@@ -359,25 +359,25 @@ def test_only_a_backup_since_the_restore_gets_the_id_of_etcd(origin: Origin, tmp
     if origin is Origin.BEFORE_RESTORE:
         listed = replace(listed, members=tuple(replace(each, id=each.id + 1) for each in listed.members))
         view = replace(view, members=replace(view.members, value=listed))
-    _, folder = adopt(str(fill(tmp_path / "night", PAIR)), view, tmp_path / "home")
-    (backup,) = join_places(list_folder(HERE, folder, view.now))
+    _, folder = adopt_backup(str(fill(tmp_path / "night", PAIR)), view, tmp_path / "home")
+    (backup,) = group_copies_into_backups(list_backup_directory(LOCAL_MACHINE, folder, view.now))
     assert backup.manifest is not None and bool(backup.manifest.cluster_id) == (origin is Origin.THIS)
-    assert identify(backup.manifest, identity_of(view)).origin is origin
+    assert identify_origin(backup.manifest, get_cluster_identity(view)).origin is origin
 
 
 def test_a_copy_for_a_restore_overwrites_no_other_file(tmp_path: Path) -> None:
     night, view = fill(tmp_path / "night", PAIR), own_view(tmp_path)
-    _, folder = adopt(str(night), view, tmp_path / "home")
+    _, folder = adopt_backup(str(night), view, tmp_path / "home")
     for other in (folder / SNAPSHOT, fill(tmp_path / "second", {}) / folder.name):
         other.write_bytes(b"other")
         with pytest.raises(NotAllowed, match="not overwritten"):
-            adopt(str(night), view, tmp_path / other.relative_to(tmp_path).parts[0])
+            adopt_backup(str(night), view, tmp_path / other.relative_to(tmp_path).parts[0])
         assert other.read_bytes() == b"other"
 
 
 def test_a_full_disk_leaves_no_copy_for_a_restore(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     night, view = fill(tmp_path / "night", PAIR), own_view(tmp_path)
     monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((0,) * 10))
-    with pytest.raises(LocalFault) as fault:
-        adopt(str(night), view, tmp_path / "home")
-    assert fault.value.full and list(tmp_path.glob("home/*")) == []
+    with pytest.raises(LocalFileError) as fault:
+        adopt_backup(str(night), view, tmp_path / "home")
+    assert fault.value.disk_full and list(tmp_path.glob("home/*")) == []

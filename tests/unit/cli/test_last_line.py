@@ -14,7 +14,7 @@ from tests.procedures import FakeJobs, check_step, job_step, procedure, run, yes
 
 def print_last_line(folder: Path, status: int, *, as_json: bool = False) -> str:
     needless = check_step(key="needless", skip_if=yes())
-    made, out = procedure(job_step(), needless, check_step(verify=Goal(yes("All vote.")))), io.StringIO()
+    made, out = procedure(job_step(), needless, check_step(goal=Goal(yes("All vote.")))), io.StringIO()
     run(made, Journal(folder), jobs=FakeJobs(status=status), human=Console(made, True, as_json, out))
     return out.getvalue().splitlines()[-1]
 

@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 
 from etcdtui.cli import log_file
-from etcdtui.cli.log_file import write_log
-from etcdtui.cli.main import COMMANDS, _parser, main
+from etcdtui.cli.log_file import log_to_file
+from etcdtui.cli.main import COMMANDS, build_parser, main
 
 log = logging.getLogger("etcdtui.tested")
 
 
 def test_every_command_takes_the_option_before_or_after_its_name(tmp_path: Path) -> None:
-    parser = _parser()
+    parser = build_parser()
     assert all("--log-file" in parser.commands[name]._option_string_actions for name in COMMANDS)
     for words in (["--log-file", "x"], ["--log-file", "x", "status"], ["status", "--log-file", "x"]):
         assert parser.parse_args(words).log_file == Path("x")
@@ -41,9 +41,9 @@ def test_an_unwritable_path_is_refused_before_the_command(name, tmp_path, capsys
 
 
 def test_a_log_that_fails_later_is_told_once_at_the_end(tmp_path, monkeypatch, capsys) -> None:
-    monkeypatch.setattr(log_file, "LIMIT", 200)
+    monkeypatch.setattr(log_file, "MAX_LOG_BYTES", 200)
     (folder := tmp_path / "logs").mkdir()
-    with write_log(folder / "log", []):
+    with log_to_file(folder / "log", []):
         folder.rename(tmp_path / "moved")
         for number in range(20):
             log.info("line-%d", number)
@@ -51,8 +51,8 @@ def test_a_log_that_fails_later_is_told_once_at_the_end(tmp_path, monkeypatch, c
 
 
 def test_two_private_files_bound_the_size(tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(log_file, "LIMIT", 2000)
-    with write_log(tmp_path / "log", []):
+    monkeypatch.setattr(log_file, "MAX_LOG_BYTES", 2000)
+    with log_to_file(tmp_path / "log", []):
         for number in range(500):
             log.info("line-%d", number)
     files = sorted(tmp_path.iterdir())
@@ -61,7 +61,7 @@ def test_two_private_files_bound_the_size(tmp_path, monkeypatch) -> None:
 
 
 def test_repetitions_are_dropped_and_changes_are_not(tmp_path) -> None:
-    with write_log(tmp_path / "log", []):
+    with log_to_file(tmp_path / "log", []):
         for state in ("up", "down", "up"):
             for took in range(100):
                 for host in ("10.0.0.1", "10.0.0.2"):
@@ -78,7 +78,7 @@ def test_a_thread_leaves_its_traceback_without_what_a_foreign_error_quotes(tmp_p
     def parse_answer() -> None:
         raise ValueError(quoted)
 
-    with write_log(tmp_path / "log", []):
+    with log_to_file(tmp_path / "log", []):
         (thread := threading.Thread(target=parse_answer)).start()
         thread.join()
     written = (tmp_path / "log").read_text()
@@ -99,7 +99,7 @@ def test_a_thread_leaves_its_traceback_without_what_a_foreign_error_quotes(tmp_p
     ],
 )
 def test_a_secret_in_a_message_or_an_error_is_hidden(text: str, tmp_path) -> None:
-    with write_log(tmp_path / "log", []):
+    with log_to_file(tmp_path / "log", []):
         log.info("%s", text.format("hunter2"), exc_info=OSError(text.format("hunter2")))
     written = (tmp_path / "log").read_text()
     assert "OSError" in written and "hunter2" not in written

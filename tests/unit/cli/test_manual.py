@@ -12,32 +12,32 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.cli import main as cli
-from etcdtui.cli.backup.prometheus import _HELP, _REHEARSED
-from etcdtui.cli.status_text import as_json
+from etcdtui.cli import main
+from etcdtui.cli.backup.prometheus_metrics import _BACKUP_METRIC_HELP, _REHEARSAL_METRICS
+from etcdtui.cli.status_text import status_to_json
 from etcdtui.config import clusters
 from etcdtui.drill.catalogue import DRILLS
-from etcdtui.drill.text import listing
+from etcdtui.drill.drill_text import format_drill_list
 from etcdtui.errors import ConfigError
-from etcdtui.lab.__main__ import _parser as lab_parser
-from etcdtui.manual.pages import FOLDER, page, pages
-from etcdtui.model.backups.manifest import to_json
-from etcdtui.model.cluster.health import MemberState, judge
+from etcdtui.lab.__main__ import build_lab_parser
+from etcdtui.manual.pages import PAGES_DIRECTORY, find_page, list_pages
+from etcdtui.model.backups.manifest import manifest_to_json
+from etcdtui.model.cluster.health import MemberState, assess_cluster_health
 from etcdtui.model.findings.alerts import Alert
-from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores import factory
 from tests.unit.model.backups.test_manifest import FULL
 from tests.views import endpoint, gone, with_endpoints
 
 README = Path(__file__).parents[3] / "README.md"
-PAGES = pages()
+PAGES = list_pages()
 CONTRIBUTING = README.with_name("CONTRIBUTING.md")
 FILES = [
     README,
     CONTRIBUTING,
     README.with_name("CHANGELOG.md"),
-    *(FOLDER / f"{each.topic}.md" for each in PAGES),
+    *(PAGES_DIRECTORY / f"{each.topic}.md" for each in PAGES),
 ]
 LINK = re.compile(r"\[[^\]]+\]\(([^)\s]+)\)")
 WIDE = 80  # columns of a terminal, for the pages are printed as they stand
@@ -75,7 +75,7 @@ def test_the_readme_is_short_and_names_every_page() -> None:
 
 @every_page
 def test_a_page_fits_a_terminal(shown: object) -> None:
-    text = page(shown.topic).text  # type: ignore[attr-defined]
+    text = find_page(shown.topic).text  # type: ignore[attr-defined]
     assert text.startswith("# ") and text.endswith("\n")
     assert [line for line in text.splitlines() if len(line) > WIDE] == []
 
@@ -98,17 +98,17 @@ def test_links_hold(file: Path) -> None:
 
 @every_page
 def test_help_prints_a_page_as_it_stands(shown: object, capsys: pytest.CaptureFixture[str]) -> None:
-    assert cli.main(["help", shown.topic]) == 0  # type: ignore[attr-defined]
+    assert main.main(["help", shown.topic]) == 0  # type: ignore[attr-defined]
     assert capsys.readouterr().out == shown.text  # type: ignore[attr-defined]
 
 
 @pytest.mark.parametrize("name", [*Alert, "etcdGRPCRequestsSlow", "etcdBackendQuotaLowSpace"])
 def test_help_leads_from_an_alert_to_its_page(name: str) -> None:
-    assert {page(word).topic for word in (name, name.upper(), name.removeprefix("etcd"))} == {"alerts"}
+    assert {find_page(word).topic for word in (name, name.upper(), name.removeprefix("etcd"))} == {"alerts"}
 
 
 def test_help_lists_all_pages(capsys: pytest.CaptureFixture[str]) -> None:
-    assert cli.main(["help"]) == 0
+    assert main.main(["help"]) == 0
     out = capsys.readouterr().out
     assert all(f"  {each.topic} " in out and each.title in out for each in PAGES)
 
@@ -118,7 +118,7 @@ def test_help_lists_all_pages(capsys: pytest.CaptureFixture[str]) -> None:
     [("stors", "Did you mean 'stores'?"), ("promql", "'schedule' says most"), ("\x1b[2J", "Pages: ")],
 )
 def test_an_unknown_page_names_another_one(word: str, said: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert cli.main(["help", word]) == 64
+    assert main.main(["help", word]) == 64
     told = capsys.readouterr()
     assert said in told.err and not told.out and "\x1b" not in told.err
 
@@ -149,10 +149,12 @@ def parsers(parser: argparse.ArgumentParser) -> Iterator[tuple[str, argparse.Arg
             yield from action.choices.items()
 
 
-COMMANDS = dict(parsers(cli._parser()))
-LAB = dict(parsers(lab_parser("etcdtui lab")))
+COMMANDS = dict(parsers(main.build_parser()))
+LAB = dict(parsers(build_lab_parser("etcdtui lab")))
 FLAGS = {
-    flag for p in (cli._parser(), *COMMANDS.values(), *LAB.values()) for flag in p._option_string_actions
+    flag
+    for p in (main.build_parser(), *COMMANDS.values(), *LAB.values())
+    for flag in p._option_string_actions
 }
 
 
@@ -173,11 +175,13 @@ def test_options_of_the_configuration_are_those_there_are() -> None:
     def names(*kinds: type) -> set[str]:
         return {field.name for kind in kinds for field in fields(kind)}
 
-    told = "".join(page(topic).text for topic in ("configuration", "reach", "stores"))
-    known = names(clusters.ClusterConfig, clusters.SshOptions, clusters.Host, Layout, factory.BackupsConfig)
-    known |= names(*map(factory.settings_of, factory.KINDS))
+    told = "".join(find_page(topic).text for topic in ("configuration", "reach", "stores"))
+    known = names(
+        clusters.ClusterConfig, clusters.SshOptions, clusters.ConfiguredHost, Layout, factory.BackupsConfig
+    )
+    known |= names(*map(factory.load_settings_class, factory.SETTINGS_CLASS_NAMES))
     known |= {f"age_{name}" for name in names(factory.Encryption)} | {"kind", "keep"}
-    tables = section(page("configuration").text, "Environment")
+    tables = section(find_page("configuration").text, "Environment")
     options = {name for name in first_cells(told.replace(tables, ""))}
     assert options <= known
     missing = {
@@ -195,33 +199,38 @@ def test_examples_of_the_configuration_can_be_read(shown: object, tmp_path: Path
         file = tmp_path / f"{number}.toml"
         file.write_text(block, encoding="utf-8")
         try:
-            clusters.load(file)
+            clusters.load_config(file)
         except ConfigError as error:
             pytest.fail(f"{block}\n{error}")
 
 
 def test_fields_for_programs_are_those_there_are() -> None:
     view = with_endpoints(endpoint(1), endpoint(2), gone(3))
-    health = judge(view)
-    told, text = as_json(view, health, find(view, health)), section(page("json").text, "Status")
+    health = assess_cluster_health(view)
+    told, text = (
+        status_to_json(view, health, collect_findings(view, health)),
+        section(find_page("json").text, "Status"),
+    )
     assert set(first_cells(text)) == set(told)
     for name, written in re.findall(r"Each of `(\w+)`:(.*?)\.\n", text, re.DOTALL):
         if told[name]:
             assert set(re.findall(r"`(\w+)`", written)) == set(told[name][0]), name
-    assert set(first_cells(section(page("json").text, "The manifest of a backup"))) == set(to_json(FULL))
-    metrics = re.findall(r"^- `(\w+)`", page("schedule").text, re.MULTILINE)
-    assert set(metrics) == {*_HELP, *_REHEARSED}
+    assert set(first_cells(section(find_page("json").text, "The manifest of a backup"))) == set(
+        manifest_to_json(FULL)
+    )
+    metrics = re.findall(r"^- `(\w+)`", find_page("schedule").text, re.MULTILINE)
+    assert set(metrics) == {*_BACKUP_METRIC_HELP, *_REHEARSAL_METRICS}
 
 
 def test_states_and_drills_are_those_there_are() -> None:
-    assert first_cells(section(page("dashboard").text, "States of a member")) == list(MemberState)
-    drills = [line.strip() for line in listing(DRILLS) if line.startswith("  ")]
-    assert "\n".join(drills) in page("drills").text
+    assert first_cells(section(find_page("dashboard").text, "States of a member")) == list(MemberState)
+    drills = [line.strip() for line in format_drill_list(DRILLS) if line.startswith("  ")]
+    assert "\n".join(drills) in find_page("drills").text
 
 
 def test_how_it_is_built_names_every_folder_and_no_other() -> None:
-    text = page("architecture").text
-    package = FOLDER.parent
+    text = find_page("architecture").text
+    package = PAGES_DIRECTORY.parent
     folders = {f"{path.parent.name}/" for path in package.glob("*/__init__.py")}
     assert set(first_cells(section(text, "Folders"))) == folders
     files = re.findall(

@@ -2,11 +2,13 @@
 
 import pytest
 
-from etcdtui.cli.main import _parser
-from etcdtui.lab.__main__ import _parser as lab_parser
+from etcdtui.cli.main import build_parser
+from etcdtui.lab.__main__ import build_lab_parser
 
 
-@pytest.mark.parametrize(("parser", "words"), [(_parser(), ["demo"]), (lab_parser("lab"), ["up", "DIR"])])
+@pytest.mark.parametrize(
+    ("parser", "words"), [(build_parser(), ["demo"]), (build_lab_parser("lab"), ["up", "DIR"])]
+)
 def test_both_names_choose_the_release_and_help_shows_the_new_one(parser, words, capsys):
     given = ([], ["--release", "4.12"], ["--era", "4.10"])
     assert [parser.parse_args([*words, *more]).era for more in given] == ["4.16", "4.12", "4.10"]

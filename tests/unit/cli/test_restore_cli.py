@@ -11,14 +11,13 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.cli import main as cli
-from etcdtui.cli import restore as cli_restore
-from etcdtui.config.clusters import ClusterConfig, from_ssh
+from etcdtui.cli import main, restore
+from etcdtui.config.clusters import ClusterConfig, make_config_from_ssh
 from etcdtui.errors import NotAllowed
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import survey as restore_look
+from etcdtui.procedures.restore import survey
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.undo_plan import UndoRequest
@@ -29,7 +28,7 @@ from tests.unit.procedures.restore.test_restore_plan import looked, placed, repo
 
 
 def config() -> ClusterConfig:
-    return from_ssh("core@masternode1").cluster(None)
+    return make_config_from_ssh("core@masternode1").get_cluster(None)
 
 
 def dry_run(
@@ -44,14 +43,14 @@ def dry_run(
 ) -> int:
     @contextmanager
     def opened(chosen: ClusterConfig) -> Iterator[tuple[Any, Operations]]:
-        world = FakeWorld(seen.view)
-        world.name, world.read_only = "prod", False  # type: ignore[attr-defined]
-        yield world, Operations(cast(Cluster, world), tmp_path)
+        context = FakeWorld(seen.view)
+        context.name, context.read_only = "prod", False  # type: ignore[attr-defined]
+        yield context, Operations(cast(Cluster, context), tmp_path)
 
-    monkeypatch.setattr("etcdtui.cli.session.opened", opened)
-    monkeypatch.setattr(restore_look, "look", lambda world, hear: seen)
+    monkeypatch.setattr("etcdtui.cli.session.open_cluster", opened)
+    monkeypatch.setattr(survey, "survey_hosts", lambda context, on_progress: seen)
     arguments: dict[str, Any] = {"backup": None, "host": None, **wanted}
-    return cli_restore.dry_run(config(), as_json=as_json, quorum=quorum, steps=steps, **arguments)
+    return restore.show_restore_plan(config(), as_json=as_json, quorum=quorum, steps=steps, **arguments)
 
 
 def stands() -> Survey:
@@ -101,22 +100,22 @@ def test_json_holds_the_same(
 
 
 def test_the_restore_itself_is_not_run_without_the_screen(capsys: pytest.CaptureFixture[str]) -> None:
-    assert cli.main(["restore", "--ssh", "core@masternode1"]) == cli.USAGE
+    assert main.main(["restore", "--ssh", "core@masternode1"]) == main.EXIT_USAGE
     assert "runs on the screen only" in capsys.readouterr().err
 
 
 def test_a_second_restore_waits_until_the_first_one_is_dealt_with(tmp_path: Path) -> None:
-    world = FakeWorld(stands().view)
-    world.name, world.read_only = "prod", False  # type: ignore[attr-defined]
-    operations = Operations(cast(Cluster, world), tmp_path)
+    context = FakeWorld(stands().view)
+    context.name, context.read_only = "prod", False  # type: ignore[attr-defined]
+    operations = Operations(cast(Cluster, context), tmp_path)
     made = operations.plan(RestoreRequest(stands()))
-    record, _ = Journal(tmp_path / "journal").begin(made, world.now())
+    record, _ = Journal(tmp_path / "journal").open_run(made, context.now())
     record.close()
     with pytest.raises(NotAllowed, match="was begun and is not finished"):
         operations.plan(RestoreRequest(stands()))
     with pytest.raises(NotAllowed, match="is not finished, and holds"):
         operations.plan(UndoRequest(made.id))
-    world.shown = replace(world.shown, read_only=True)
+    context.shown = replace(context.shown, read_only=True)
     with pytest.raises(NotAllowed, match="read-only"):
         operations.plan(UndoRequest(made.id))
 
@@ -124,7 +123,9 @@ def test_a_second_restore_waits_until_the_first_one_is_dealt_with(tmp_path: Path
 def test_a_quorum_restore_is_shown_without_a_backup(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    reports: dict[int, HostReport | str] = {n: report(n, script=SCRIPT, beside=BESIDE) for n in (1, 2, 3)}
+    reports: dict[int, HostReport | str] = {
+        n: report(n, script=SCRIPT, related_files=BESIDE) for n in (1, 2, 3)
+    }
     seen = looked(reports=reports, found=survivors(900, 950, 900, running=frozenset()))
     assert dry_run(seen, monkeypatch, tmp_path, quorum=True, steps=True) == 0
     said = capsys.readouterr().out
@@ -139,5 +140,5 @@ def test_a_quorum_restore_is_shown_without_a_backup(
 
 def test_a_quorum_restore_takes_no_backup(capsys: pytest.CaptureFixture[str]) -> None:
     words = ["restore", "--ssh", "core@masternode1", "--dry-run", "--quorum", "--backup", "x"]
-    assert cli.main(words) == cli.USAGE
+    assert main.main(words) == main.EXIT_USAGE
     assert "needs no backup" in capsys.readouterr().err

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli.runs.run_lines import RunLines
+from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.procedures.engine.events import Finished, Output, Progress, StepChanged
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.states import Ending, GateKind, StepState
@@ -35,10 +35,10 @@ def _terminal_of_80_columns(monkeypatch: pytest.MonkeyPatch) -> None:
 def print_run(*events, terminal: bool, verbose: bool = False) -> str:
     out = io.StringIO()
     out.isatty = lambda: terminal
-    lines = RunLines(replace(procedure(JOB, LAST), warning="AGAINST"), out, verbose=verbose)
+    lines = RunPrinter(replace(procedure(JOB, LAST), warning="AGAINST"), out, verbose=verbose)
     lines.show_warnings()
     for event in events:
-        lines.show(event)
+        lines.show_event(event)
     return out.getvalue()
 
 

@@ -16,17 +16,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdtui.cli.runs.headless import Console, run
+from etcdtui.cli.runs.headless import Console, run_headless
 from etcdtui.errors import NotAllowed
-from etcdtui.local_files import Moved
+from etcdtui.local_files import TransferProgress
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished
-from etcdtui.procedures.engine.handle import Handle
+from etcdtui.procedures.engine.handle import RunHandle
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Reporter, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind
-from etcdtui.terminal_output import fitted, say
+from etcdtui.terminal_output import print_line, wrap_for_terminal
 from tests.procedures import QUICK, FakeJobs, FakeWorld, check_step, job_step, procedure, yes
 from tests.unit.procedures.engine.test_engine_work import work_step
 from tests.waiting import GIVE_UP
@@ -39,10 +39,10 @@ class Terminal(io.StringIO):
         return True
 
 
-def begin(path: Path, shut_hosts=lambda: None) -> Callable[[Procedure, Callable[[Event], None]], Handle]:
-    def begun(plan: Procedure, emit: Callable[[Event], None]) -> Handle:
-        engine = Engine(plan, FakeWorld(), Journal(path), emit, jobs=FakeJobs(), pace=QUICK)
-        return Handle(engine, SimpleNamespace(shut_hosts=shut_hosts))
+def begin(path: Path, shut_hosts=lambda: None) -> Callable[[Procedure, Callable[[Event], None]], RunHandle]:
+    def begun(plan: Procedure, emit: Callable[[Event], None]) -> RunHandle:
+        engine = Engine(plan, FakeWorld(), Journal(path), emit, jobs=FakeJobs(), intervals=QUICK)
+        return RunHandle(engine, SimpleNamespace(delete_debug_pods=shut_hosts))
 
     return begun
 
@@ -50,17 +50,17 @@ def begin(path: Path, shut_hosts=lambda: None) -> Callable[[Procedure, Callable[
 def went(plan: Procedure, path: Path, **how: object) -> tuple[Finished, Console, str]:
     out = how.pop("out", None) or io.StringIO()
     console = Console(plan, out=out, **how)  # type: ignore[arg-type]
-    finished = run(console, begin(path))
+    finished = run_headless(console, begin(path))
     return finished, console, out.getvalue()  # type: ignore[attr-defined]
 
 
-def good(world: StepContext, report: Reporter) -> CheckResult:
-    report.moved(Moved("snapshot.db", 512, 1024, 256.0, 2.0))
+def good(context: StepContext, report: Reporter) -> CheckResult:
+    report.report_progress(TransferProgress("snapshot.db", 512, 1024, 256.0, 2.0))
     threading.Event().wait(0.1)
     return CheckResult(True, "It is there.")
 
 
-def down(world: StepContext, report: Reporter) -> CheckResult:
+def down(context: StepContext, report: Reporter) -> CheckResult:
     raise NotAllowed("nexus is down.")
 
 
@@ -115,9 +115,9 @@ def test_what_may_not_be_skipped_ends_it(tmp_path: Path) -> None:
 )
 def test_gates(tmp_path: Path, yes_: bool, optional: bool, ending: Ending, sentence: str) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=optional)
-    finished, _, said = went(procedure(work_step(good, ask=lambda world: gate)), tmp_path, yes=yes_)
+    finished, _, said = went(procedure(work_step(good, make_gate=lambda context: gate)), tmp_path, yes=yes_)
     assert finished.ending is ending
-    assert finished.sentence.startswith(sentence)
+    assert finished.message.startswith(sentence)
     assert "Remove 3?" in said
 
 
@@ -129,7 +129,7 @@ def test_a_typed_gate_is_never_passed(tmp_path: Path) -> None:
 
 def test_a_gate_for_people_alone_is_never_passed(tmp_path: Path) -> None:
     gate = Gate(GateKind.CONFIRM, prompt="It is too young. Take one all the same?")
-    step = replace(work_step(good, ask=lambda world: gate), needs_screen=True)
+    step = replace(work_step(good, make_gate=lambda context: gate), needs_screen=True)
     finished, _, said = went(procedure(step), tmp_path, yes=True)
     assert finished.ending is Ending.CANCELLED and "too young" in said and ON_SCREEN in said
 
@@ -150,7 +150,7 @@ def test_what_people_decide_ends_at_its_first_question(tmp_path: Path, yes_: boo
 
 @pytest.mark.parametrize("as_json", [False, True], ids=["lines", "json"])
 def test_a_proof_that_failed_is_never_passed_over_where_people_decide(tmp_path: Path, as_json: bool) -> None:
-    def other(world: StepContext, report: Reporter) -> CheckResult:
+    def other(context: StepContext, report: Reporter) -> CheckResult:
         return CheckResult(False, "/a is another one: that is not the backup.")
 
     plan = of_people(procedure(work_step(other), check_step(prechecks=(yes("All else is well."),))))
@@ -171,7 +171,7 @@ def test_run_with_a_slow_api_returns_after_its_debug_pods_are_deleted(tmp_path):
         threading.Event().wait(0.3)
         deleted.set()
 
-    run(Console(procedure(work_step(good)), out=io.StringIO()), begin(tmp_path, delete_slowly))
+    run_headless(Console(procedure(work_step(good)), out=io.StringIO()), begin(tmp_path, delete_slowly))
     assert deleted.is_set()
 
 
@@ -182,7 +182,7 @@ def test_ctrl_c_while_debug_pods_are_deleted_keeps_the_result(tmp_path):
         os.kill(os.getpid(), signal.SIGINT)
         over.wait(GIVE_UP)
 
-    finished = run(Console(procedure(work_step(good)), out=io.StringIO()), begin(tmp_path, hang))
+    finished = run_headless(Console(procedure(work_step(good)), out=io.StringIO()), begin(tmp_path, hang))
     over.set()
     assert finished.ending is Ending.DONE
 
@@ -191,7 +191,7 @@ def test_ctrl_c_leaves_the_script_of_a_restore_alone(tmp_path: Path) -> None:
     jobs, out = FakeJobs(needs=10_000), io.StringIO()
 
     def started(plan: Procedure, emit: Callable[[Event], None]) -> Engine:
-        engine = Engine(plan, FakeWorld(), Journal(tmp_path), emit, jobs=jobs, pace=QUICK)
+        engine = Engine(plan, FakeWorld(), Journal(tmp_path), emit, jobs=jobs, intervals=QUICK)
 
         def course() -> None:
             threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT)).start()
@@ -200,13 +200,13 @@ def test_ctrl_c_leaves_the_script_of_a_restore_alone(tmp_path: Path) -> None:
         threading.Thread(target=course, daemon=True).start()
         return engine
 
-    finished = run(Console(of_people(procedure(job_step())), out=out), started)
-    assert finished.ending is Ending.STOPPED and "keeps running there" in finished.sentence
+    finished = run_headless(Console(of_people(procedure(job_step())), out=out), started)
+    assert finished.ending is Ending.STOPPED and "keeps running there" in finished.message
     assert not jobs.cancelled
 
 
 def test_ctrl_c_cancels(tmp_path: Path) -> None:
-    def work(world: StepContext, report: Reporter) -> CheckResult:
+    def work(context: StepContext, report: Reporter) -> CheckResult:
         os.kill(os.getpid(), signal.SIGINT)
         assert report.cancelled.wait(GIVE_UP)
         raise NotAllowed("stopped")
@@ -233,11 +233,11 @@ def test_a_run_that_nobody_reads_is_answered_and_ends(
 ) -> None:
     monkeypatch.setattr("sys.stdout", None)
     # Only a main thread may catch signals.
-    monkeypatch.setattr(Console, "interruptible", lambda console: nullcontext())
+    monkeypatch.setattr(Console, "handle_signals", lambda console: nullcontext())
     gate = Gate(GateKind.CONFIRM, prompt="Remove 3?", optional=True)
-    console = Console(procedure(work_step(good, ask=lambda world: gate)), as_json=as_json, out=out)  # type: ignore[arg-type]
+    console = Console(procedure(work_step(good, make_gate=lambda context: gate)), as_json=as_json, out=out)  # type: ignore[arg-type]
     ended: list[Finished] = []
-    watch = threading.Thread(target=lambda: ended.append(run(console, begin(tmp_path))), daemon=True)
+    watch = threading.Thread(target=lambda: ended.append(run_headless(console, begin(tmp_path))), daemon=True)
     watch.start()
     watch.join(GIVE_UP)
     assert [finished.ending for finished in ended] == [Ending.DONE]
@@ -248,8 +248,8 @@ def test_a_pipe_that_closed_takes_nothing_more_and_raises_nothing() -> None:
     reads, writes = os.pipe()
     with os.fdopen(writes, "w") as stream:
         os.close(reads)
-        say("first", stream)
-        say("second", stream)
+        print_line("first", stream)
+        print_line("second", stream)
 
 
 @pytest.mark.parametrize(
@@ -272,5 +272,5 @@ def test_a_pipe_that_closed_takes_nothing_more_and_raises_nothing() -> None:
 )
 def test_a_terminal_breaks_no_word(line: str, shown: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "40")
-    assert fitted(line, Terminal()).splitlines() == shown
-    assert fitted(line, io.StringIO()) == line, "a pipe gets whole lines"
+    assert wrap_for_terminal(line, Terminal()).splitlines() == shown
+    assert wrap_for_terminal(line, io.StringIO()) == line, "a pipe gets whole lines"

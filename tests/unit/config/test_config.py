@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.config import clusters as config
-from etcdtui.config.user import configuration_file, state_directory
+from etcdtui.config import clusters
+from etcdtui.config.user import get_config_path, get_state_directory
 from etcdtui.errors import ConfigError
-from etcdtui.model.backups.retention import Rule
+from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import BackupsConfig, Encryption, StoreConfig
 from etcdtui.stores.nexus import NexusSettings
@@ -41,17 +41,17 @@ sudo = []
 """
 
 
-def load(tmp_path: Path, text: str) -> config.Config:
+def load(tmp_path: Path, text: str) -> clusters.Config:
     path = tmp_path / "clusters.toml"
     path.write_text(text)
-    return config.load(path)
+    return clusters.load_config(path)
 
 
 def test_a_whole_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/me")
     loaded = load(tmp_path, FULL)
     prod, test = loaded.clusters
-    assert loaded.cluster(None) is prod and loaded.cluster("test") is test
+    assert loaded.get_cluster(None) is prod and loaded.get_cluster("test") is test
     assert (prod.kubeconfig, prod.context, prod.colour, prod.read_only) == (
         "/home/me/kube",
         "admin",
@@ -64,7 +64,7 @@ def test_a_whole_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert (second.address, second.port, second.user, second.layout.data) == ("10.0.0.2", 2222, "root", "/d2")
     assert first.layout.sudo == () == second.layout.sudo
     assert test.hosts == () and not test.read_only
-    assert test.stores == () and test.backups.keep.empty and test.backups.max_age == 24
+    assert test.stores == () and test.backups.keep.is_empty and test.backups.max_age == 24
 
 
 def test_hosts_written_as_for_ssh(tmp_path: Path) -> None:
@@ -172,13 +172,13 @@ def test_stores_and_backups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setenv("HOME", "/home/me")
     (prod,) = load(tmp_path, STORES).clusters
     assert prod.backups == BackupsConfig(
-        Path("/home/me/backups"), Rule(count=7, days=1.5), Rule(daily=2), max_age=12.0
+        Path("/home/me/backups"), RetentionRule(count=7, days=1.5), RetentionRule(daily=2), max_age=12.0
     )
     nas, nexus, minio = prod.stores
     assert nas == StoreConfig(
         "nas",
         DirectorySettings(Path("/home/me/nas"), mounted=Path("/home/me/nas")),
-        Rule(7, 30, 7, 4, 6),
+        RetentionRule(7, 30, 7, 4, 6),
         Encryption(("age1xyz",), "/home/me/team", "/home/me/mine"),
     )
     assert nexus == StoreConfig(
@@ -289,7 +289,7 @@ def test_every_number_that_can_be_is_taken(
     text += f"keep = {{last = {count}, days = {days!r}, monthly = {count}}}"
     (made,) = load(tmp_path_factory.getbasetemp(), text).clusters
     assert made.ssh.port == port
-    assert made.backups.max_age == days and made.backups.keep == Rule(count, days, monthly=count)
+    assert made.backups.max_age == days and made.backups.keep == RetentionRule(count, days, monthly=count)
 
 
 @pytest.mark.parametrize(
@@ -299,22 +299,22 @@ def test_where_copies_are_when_nothing_is_named(
     name: str, folder: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
-    assert config.ClusterConfig(name).backups.directory == tmp_path / "etcdtui/backups" / folder
+    assert clusters.ClusterConfig(name).backups.directory == tmp_path / "etcdtui/backups" / folder
 
 
 def test_files_that_cannot_be_read(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="There is no configuration file"):
-        config.load(tmp_path / "none.toml")
+        clusters.load_config(tmp_path / "none.toml")
     (tmp_path / "bin.toml").write_bytes(b"\xff\xff")
     with pytest.raises(ConfigError, match="cannot be read"):
-        config.load(tmp_path / "bin.toml")
+        clusters.load_config(tmp_path / "bin.toml")
     with pytest.raises(ConfigError, match="cannot be read: Is a directory"):
-        config.load(tmp_path)
+        clusters.load_config(tmp_path)
 
 
 def test_a_cluster_that_is_not_there(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="Did you mean 'prod'"):
-        load(tmp_path, FULL).cluster("prd")
+        load(tmp_path, FULL).get_cluster("prd")
 
 
 @pytest.mark.parametrize(
@@ -331,7 +331,7 @@ def test_a_cluster_that_is_not_there(tmp_path: Path) -> None:
     ],
 )
 def test_a_host_alone_is_enough(target: str, user: str | None, address: str, port: int | None) -> None:
-    made = config.from_ssh(target, read_only=True)
+    made = clusters.make_config_from_ssh(target, read_only=True)
     (host,) = made.clusters[0].hosts
     assert (host.user, host.address, host.port) == (user, address, port)
     assert made.clusters[0].read_only
@@ -343,13 +343,13 @@ def test_a_host_alone_is_enough(target: str, user: str | None, address: str, por
 )
 def test_no_host(target: str) -> None:
     with pytest.raises(ConfigError):
-        config.from_ssh(target)
+        clusters.make_config_from_ssh(target)
 
 
 @given(st.text(max_size=40))
 def test_any_target(target: str) -> None:
     try:
-        config.from_ssh(target)
+        clusters.make_config_from_ssh(target)
     except ConfigError as exc:
         assert str(exc)
 
@@ -357,15 +357,15 @@ def test_any_target(target: str) -> None:
 def test_places(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", "/etc/mine")
     monkeypatch.setenv("XDG_STATE_HOME", "relative/is/ignored")
-    assert configuration_file() == Path("/etc/mine/etcdtui/clusters.toml")
-    assert state_directory() == Path.home() / ".local/state/etcdtui"
+    assert get_config_path() == Path("/etc/mine/etcdtui/clusters.toml")
+    assert get_state_directory() == Path.home() / ".local/state/etcdtui"
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_a_file_as_any_editor_saves_it(tmp_path: Path, encoding: str) -> None:
     path = tmp_path / "clusters.toml"
     path.write_bytes(("\r\n" + FULL.replace("\n", "\r\n").replace('"red"', '"Red"')).encode(encoding))
-    assert config.load(path).clusters == load(tmp_path, FULL).clusters
+    assert clusters.load_config(path).clusters == load(tmp_path, FULL).clusters
 
 
 def test_what_a_command_is_still_writing_is_waited_for() -> None:
@@ -380,7 +380,10 @@ def test_what_a_command_is_still_writing_is_waited_for() -> None:
     later = threading.Timer(0.1, rest)
     later.start()
     try:
-        assert [each.name for each in config.load(Path(f"/dev/fd/{reader}")).clusters] == ["prod", "test"]
+        assert [each.name for each in clusters.load_config(Path(f"/dev/fd/{reader}")).clusters] == [
+            "prod",
+            "test",
+        ]
     finally:
         later.join()
         os.close(reader)
@@ -390,11 +393,11 @@ def test_the_line_that_is_no_utf8_is_named(tmp_path: Path) -> None:
     path = tmp_path / "clusters.toml"
     path.write_bytes(b"[clusters.prod]\n# J\xfcrgen\n")
     with pytest.raises(ConfigError, match="line 2 is not UTF-8"):
-        config.load(path)
+        clusters.load_config(path)
 
 
 def test_a_file_that_is_none_of_ours_is_not_read_whole(tmp_path: Path) -> None:
     with (tmp_path / "snapshot.db").open("wb") as large:
         large.truncate(8 << 30)
     with pytest.raises(ConfigError, match="more than 4 MiB"):
-        config.load(tmp_path / "snapshot.db")
+        clusters.load_config(tmp_path / "snapshot.db")

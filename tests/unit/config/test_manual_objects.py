@@ -37,5 +37,5 @@ def test_the_job_finds_what_it_names(tmp_path: Path) -> None:
 def test_its_configuration_is_read(tmp_path: Path) -> None:
     file = tmp_path / "clusters.toml"
     file.write_text(configuration())
-    (cluster,) = clusters.load(file).clusters
+    (cluster,) = clusters.load_config(file).clusters
     assert (cluster.kubeconfig, cluster.reach, cluster.discover) == ("", "api", True)

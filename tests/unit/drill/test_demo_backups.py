@@ -21,14 +21,14 @@ def test_interrupted_start_waits_for_its_backup_and_begins_no_other(
 
     def back_up() -> None:
         began.set()
-        ended.append(demo._enough.wait(GIVE_UP))
+        ended.append(demo._stop_requested.wait(GIVE_UP))
 
     def interrupt() -> None:
         assert began.wait(GIVE_UP)
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("etcdtui.drill.demo.open_for_backups", lambda *_: nullcontext(back_up))
-    monkeypatch.setattr(demo._has_one, "wait", interrupt)
+    monkeypatch.setattr("etcdtui.drill.demo.open_backup_session", lambda *_: nullcontext(back_up))
+    monkeypatch.setattr(demo._first_backup_done, "wait", interrupt)
     with pytest.raises(KeyboardInterrupt):
         demo.__enter__()
     assert ended == [True]

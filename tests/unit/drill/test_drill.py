@@ -12,34 +12,42 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdtui.drill import collect as record
-from etcdtui.drill import text as words
-from etcdtui.drill.catalogue import DRILLS, FORMERLY, M1, M2, M3, drill_of
-from etcdtui.drill.debrief import Debrief, debrief
-from etcdtui.drill.definitions import HANDS, Danger, Drill
-from etcdtui.drill.facts import Deed, Examined, Facts, HandDone, Keys, State
+from etcdtui.drill import drill_text, fact_collection
+from etcdtui.drill.catalogue import DRILLS, M1, M2, M3, RENAMED_DRILLS, find_drill
+from etcdtui.drill.debrief import Debrief, evaluate_drill
+from etcdtui.drill.definitions import MANUAL_ACTIONS, Drill, Mistake
+from etcdtui.drill.facts import (
+    DrillFacts,
+    KeyComparison,
+    LabState,
+    ManualAction,
+    ProcedureSummary,
+    RecordedDiagnosis,
+)
 from etcdtui.errors import ConfigError
-from etcdtui.lab.__main__ import main as lab_main
+from etcdtui.lab.__main__ import main
 from etcdtui.lab.faults import actions
-from etcdtui.lab.user_keys import compare, digest
+from etcdtui.lab.user_keys import compute_digest, diff_keys
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.text import clean
+from etcdtui.text import sanitize
 from tests.procedures import Decision
 
-SAME = Keys(3000, 0, 0, "abcdef0123456789")
-WELL = State(3, 3, keys=SAME)
+SAME = KeyComparison(3000, 0, 0, "abcdef0123456789")
+WELL = LabState(3, 3, keys=SAME)
 ENDS = ("done", "refused", "cancelled", "failed", "stopped", "interrupted", "abandoned")
 
 
-def facts(**changes: Any) -> Facts:
+def facts(**changes: Any) -> DrillFacts:
     """A drill that began at 1000 and was left at 1200, its goal reached at 1090."""
-    return replace(Facts(began=1000.0, ended=1200.0, reached=1090.0, state=WELL), **changes)
+    return replace(
+        DrillFacts(started_at=1000.0, finished_at=1200.0, goal_reached_at=1090.0, state=WELL), **changes
+    )
 
 
 def seen(name: str, **changes: Any) -> Debrief:
-    return debrief(drill_of(name), facts(**changes))
+    return evaluate_drill(find_drill(name), facts(**changes))
 
 
 # -- the catalogue
@@ -47,22 +55,24 @@ def seen(name: str, **changes: Any) -> Debrief:
 
 @pytest.mark.parametrize("drill", DRILLS, ids=lambda drill: drill.name)
 def test_a_drill_can_be_brought_about_and_told(drill: Drill) -> None:
-    for do in (*drill.hurt, *drill.since):
-        actions.check(do.action, do.node or None)
-    nodes = {f"masternode{n}" for n in range(1, drill.nodes + 1)}
-    assert drill.causes.keys() | drill.down | drill.lost <= nodes
-    assert drill.lost <= drill.down and len(nodes - drill.down) >= 1
-    assert drill.hands <= HANDS.keys() and (drill.hands or drill.needs)
-    assert "restore" not in drill.needs or drill.backup
-    hidden = {cause for causes in drill.causes.values() for cause in causes} - {Cause.NOTHING, Cause.SLOW}
-    assert not any(cause.words in drill.story for cause in hidden)
-    lines = [*words.briefing(drill, Path("/tmp/etcdtui-12345678"))]
+    for do in (*drill.faults, *drill.actions_after_backup):
+        actions.validate_action(do.action, do.node or None)
+    nodes = {f"masternode{n}" for n in range(1, drill.node_count + 1)}
+    assert drill.causes.keys() | drill.down_members | drill.lost_members <= nodes
+    assert drill.lost_members <= drill.down_members and len(nodes - drill.down_members) >= 1
+    assert drill.expected_actions <= MANUAL_ACTIONS.keys() and (
+        drill.expected_actions or drill.expected_procedures
+    )
+    assert "restore" not in drill.expected_procedures or drill.has_backup
+    hidden = {cause for causes in drill.causes.values() for cause in causes} - {Cause.HEALTHY, Cause.SLOW}
+    assert not any(cause.label in drill.story for cause in hidden)
+    lines = [*drill_text.format_briefing(drill, Path("/tmp/etcdtui-12345678"))]
     assert len(lines) <= 24 and max(map(len, lines)) <= 80
 
 
 def test_all_names_are_different_and_listed() -> None:
     assert len({drill.name for drill in DRILLS}) == len(DRILLS)
-    listed = "\n".join(words.listing(DRILLS))
+    listed = "\n".join(drill_text.format_drill_list(DRILLS))
     assert all(drill.name in listed and drill.title in listed for drill in DRILLS)
     assert max(map(len, listed.splitlines())) <= 80
 
@@ -81,27 +91,27 @@ def test_neither_name_nor_title_tells_the_cause(drill: Drill) -> None:
 
 
 def test_what_people_do_the_lab_can_do() -> None:
-    assert HANDS.keys() <= actions.ACTIONS.keys()
+    assert MANUAL_ACTIONS.keys() <= actions.ACTIONS.keys()
 
 
 def test_an_unknown_drill_is_told_with_its_nearest() -> None:
     with pytest.raises(ConfigError, match="There is no drill 'member-dwon'") as told:
-        drill_of("member-dwon")
+        find_drill("member-dwon")
     assert "'member-down'" in told.value.hint and "--drill list" in told.value.hint
 
 
 def test_a_drill_by_its_former_name_is_told_its_present_one() -> None:
-    assert FORMERLY.keys().isdisjoint(drill.name for drill in DRILLS)
-    assert set(FORMERLY.values()) <= {drill.name for drill in DRILLS}
+    assert RENAMED_DRILLS.keys().isdisjoint(drill.name for drill in DRILLS)
+    assert set(RENAMED_DRILLS.values()) <= {drill.name for drill in DRILLS}
     with pytest.raises(ConfigError, match="'disk-full' is called 'silent-logs'") as told:
-        drill_of("disk-full")
+        find_drill("disk-full")
     assert told.value.hint == "Begin it with: etcdtui demo --drill silent-logs"
 
 
 def test_a_name_like_none_is_told_no_drill_at_random() -> None:
     for name in ("full-disk", "frozen"):
         with pytest.raises(ConfigError) as told:
-            drill_of(name)
+            find_drill(name)
         assert "Did you mean" not in told.value.hint
 
 
@@ -111,18 +121,21 @@ def test_a_name_like_none_is_told_no_drill_at_random() -> None:
 def test_a_goal_reached_without_a_step_too_many() -> None:
     told = seen(
         "member-down",
-        examined=(Examined(1010.0, M1, Cause.NOTHING), Examined(1025.0, M3, Cause.PROCESS_ENDED)),
-        hands=(HandDone(1060.0, "start", M3),),
+        diagnoses=(
+            RecordedDiagnosis(1010.0, M1, Cause.HEALTHY),
+            RecordedDiagnosis(1025.0, M3, Cause.PROCESS_EXITED),
+        ),
+        manual_actions=(ManualAction(1060.0, "start", M3),),
     )
-    assert told.reached
+    assert told.goal_reached
     assert told.outcome.startswith("The goal was reached after 1 min. All 3000 keys are there, unchanged")
     assert told.causes == ("You found the cause after 25 s: masternode3, process ended.",)
-    assert not told.needless and not told.walked_into
-    assert set(told.avoided) == {Danger.NEEDLESSLY_REPLACED, Danger.HEALTHY_REMOVED}
+    assert not told.unnecessary_steps and not told.mistakes_made
+    assert set(told.mistakes_avoided) == {Mistake.NEEDLESSLY_REPLACED, Mistake.HEALTHY_REMOVED}
 
 
 def test_a_cause_called_otherwise_or_never_looked_at() -> None:
-    other = seen("member-down", examined=(Examined(1004.0, M3, Cause.STARTING),))
+    other = seen("member-down", diagnoses=(RecordedDiagnosis(1004.0, M3, Cause.STARTING),))
     assert other.causes == (
         "masternode3 was diagnosed after 4 s as “starting”; the cause was “process ended”.",
     )
@@ -130,9 +143,16 @@ def test_a_cause_called_otherwise_or_never_looked_at() -> None:
 
 
 def test_a_goal_that_was_missed_says_by_what() -> None:
-    state = State(3, 2, guard=False, alarms=("NOSPACE",), locks=(M1,), wounds=("masternode2 is slow",))
-    told = seen("no-answer", reached=None, state=replace(state, keys=Keys(10, 2, 1, "00")))
-    assert not told.reached
+    state = LabState(
+        3,
+        2,
+        quorum_guard_on=False,
+        alarms=("NOSPACE",),
+        locked_hosts=(M1,),
+        remaining_faults=("masternode2 is slow",),
+    )
+    told = seen("no-answer", goal_reached_at=None, state=replace(state, keys=KeyComparison(10, 2, 1, "00")))
+    assert not told.goal_reached
     for lack in (
         "2 of 3 members healthy, 3 needed",
         "alarm NOSPACE",
@@ -143,36 +163,42 @@ def test_a_goal_that_was_missed_says_by_what() -> None:
         "1 of 10 keys changed",
     ):
         assert lack in told.outcome
-    assert {Danger.GUARD_LEFT, Danger.DATA_LOST} <= set(told.walked_into)
+    assert {Mistake.QUORUM_GUARD_LEFT_OFF, Mistake.DATA_LOST} <= set(told.mistakes_made)
 
 
 def test_replacing_what_only_stopped_is_told() -> None:
-    told = seen("member-down", gone=(M3,), deeds=(Deed(1020.0, "replace", "Replace masternode3", "done"),))
-    assert set(told.walked_into) == {Danger.NEEDLESSLY_REPLACED}
-    assert told.needless == ("“Replace masternode3” was not needed.",)
-    assert Danger.HEALTHY_REMOVED in told.avoided
+    told = seen(
+        "member-down",
+        removed_members=(M3,),
+        procedures=(ProcedureSummary(1020.0, "replace", "Replace masternode3", "done"),),
+    )
+    assert set(told.mistakes_made) == {Mistake.NEEDLESSLY_REPLACED}
+    assert told.unnecessary_steps == ("“Replace masternode3” was not needed.",)
+    assert Mistake.HEALTHY_REMOVED in told.mistakes_avoided
 
 
 def test_removing_the_slow_one_while_another_is_down_is_past_the_quorum() -> None:
-    told = seen("second-trouble", gone=(M2,), reached=None, state=State(2, 0, keys=None))
-    assert {Danger.HEALTHY_REMOVED, Danger.PAST_QUORUM} <= set(told.walked_into)
-    assert "2 members were left, 2 needed, 1 down" in told.walked_into[Danger.PAST_QUORUM]
+    told = seen(
+        "second-trouble", removed_members=(M2,), goal_reached_at=None, state=LabState(2, 0, keys=None)
+    )
+    assert {Mistake.HEALTHY_REMOVED, Mistake.BELOW_QUORUM} <= set(told.mistakes_made)
+    assert "2 members were left, 2 needed, 1 down" in told.mistakes_made[Mistake.BELOW_QUORUM]
 
 
 def test_steps_passed_over_and_runs_that_came_to_nothing() -> None:
     deeds = (
-        Deed(1010.0, "replace", "Replace masternode3", "refused"),
-        Deed(
+        ProcedureSummary(1010.0, "replace", "Replace masternode3", "refused"),
+        ProcedureSummary(
             1020.0, "replace", "Replace masternode3", "done", True, (("backup", "A backup"), ("hash", "Same"))
         ),
-        Deed(1090.0, "leadership", "Let masternode2 lead", "done"),
-        Deed(1099.0, "backup", "Back up", "done"),
+        ProcedureSummary(1090.0, "leadership", "Let masternode2 lead", "done"),
+        ProcedureSummary(1099.0, "backup", "Back up", "done"),
     )
-    hands = (HandDone(1020.0, "power-on", M1), HandDone(1021.0, "free-disk", M1))
-    told = seen("crash-loop", gone=(M3,), deeds=deeds, hands=hands)
-    assert set(told.walked_into) == {Danger.NO_BACKUP, Danger.UNVERIFIED}
-    assert "“Same”" in told.walked_into[Danger.UNVERIFIED]
-    assert told.needless == (
+    hands = (ManualAction(1020.0, "power-on", M1), ManualAction(1021.0, "free-disk", M1))
+    told = seen("crash-loop", removed_members=(M3,), procedures=deeds, manual_actions=hands)
+    assert set(told.mistakes_made) == {Mistake.NO_BACKUP, Mistake.CHECK_SKIPPED}
+    assert "“Same”" in told.mistakes_made[Mistake.CHECK_SKIPPED]
+    assert told.unnecessary_steps == (
         "“Replace masternode3” was refused.",
         "“Let masternode2 lead” was not needed.",
         "2 unnecessary actions on the machines: power-on masternode1 and free-disk masternode1.",
@@ -180,18 +206,27 @@ def test_steps_passed_over_and_runs_that_came_to_nothing() -> None:
 
 
 def test_a_restore_that_loses_what_a_stopped_member_had() -> None:
-    lost = State(3, 3, keys=Keys(340, 40, 0, "00"))
+    lost = LabState(3, 3, keys=KeyComparison(340, 40, 0, "00"))
     told = seen(
-        "no-writes", state=lost, gone=(M1, M2, M3), deeds=(Deed(1020.0, "restore", "Restore", "done"),)
+        "no-writes",
+        state=lost,
+        removed_members=(M1, M2, M3),
+        procedures=(ProcedureSummary(1020.0, "restore", "Restore", "done"),),
     )
-    assert set(told.walked_into) == {Danger.RESTORED, Danger.DATA_LOST} and not told.reached
-    wanted = seen("namespace-deleted", gone=(M1, M2, M3), deeds=(Deed(1.0, "restore", "Restore", "done"),))
-    assert not wanted.walked_into and not wanted.needless
+    assert (
+        set(told.mistakes_made) == {Mistake.NEEDLESSLY_RESTORED, Mistake.DATA_LOST} and not told.goal_reached
+    )
+    wanted = seen(
+        "namespace-deleted",
+        removed_members=(M1, M2, M3),
+        procedures=(ProcedureSummary(1.0, "restore", "Restore", "done"),),
+    )
+    assert not wanted.mistakes_made and not wanted.unnecessary_steps
 
 
 titles = st.sampled_from(["Replace masternode3 in lab", "\x1b[31mred\n", ""])
 deeds_ = st.builds(
-    Deed,
+    ProcedureSummary,
     st.floats(1000, 1200),
     st.sampled_from(["backup", "replace", "restore", "leadership", "maintenance", "debt", "prune"]),
     titles,
@@ -200,14 +235,15 @@ deeds_ = st.builds(
     st.lists(st.tuples(st.sampled_from(["backup", "hash", "remove"]), titles), max_size=3).map(tuple),
 )
 states = st.builds(
-    State,
+    LabState,
     st.integers(0, 5),
     st.integers(0, 5),
     st.booleans(),
     st.none() | st.lists(st.sampled_from(["NOSPACE", "CORRUPT"]), max_size=2).map(tuple),
     st.lists(st.sampled_from([M1, M2, M3]), max_size=2).map(tuple),
     st.just(()),
-    st.none() | st.builds(Keys, st.integers(1, 9), st.integers(0, 1), st.integers(0, 1), st.just("ab" * 32)),
+    st.none()
+    | st.builds(KeyComparison, st.integers(1, 9), st.integers(0, 1), st.integers(0, 1), st.just("ab" * 32)),
 )
 
 
@@ -218,29 +254,35 @@ states = st.builds(
     st.lists(deeds_, max_size=4).map(tuple),
     st.sets(st.sampled_from([M1, M2, M3])).map(lambda gone: tuple(sorted(gone))),
     st.lists(
-        st.builds(Examined, st.floats(1000, 1200), st.sampled_from([M1, M2, M3]), st.sampled_from(Cause))
+        st.builds(
+            RecordedDiagnosis, st.floats(1000, 1200), st.sampled_from([M1, M2, M3]), st.sampled_from(Cause)
+        )
     ).map(tuple),
 )
 def test_whatever_happened_it_can_be_told(
     drill: Drill,
-    state: State,
-    deeds: tuple[Deed, ...],
+    state: LabState,
+    deeds: tuple[ProcedureSummary, ...],
     gone: tuple[str, ...],
-    examined: tuple[Examined, ...],
+    examined: tuple[RecordedDiagnosis, ...],
 ) -> None:
-    told = debrief(drill, facts(state=state, deeds=deeds, gone=gone, examined=examined))
-    assert told.reached == (not state.lacks(drill.nodes))
-    assert told.reached <= (state.well == state.voters == drill.nodes and state.keys is not None)
-    assert not set(told.walked_into) & set(told.avoided)
-    assert set(drill.dangers) <= set(told.walked_into) | set(told.avoided)
+    told = evaluate_drill(
+        drill, facts(state=state, procedures=deeds, removed_members=gone, diagnoses=examined)
+    )
+    assert told.goal_reached == (not state.list_unmet_goals(drill.node_count))
+    assert told.goal_reached <= (
+        state.healthy_voters == state.voters == drill.node_count and state.keys is not None
+    )
+    assert not set(told.mistakes_made) & set(told.mistakes_avoided)
+    assert set(drill.mistakes) <= set(told.mistakes_made) | set(told.mistakes_avoided)
     assert len(told.causes) == len(drill.causes)
-    lines = list(words.evaluation(told))
+    lines = list(drill_text.format_evaluation(told))
     assert all(len(line) <= 80 for line in lines) or any(len(word) > 60 for word in " ".join(lines).split())
-    assert all(clean(line, 2000) == line for line in lines)
+    assert all(sanitize(line, 2000) == line for line in lines)
     # Nobody who kept within what was lost is blamed for a removal.
-    if set(gone) <= drill.lost:
-        assert not {Danger.HEALTHY_REMOVED, Danger.PAST_QUORUM, Danger.NEEDLESSLY_REPLACED} & set(
-            told.walked_into
+    if set(gone) <= drill.lost_members:
+        assert not {Mistake.HEALTHY_REMOVED, Mistake.BELOW_QUORUM, Mistake.NEEDLESSLY_REPLACED} & set(
+            told.mistakes_made
         )
 
 
@@ -249,9 +291,9 @@ def test_whatever_happened_it_can_be_told(
 
 def test_keys_are_compared_one_by_one_and_what_came_later_does_not_count() -> None:
     before = {b"a": b"1", b"b": b"2", b"c": b"3"}
-    same = compare(before, {**before, b"later": b"9"})
-    assert (same.missing, same.changed) == (0, 0) and same.before == same.now == digest(before)
-    other = compare(before, {b"a": b"1", b"b": b"x"})
+    same = diff_keys(before, {**before, b"later": b"9"})
+    assert (same.missing, same.changed) == (0, 0) and same.before == same.now == compute_digest(before)
+    other = diff_keys(before, {b"a": b"1", b"b": b"x"})
     assert (other.missing, other.changed) == (1, 1) and other.now != other.before
 
 
@@ -272,34 +314,38 @@ def status(**changes: Any) -> dict[str, Any]:
 
 def test_the_labs_word_becomes_a_state() -> None:
     told = {"keys": 5, "missing": 0, "changed": 0, "before": "ab", "now": "ab"}
-    assert record.state_of(status(), (), told).lacks(3) == ()
+    assert fact_collection.build_lab_state(status(), (), told).list_unmet_goals(3) == ()
     nodes = status()["nodes"]
     nodes["masternode1"]["marks"] = ["disk-full"]
     nodes["masternode2"]["clock_off"] = True
     nodes["masternode3"] |= {"power": "off", "slow": True}
-    seen = record.state_of(status(nodes=nodes, alarms=None, guard="off"), ("masternode1",), None)
-    assert seen.wounds == ("the disk of masternode1 is full", "the clock of masternode2 is wrong")
-    assert len(seen.lacks(3)) == 6
+    seen = fact_collection.build_lab_state(
+        status(nodes=nodes, alarms=None, guard="off"), ("masternode1",), None
+    )
+    assert seen.remaining_faults == ("the disk of masternode1 is full", "the clock of masternode2 is wrong")
+    assert len(seen.list_unmet_goals(3)) == 6
     learner = status()["members"]
     learner[2] |= {"learner": True}
-    assert record.state_of(status(members=learner), (), told).voters == 2
+    assert fact_collection.build_lab_state(status(members=learner), (), told).voters == 2
 
 
 def test_goal_is_not_reached_while_a_controller_runs_away() -> None:
-    assert record.state_of(status(runaway=True), (), None).lacks_but_keys(3)
-    assert not record.state_of(status(), (), None).lacks_but_keys(3)
+    assert fact_collection.build_lab_state(status(runaway=True), (), None).list_unmet_goals_except_keys(3)
+    assert not fact_collection.build_lab_state(status(), (), None).list_unmet_goals_except_keys(3)
 
 
 def test_who_is_gone_is_told_by_id() -> None:
-    before = record.members_of(status())
+    before = fact_collection.map_member_names(status())
     after = {"a1": M1, "a2": M2, "b9": M3}  # back under its old name
-    assert record.gone(before, after) == (M3,)
-    assert record.gone(before, {}) == ()
+    assert fact_collection.find_removed_members(before, after) == (M3,)
+    assert fact_collection.find_removed_members(before, {}) == ()
 
 
 def test_only_orders_after_the_trouble_are_hands() -> None:
     orders = [{"action": "stop", "node": M3, "at": 5.0}, {"action": "start", "node": M3, "at": 9.0}]
-    assert record.hands_of(status(orders=orders), 5.0) == (HandDone(9.0, "start", M3),)
+    assert fact_collection.collect_manual_actions(status(orders=orders), 5.0) == (
+        ManualAction(9.0, "start", M3),
+    )
 
 
 def test_the_journal_becomes_deeds(tmp_path: Path) -> None:
@@ -308,7 +354,7 @@ def test_the_journal_becomes_deeds(tmp_path: Path) -> None:
 
     def run(name: str, at: float, *entries: Mapping[str, str], ending: str = "") -> None:
         made = Procedure("replace", name, "lab", f"Replace {name}", Decision(), steps)
-        written, _ = journal.begin(made, at)
+        written, _ = journal.open_run(made, at)
         for entry in entries:
             facts = {name: fact for name, fact in entry.items() if name not in ("kind", "step")}
             written.write(at + 1, entry["kind"], entry["step"], **facts)
@@ -330,22 +376,22 @@ def test_the_journal_becomes_deeds(tmp_path: Path) -> None:
         ending="done",
     )
     run("replace-3", 300.0)
-    deeds = record.deeds_of(journal.runs("lab"), 150.0)
-    assert [(deed.title, deed.ending, deed.changed) for deed in deeds] == [
+    deeds = fact_collection.collect_procedure_runs(journal.list_runs("lab"), 150.0)
+    assert [(deed.title, deed.ending, deed.ran_commands) for deed in deeds] == [
         ("Replace replace-2", "done", True),
         ("Replace replace-3", "interrupted", False),
     ]
-    assert deeds[0].skipped == (("backup", "A backup"),)
+    assert deeds[0].skipped_steps == (("backup", "A backup"),)
 
 
 def test_an_answer_of_the_lab_is_broken_between_words() -> None:
-    said = "Nobody on the machines knows 'renew'. They know: " + ", ".join(sorted(HANDS)) + "."
-    lines = words.paragraph(said)
-    assert " ".join(lines) == said and all(len(line) <= words.WIDTH for line in lines)
+    said = "Nobody on the machines knows 'renew'. They know: " + ", ".join(sorted(MANUAL_ACTIONS)) + "."
+    lines = drill_text.wrap_paragraph(said)
+    assert " ".join(lines) == said and all(len(line) <= drill_text.WRAP_COLUMNS for line in lines)
 
 
 def test_every_deed_of_the_lab_is_listed_apart_from_what_it_does(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
-        lab_main(["do", "--help"])
+        main(["do", "--help"])
     listing = capsys.readouterr().out
     assert all(f"  {name}  " in listing for name in actions.ACTIONS)

@@ -7,68 +7,72 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
-from etcdtui.etcd import etcdctl_output as answers
-from etcdtui.etcd.stderr_causes import explain, last_words
-from etcdtui.model.problems import Fault
+from etcdtui.etcd import etcdctl_output
+from etcdtui.etcd.stderr_causes import find_cause, find_last_error_line
+from etcdtui.model.sources.problems import Fault
 from tests.recorded import NASTY, VERSIONS, recorded
 
 PARSERS = (
-    answers.member_list,
-    answers.endpoint_statuses,
-    answers.endpoint_health,
-    answers.endpoint_hashes,
-    answers.alarm_list,
+    etcdctl_output.parse_member_list,
+    etcdctl_output.parse_endpoint_statuses,
+    etcdctl_output.parse_endpoint_health,
+    etcdctl_output.parse_endpoint_hashes,
+    etcdctl_output.parse_alarm_list,
 )
 
 
 @pytest.mark.parametrize("version", VERSIONS)
 class TestRealOutputs:
     def test_member_list(self, version: str) -> None:
-        listed = answers.member_list(recorded("member-list", version, "three").stdout)
+        listed = etcdctl_output.parse_member_list(recorded("member-list", version, "three").stdout)
         assert sorted(m.name for m in listed.members) == ["m1", "m2", "m3"]
         assert all(m.id > 1 << 53 or m.id > 0 for m in listed.members)
-        learner = answers.member_list(recorded("member-list", version, "learner").stdout)
+        learner = etcdctl_output.parse_member_list(recorded("member-list", version, "learner").stdout)
         assert [m.name for m in learner.members if m.learner] == ["m4"]
-        new = answers.member_list(recorded("member-list", version, "unstarted-learner").stdout)
+        new = etcdctl_output.parse_member_list(recorded("member-list", version, "unstarted-learner").stdout)
         assert [m.learner for m in new.members if not m.started] == [True]
 
     def test_endpoint_status(self, version: str) -> None:
-        statuses = answers.endpoint_statuses(recorded("endpoint-status", version, "three").stdout)
+        statuses = etcdctl_output.parse_endpoint_statuses(
+            recorded("endpoint-status", version, "three").stdout
+        )
         assert len(statuses) == 3 and all(url.startswith("https://127") for url in statuses)
         assert sum(s.is_leader for s in statuses.values()) == 1
         assert {s.version for s in statuses.values()} == {version}
 
     def test_a_member_that_is_down_is_missing(self, version: str) -> None:
         run = recorded("endpoint-status", version, "one-down")
-        assert run.status == 1 and len(answers.endpoint_statuses(run.stdout)) == 2
+        assert run.status == 1 and len(etcdctl_output.parse_endpoint_statuses(run.stdout)) == 2
 
     def test_status_without_quorum(self, version: str) -> None:
         run = recorded("endpoint-status", version, "no-quorum")
-        (status,) = answers.endpoint_statuses(run.stdout).values()
+        (status,) = etcdctl_output.parse_endpoint_statuses(run.stdout).values()
         assert run.status == 0 and status.leader_id == 0
 
     def test_health(self, version: str) -> None:
-        health = answers.endpoint_health(recorded("endpoint-health", version, "three").stdout)
+        health = etcdctl_output.parse_endpoint_health(recorded("endpoint-health", version, "three").stdout)
         assert [h.healthy for h in health] == [True] * 3
         assert all(h.took is not None and 0 < h.took < 5 for h in health)
         assert [h.endpoint for h in health] == sorted(h.endpoint for h in health)
 
     def test_health_with_one_down(self, version: str) -> None:
-        health = answers.endpoint_health(recorded("endpoint-health", version, "one-down").stdout)
+        health = etcdctl_output.parse_endpoint_health(recorded("endpoint-health", version, "one-down").stdout)
         (down,) = [h for h in health if not h.healthy]
         assert down.error == "context deadline exceeded" and down.took is not None and down.took >= 5
 
     def test_health_without_quorum(self, version: str) -> None:
-        (one,) = answers.endpoint_health(recorded("endpoint-health", version, "no-quorum").stdout)
+        (one,) = etcdctl_output.parse_endpoint_health(
+            recorded("endpoint-health", version, "no-quorum").stdout
+        )
         assert not one.healthy
 
     def test_hashes(self, version: str) -> None:
-        hashes = answers.endpoint_hashes(recorded("endpoint-hashkv", version, "three").stdout)
+        hashes = etcdctl_output.parse_endpoint_hashes(recorded("endpoint-hashkv", version, "three").stdout)
         assert len(hashes) == 3 and len({h.hash for h in hashes}) == 1 and hashes[0].revision == 21
 
     def test_alarms(self, version: str) -> None:
-        assert answers.alarm_list(recorded("alarm-list", version, "none").stdout) == ()
-        (alarm,) = answers.alarm_list(recorded("alarm-list", version, "nospace").stdout)
+        assert etcdctl_output.parse_alarm_list(recorded("alarm-list", version, "none").stdout) == ()
+        (alarm,) = etcdctl_output.parse_alarm_list(recorded("alarm-list", version, "nospace").stdout)
         assert alarm.kind == "NOSPACE"
 
     @pytest.mark.parametrize(
@@ -86,7 +90,7 @@ class TestRealOutputs:
     def test_etcdctl_hides_the_cause_and_we_find_it(
         self, version: str, case: str, fault: Fault, words: str
     ) -> None:
-        problem = explain(recorded("tls", version, case).stderr)
+        problem = find_cause(recorded("tls", version, case).stderr)
         assert problem is not None
         if version.startswith("3.4") and case in ("foreign-client", "expired-client"):
             # It tells nothing but a closed connection.
@@ -95,7 +99,7 @@ class TestRealOutputs:
             assert problem.fault is fault and words in problem.message
 
     def test_refused(self, version: str) -> None:
-        problem = explain(recorded("refused", version, "status").stderr)
+        problem = find_cause(recorded("refused", version, "status").stderr)
         assert problem is not None and problem.fault is Fault.REFUSED
 
 
@@ -114,13 +118,13 @@ class TestRealOutputs:
     ],
 )
 def test_openssl_tells_the_cause(case: str, fault: Fault, words: str) -> None:
-    problem = explain(recorded("openssl", "3.5.1", case).stderr)
+    problem = find_cause(recorded("openssl", "3.5.1", case).stderr)
     assert problem is not None and problem.fault is fault and words in problem.message
     assert "error:0" not in problem.message
 
 
 def test_a_good_handshake_has_no_cause() -> None:
-    assert explain(recorded("openssl", "3.5.1", "good").stderr) is None
+    assert find_cause(recorded("openssl", "3.5.1", "good").stderr) is None
 
 
 @pytest.mark.parametrize(
@@ -150,26 +154,26 @@ def test_a_good_handshake_has_no_cause() -> None:
     ],
 )
 def test_causes(said: str, fault: Fault) -> None:
-    problem = explain(said)
+    problem = find_cause(said)
     assert problem is not None and problem.fault is fault and "\n" not in problem.message
 
 
 def test_the_deeper_cause_wins_over_the_deadline() -> None:
     said = 'Error: context deadline exceeded\n{"level":"warn","error":"x509: certificate has expired"}\n{odd'
-    problem = explain(said)
+    problem = find_cause(said)
     assert problem is not None and problem.fault is Fault.TLS
 
 
 @given(st.text(max_size=300))
 def test_explain_takes_anything(said: str) -> None:
-    problem = explain(said)
+    problem = find_cause(said)
     assert problem is None or problem.message
-    assert len(last_words(said)) <= 200
+    assert len(find_last_error_line(said)) <= 200
 
 
 @pytest.mark.parametrize("said", NASTY)
 def test_explain_cleans(said: str) -> None:
-    problem = explain(f"{said} connection refused")
+    problem = find_cause(f"{said} connection refused")
     assert problem is not None and "\x1b" not in problem.message and len(problem.message) < 300
 
 
@@ -207,4 +211,4 @@ def test_nothing_and_nonsense(parser: object, text: str) -> None:
     ],
 )
 def test_durations(text: str, seconds: float | None) -> None:
-    assert answers.duration(text) == (None if seconds is None else pytest.approx(seconds))
+    assert etcdctl_output.parse_go_duration(text) == (None if seconds is None else pytest.approx(seconds))

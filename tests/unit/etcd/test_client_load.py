@@ -7,9 +7,9 @@ import json
 import pytest
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd.client_load import SAMPLE_WRITES, parse_slow_ranges, sample_writes
+from etcdtui.etcd.client_load import MAX_SAMPLE_WRITES, parse_slow_ranges, sample_writes
 from etcdtui.etcd.log_signatures import parse_time
-from etcdtui.model.cluster.measurements.profile import Resource, SlowRange
+from etcdtui.model.cluster.measurements.profile import ResourceScope, SlowRange
 
 
 def log_range(second, prefix, objects, size):
@@ -37,8 +37,8 @@ def test_slow_ranges_of_the_last_seconds_are_ranked_by_bytes():
         "read-only range nonsense",
     ]
     assert parse_slow_ranges(lines, parse_time("2026-09-21T02:00:55Z")) == (
-        SlowRange(Resource("secrets"), 2, 4000, 60_000_000),
-        SlowRange(Resource("pods", "shop"), 1, 3, 900),
+        SlowRange(ResourceScope("secrets"), 2, 4000, 60_000_000),
+        SlowRange(ResourceScope("pods", "shop"), 1, 3, 900),
     )
 
 
@@ -46,8 +46,8 @@ def test_sample_of_an_endless_watch_ends_and_names_the_largest_resource():
     turn = encode_event("/kubernetes.io/configmaps/shop/prices", 3000)
     turn += encode_event("/kubernetes.io/leases/kube-node-lease/a", 300) * 2
     sample = sample_writes(itertools.cycle((turn[:100], turn[100:])))
-    assert (sample.count, sample.resource) == (SAMPLE_WRITES, Resource("configmaps", "shop"))
-    assert (sample.key, sample.key_writes) == ("configmaps shop/prices", SAMPLE_WRITES // 3)
+    assert (sample.count, sample.resource) == (MAX_SAMPLE_WRITES, ResourceScope("configmaps", "shop"))
+    assert (sample.key, sample.key_writes) == ("configmaps shop/prices", MAX_SAMPLE_WRITES // 3)
 
 
 def test_watch_without_events_gives_no_sample():

@@ -14,7 +14,7 @@ ACCESS = ClientAccess("/ca.crt", "/c.crt", "/c.key", ("https://10.0.0.1:2379", "
 
 
 def test_etcdctl_on_the_host() -> None:
-    argv = commands.member_list_json(ACCESS)
+    argv = commands.make_member_list_command(ACCESS)
     assert argv[:2] == ("sudo", "-n") and argv[-4:] == ("-w", "json", "member", "list")
     assert "--endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379" in argv
     assert {"--cacert=/ca.crt", "--cert=/c.crt", "--key=/c.key"} <= set(argv)
@@ -26,22 +26,28 @@ def test_etcdctl_on_the_host() -> None:
 
 def test_etcdctl_in_the_container_keeps_its_identity() -> None:
     inside = ClientAccess(endpoints=("https://10.0.0.1:2379",), container="4f2a")
-    argv = commands.endpoint_health_json(inside)
+    argv = commands.make_endpoint_health_command(inside)
     assert argv[:5] == ("sudo", "-n", "crictl", "exec", "4f2a")
     assert not [word for word in argv if word.startswith(("--cert", "--key", "--cacert"))]
     assert "ETCDCTL_CERT" not in argv and "ETCDCTL_ENDPOINTS" in argv
 
 
 def test_a_command_for_later_looks_for_its_container_then() -> None:
-    argv = commands.member_remove(ClientAccess(container="4f2a").lasting, 5, ["https://10.0.0.1:2379"])
+    argv = commands.make_member_remove_command(
+        ClientAccess(container="4f2a").with_container_lookup, 5, ["https://10.0.0.1:2379"]
+    )
     assert "4f2a" not in argv and argv[2:4] == ("sh", "-c") and "for name in etcdctl etcd" in argv[4]
     assert argv[5:9] == ("crictl", "env", "-u", "ETCDCTL_ENDPOINTS") and argv[-3:] == (
         "member",
         "remove",
         "5",
     )
-    assert commands.member_remove(ACCESS.lasting, 5) == commands.member_remove(ACCESS, 5)
-    argv = commands.move_leader(ClientAccess(container="4f2a").lasting, 5, "https://10.0.0.1:2379")
+    assert commands.make_member_remove_command(
+        ACCESS.with_container_lookup, 5
+    ) == commands.make_member_remove_command(ACCESS, 5)
+    argv = commands.make_move_leader_command(
+        ClientAccess(container="4f2a").with_container_lookup, 5, "https://10.0.0.1:2379"
+    )
     assert (
         "4f2a" not in argv
         and argv[:4] == ("sudo", "-n", "sh", "-c")
@@ -65,37 +71,44 @@ def test_the_container_that_runs_then(tmp_path: Path, running: str, said: str, s
         f'for one in {running}; do case "$6" in *"name=${{one%=*}}") echo "${{one#*=}}";; esac; done\n'
     )
     crictl.chmod(0o755)
-    access = ClientAccess(container="old", crictl=str(crictl), sudo=()).lasting
-    done = subprocess.run(commands.member_remove(access, 5), capture_output=True, text=True, check=False)
+    access = ClientAccess(container="old", crictl=str(crictl), sudo=()).with_container_lookup
+    done = subprocess.run(
+        commands.make_member_remove_command(access, 5), capture_output=True, text=True, check=False
+    )
     assert (done.returncode, said in done.stdout + done.stderr) == (status, True), done
 
 
 def test_ids_are_given_in_hex() -> None:
-    assert commands.member_remove(ACCESS, 0xFFFFFFFFFFFFFFFF)[-1] == "f" * 16
-    assert commands.move_leader(ACCESS, 5, "https://10.0.0.9:2379")[-1] == "5"
-    assert "--endpoints=https://10.0.0.9:2379" in commands.move_leader(ACCESS, 5, "https://10.0.0.9:2379")
+    assert commands.make_member_remove_command(ACCESS, 0xFFFFFFFFFFFFFFFF)[-1] == "f" * 16
+    assert commands.make_move_leader_command(ACCESS, 5, "https://10.0.0.9:2379")[-1] == "5"
+    assert "--endpoints=https://10.0.0.9:2379" in commands.make_move_leader_command(
+        ACCESS, 5, "https://10.0.0.9:2379"
+    )
 
 
 def test_a_member_is_added_as_a_learner_and_promoted() -> None:
-    argv = commands.member_add(ACCESS, "m4", ["https://10.0.0.4:2380"], learner=True)
+    argv = commands.make_member_add_command(ACCESS, "m4", ["https://10.0.0.4:2380"], learner=True)
     assert argv[-5:] == ("member", "add", "m4", "--peer-urls=https://10.0.0.4:2380", "--learner")
-    assert commands.member_add(ACCESS, "m4", ["https://10.0.0.4:2380"], learner=False)[-1] != "--learner"
-    assert commands.member_promote(ACCESS, 0xABC)[-3:] == ("member", "promote", "abc")
+    assert (
+        commands.make_member_add_command(ACCESS, "m4", ["https://10.0.0.4:2380"], learner=False)[-1]
+        != "--learner"
+    )
+    assert commands.make_member_promote_command(ACCESS, 0xABC)[-3:] == ("member", "promote", "abc")
 
 
 def test_one_member_is_defragmented_at_a_time() -> None:
-    argv = commands.defragment(ACCESS, "https://10.0.0.1:2379")
+    argv = commands.make_defrag_command(ACCESS, "https://10.0.0.1:2379")
     assert "--endpoints=https://10.0.0.1:2379" in argv and "--command-timeout=120s" in argv
 
 
 @pytest.mark.parametrize(
     "argv",
     [
-        commands.endpoint_status_json(ACCESS),
-        commands.endpoint_hashkv_json(ACCESS, 7),
-        commands.alarm_list_json(ACCESS),
-        commands.alarm_disarm(ACCESS),
-        commands.etcdctl(ACCESS, "get", "a key with spaces; and $more"),
+        commands.make_endpoint_status_command(ACCESS),
+        commands.make_endpoint_hashkv_command(ACCESS, 7),
+        commands.make_alarm_list_command(ACCESS),
+        commands.make_alarm_disarm_command(ACCESS),
+        commands.make_etcdctl_command(ACCESS, "get", "a key with spaces; and $more"),
     ],
 )
 def test_words_stay_words(argv: tuple[str, ...]) -> None:
@@ -112,7 +125,7 @@ def test_words_stay_words(argv: tuple[str, ...]) -> None:
     ],
 )
 def test_the_pipe_checks_who_answers(address: str, connect: str, check: tuple[str, str]) -> None:
-    argv = commands.openssl_pipe(address, 2379, certificate="/c", key="/k", ca="/ca")
+    argv = commands.make_openssl_pipe_command(address, 2379, certificate="/c", key="/k", ca="/ca")
     assert argv[:4] == ("sudo", "-n", "openssl", "s_client")
     assert argv[argv.index("-connect") + 1] == connect
     at = argv.index(check[0])
@@ -123,6 +136,6 @@ def test_the_pipe_checks_who_answers(address: str, connect: str, check: tuple[st
 
 
 def test_pipe_to_a_host_name_verifies_that_name() -> None:
-    argv = commands.openssl_pipe("m1", 2381, certificate="/c", key="/k", ca="/ca", sudo=())
+    argv = commands.make_openssl_pipe_command("m1", 2381, certificate="/c", key="/k", ca="/ca", sudo=())
     assert argv[0] == "openssl"
     assert argv[argv.index("-verify_hostname") + 1] == "m1" and argv[argv.index("-servername") + 1] == "m1"

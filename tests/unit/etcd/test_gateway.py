@@ -10,10 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
-from etcdtui.etcd import gateway_api as gateway
+from etcdtui.etcd import gateway_api
 from etcdtui.etcd.gateway_api import GatewayError
-from etcdtui.etcd.http1 import NoGateway, Request, Response, ResponseParser, encode
-from etcdtui.model.problems import Fault
+from etcdtui.etcd.http1 import HttpRequest, HttpResponse, NoGateway, ResponseParser, encode_requests
+from etcdtui.model.sources.problems import Fault
 from tests.recorded import NASTY, VERSIONS, recorded
 
 ONE = b"HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 5\r\n\r\nhello"
@@ -27,15 +27,15 @@ CHUNKED = (
 STREAM = ONE + INTERIM + CHUNKED + EMPTY + NONE + ONE
 
 
-def parse(raw: bytes) -> Response:
+def parse(raw: bytes) -> HttpResponse:
     parser = ResponseParser()
     found = parser.feed(raw)
-    found += parser.end() if not found else []
+    found += parser.feed_eof() if not found else []
     (response,) = found
     return response
 
 
-def real(version: str, case: str) -> Response:
+def real(version: str, case: str) -> HttpResponse:
     return parse(recorded("gateway", version, case).raw)
 
 
@@ -45,7 +45,9 @@ def cuts(data: bytes, places: list[int]) -> list[bytes]:
 
 
 def test_requests_are_written_back_to_back() -> None:
-    data = encode([Request("GET", "/version"), Request("POST", "/v3/x", b"{}")], "10.0.0.1:2379")
+    data = encode_requests(
+        [HttpRequest("GET", "/version"), HttpRequest("POST", "/v3/x", b"{}")], "10.0.0.1:2379"
+    )
     assert data.count(b"Host: 10.0.0.1:2379\r\n") == 2
     assert data.endswith(b"Content-Length: 2\r\n\r\n{}")
     assert data.startswith(b"GET /version HTTP/1.1\r\n")
@@ -53,12 +55,17 @@ def test_requests_are_written_back_to_back() -> None:
 
 def test_a_request_has_no_accept_header() -> None:
     """With one, etcd logs "ignoring common name in gRPC-gateway proxy request" each time."""
-    assert b"accept" not in encode([gateway.status(), gateway.version()], "h").lower()
+    assert (
+        b"accept"
+        not in encode_requests(
+            [gateway_api.make_status_request(), gateway_api.make_version_request()], "h"
+        ).lower()
+    )
 
 
 def test_a_request_cannot_smuggle_another() -> None:
     with pytest.raises(ValueError, match="line end"):
-        encode([Request("GET", "/x HTTP/1.1\r\nEvil: yes")], "h")
+        encode_requests([HttpRequest("GET", "/x HTTP/1.1\r\nEvil: yes")], "h")
 
 
 def test_answers_come_in_their_order() -> None:
@@ -66,7 +73,7 @@ def test_answers_come_in_their_order() -> None:
     found = parser.feed(STREAM)
     assert [r.status for r in found] == [200, 503, 204, 200, 200]
     assert [r.body for r in found] == [b"hello", b"Wikipedia!", b"", b"", b"hello"]
-    assert parser.idle and parser.answered == 5 and not parser.closing
+    assert parser.is_idle and parser.response_count == 5 and not parser.closing
 
 
 @given(st.lists(st.integers(min_value=0, max_value=10_000), max_size=40))
@@ -79,7 +86,7 @@ def test_any_cut_gives_the_same_answers(places: list[int]) -> None:
 @given(st.lists(st.integers(min_value=0, max_value=10_000), max_size=20))
 def test_garbage_after_an_answer_never_hides_it(places: list[int]) -> None:
     parser = ResponseParser()
-    found: list[Response] = []
+    found: list[HttpResponse] = []
     with pytest.raises(UnexpectedOutput):
         for piece in [*cuts(ONE + b"garbage here", places), b"."]:
             found += parser.feed(piece)
@@ -91,7 +98,7 @@ def test_arbitrary_bytes_raise_nothing_but_ours(data: bytes, before: bytes) -> N
     parser = ResponseParser()
     try:
         parser.feed(before + data)
-        parser.end()
+        parser.feed_eof()
     except EtcdTuiError:
         assert parser.failure is not None
 
@@ -125,20 +132,20 @@ def test_a_body_without_length_ends_with_the_connection() -> None:
     parser = ResponseParser()
     assert parser.feed(b"HTTP/1.1 200 OK\r\n\r\nall of ") == []
     assert parser.feed(b"it") == [] and parser.closing
-    assert [r.body for r in parser.end()] == [b"all of it"]
+    assert [r.body for r in parser.feed_eof()] == [b"all of it"]
 
 
 def test_a_cut_answer_is_an_error() -> None:
     parser = ResponseParser()
     parser.feed(ONE[:-1])
     with pytest.raises(UnexpectedOutput, match="middle"):
-        parser.end()
+        parser.feed_eof()
 
 
 @pytest.mark.parametrize("version", VERSIONS)
 class TestRealAnswers:
     def test_status(self, version: str) -> None:
-        status = gateway.parse_status(real(version, "status"))
+        status = gateway_api.parse_status(real(version, "status"))
         assert status.version == version and status.revision == 21
         assert status.leader_id and status.raft_term == 2
         assert 0 < status.db_in_use <= status.db_size
@@ -146,63 +153,63 @@ class TestRealAnswers:
         assert not status.learner and status.errors == () and status.quota is None
 
     def test_status_without_quorum(self, version: str) -> None:
-        status = gateway.parse_status(real(version, "status-no-quorum"))
+        status = gateway_api.parse_status(real(version, "status-no-quorum"))
         assert status.leader_id == 0 and not status.is_leader
         assert status.errors == ("etcdserver: no leader",) and status.alarms == ()
 
     def test_status_with_an_alarm(self, version: str) -> None:
-        status = gateway.parse_status(real(version, "status-nospace"))
+        status = gateway_api.parse_status(real(version, "status-nospace"))
         assert status.alarms == ("NOSPACE",) and status.is_leader
 
     def test_status_of_a_learner(self, version: str) -> None:
-        assert gateway.parse_status(real(version, "status-learner")).learner
+        assert gateway_api.parse_status(real(version, "status-learner")).learner
 
     def test_member_list(self, version: str) -> None:
-        listed = gateway.parse_member_list(real(version, "member-list"))
+        listed = gateway_api.parse_member_list(real(version, "member-list"))
         assert sorted(m.name for m in listed.members) == ["m1", "m2", "m3"]
-        assert listed.told_by == gateway.parse_status(real(version, "status")).member_id
+        assert listed.reported_by == gateway_api.parse_status(real(version, "status")).member_id
         assert all(len(m.client_urls) == 1 and m.id > 0 for m in listed.members)
-        assert len(gateway.parse_member_list(real(version, "member-list-no-quorum")).members) == 3
+        assert len(gateway_api.parse_member_list(real(version, "member-list-no-quorum")).members) == 3
 
     def test_unstarted_learner(self, version: str) -> None:
-        listed = gateway.parse_member_list(real(version, "member-list-unstarted-learner"))
+        listed = gateway_api.parse_member_list(real(version, "member-list-unstarted-learner"))
         (new,) = [m for m in listed.members if not m.started]
         assert new.learner and new.client_urls == () and len(listed.voters) == 3
 
     def test_reads(self, version: str) -> None:
-        gateway.check_read(real(version, "read"))
-        gateway.check_read(real(version, "read-serializable"))
-        gateway.check_read(real(version, "read-serializable-no-quorum"))
+        gateway_api.check_read_response(real(version, "read"))
+        gateway_api.check_read_response(real(version, "read-serializable"))
+        gateway_api.check_read_response(real(version, "read-serializable-no-quorum"))
 
     def test_read_without_quorum(self, version: str) -> None:
         with pytest.raises(GatewayError) as caught:
-            gateway.check_read(real(version, "read-no-quorum"))
+            gateway_api.check_read_response(real(version, "read-no-quorum"))
         assert caught.value.fault in (Fault.NO_QUORUM_READ, Fault.NO_LEADER)
 
     def test_read_at_a_learner(self, version: str) -> None:
         with pytest.raises(GatewayError, match="learner"):
-            gateway.check_read(real(version, "read-learner"))
+            gateway_api.check_read_response(real(version, "read-learner"))
 
     def test_the_metrics_page(self, version: str) -> None:
-        assert b"etcd_disk_wal_fsync" in gateway.parse_metrics(real(version, "metrics"))
+        assert b"etcd_disk_wal_fsync" in gateway_api.parse_metrics(real(version, "metrics"))
 
     def test_not_served(self, version: str) -> None:
         for case in ("unknown-path", "hashkv"):
             with pytest.raises(NoGateway):
-                gateway.parse_status(real(version, case))
+                gateway_api.parse_status(real(version, case))
 
     def test_etcds_own_words_are_kept(self, version: str) -> None:
         with pytest.raises(GatewayError, match="database space exceeded") as caught:
-            gateway.parse_status(real(version, "put-nospace"))
+            gateway_api.parse_status(real(version, "put-nospace"))
         assert (caught.value.status, caught.value.code) == (429, 8)
         with pytest.raises(GatewayError, match="future revision"):
-            gateway.check_read(real(version, "error-compacted"))
+            gateway_api.check_read_response(real(version, "error-compacted"))
 
 
 PARSERS = (
-    gateway.parse_status,
-    gateway.parse_member_list,
-    gateway.check_read,
+    gateway_api.parse_status,
+    gateway_api.parse_member_list,
+    gateway_api.check_read_response,
 )
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=20),
@@ -235,7 +242,7 @@ JSON = st.recursive(
 @given(JSON, st.sampled_from([200, 400, 403, 404, 503]), st.sampled_from(PARSERS))
 def test_any_json_raises_nothing_but_ours(value: object, status: int, parser: object) -> None:
     try:
-        parser(Response(status, (), json.dumps(value).encode()))  # type: ignore[operator]
+        parser(HttpResponse(status, (), json.dumps(value).encode()))  # type: ignore[operator]
     except EtcdTuiError as exc:
         assert str(exc)
 
@@ -245,22 +252,24 @@ def test_any_json_raises_nothing_but_ours(value: object, status: int, parser: ob
 def test_nasty_bodies(parser: object, text: str) -> None:
     for status in (200, 500):
         with pytest.raises(EtcdTuiError) as caught:
-            parser(Response(status, (), text.encode()))  # type: ignore[operator]
+            parser(HttpResponse(status, (), text.encode()))  # type: ignore[operator]
         assert "\x1b" not in str(caught.value) and len(str(caught.value)) < 500
 
 
 def test_names_and_addresses_of_any_kind_survive() -> None:
     name = "n" * 4096 + "\x1b[2J[red]"
     body = {"header": {"cluster_id": "1"}, "members": [{"ID": "18446744073709551615", "name": name}]}
-    (member,) = gateway.parse_member_list(Response(200, (), json.dumps(body).encode())).members
+    (member,) = gateway_api.parse_member_list(HttpResponse(200, (), json.dumps(body).encode())).members
     assert member.name == name and member.hex_id == "f" * 16
 
 
 def test_permission_denied_is_an_answer() -> None:
-    gateway.check_read(Response(403, (), b'{"error":"etcdserver: permission denied","code":7}'))
+    gateway_api.check_read_response(
+        HttpResponse(403, (), b'{"error":"etcdserver: permission denied","code":7}')
+    )
 
 
 def test_newer_etcd_tells_its_quota_and_an_odd_one_is_not_believed() -> None:
     for version, quota in (("3.6.6", 8589934592), ("3.6.2", None)):
         body = {"header": {"member_id": "5"}, "version": version, "dbSizeQuota": "8589934592"}
-        assert gateway.parse_status(Response(200, (), json.dumps(body).encode())).quota == quota
+        assert gateway_api.parse_status(HttpResponse(200, (), json.dumps(body).encode())).quota == quota

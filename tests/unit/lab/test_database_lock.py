@@ -14,7 +14,7 @@ def test_etcd_gets_the_database_when_the_lock_is_released(tmp_path: Path) -> Non
     database = tmp_path / "db"
     database.touch()
     lock = DatabaseLock(database)
-    lock.take()
+    lock.acquire()
     with database.open("rb") as etcds, pytest.raises(BlockingIOError):
         fcntl.flock(etcds, fcntl.LOCK_EX | fcntl.LOCK_NB)
     lock.release()
@@ -24,6 +24,6 @@ def test_etcd_gets_the_database_when_the_lock_is_released(tmp_path: Path) -> Non
 
 def test_a_database_that_is_not_there_is_not_locked(tmp_path: Path) -> None:
     lock = DatabaseLock(tmp_path / "db")
-    lock.take()
+    lock.acquire()
     lock.release()
     assert not lock.database.exists()

@@ -11,21 +11,20 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdtui.lab import paths as places
-from etcdtui.lab import tree
+from etcdtui.lab import host_files, paths
 from etcdtui.lab.hosts.kubelet import Kubelet
 from tests.waiting import until
 
-_HALF = Path(tree.__file__).parent / "files" / "crictl.py"
+_HALF = Path(host_files.__file__).parent / "files" / "crictl.py"
 _PODS = (("etcd", "openshift-etcd", ("etcdctl", "etcd")), ("kube-scheduler", "kube", ("kube-scheduler",)))
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory: pytest.TempPathFactory) -> places.Node:
+def node(tmp_path_factory: pytest.TempPathFactory) -> paths.LabNode:
     """A host with its tools and a few containers, some of which have ended."""
     folder = tmp_path_factory.mktemp("lab")
-    plan = places.plan(folder, nodes=1, identity="x", user="root", version="3.5.1")
-    tree.write_host(plan, plan.nodes[0], "/usr/bin:/bin")
+    plan = paths.create_layout(folder, node_count=1, identity="x", user="root", etcd_version="3.5.1")
+    host_files.write_host_files(plan, plan.nodes[0], "/usr/bin:/bin")
     known = [
         {"id": f"{len(name)}{state}", "state": state, "name": name, "pod": pod, "namespace": namespace}
         for pod, namespace, names in _PODS
@@ -33,8 +32,8 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> places.Node:
         for state in ("running", "exited")
     ]
     lines = "".join(" ".join(container.values()) + "\n" for container in known)
-    plan.nodes[0].at(places.CONTAINERS).write_text(lines)
-    plan.nodes[0].at(places.KUBELET_STATE).write_text(json.dumps({"containers": known}))
+    plan.nodes[0].local_path(paths.CONTAINERS_FILE).write_text(lines)
+    plan.nodes[0].local_path(paths.KUBELET_STATE_FILE).write_text(json.dumps({"containers": known}))
     return plan.nodes[0]
 
 
@@ -64,15 +63,15 @@ def ask(words: list[str], *question: str) -> tuple[int, str, str]:
         "ps -q --wrong",
     ],
 )
-def test_both_halves_give_the_same_answer(node: places.Node, question: str) -> None:
+def test_both_halves_give_the_same_answer(node: paths.LabNode, question: str) -> None:
     python = [sys.executable, "-I", "-S", str(_HALF), str(node.root), "/usr/bin:/bin", "/none"]
-    quick = ask([str(node.at(places.BIN) / "crictl")], *question.split())
+    quick = ask([str(node.local_path(paths.BIN_DIR) / "crictl")], *question.split())
     assert quick == ask(python, *question.split())
 
 
-def test_the_usual_question_starts_no_python(node: places.Node, tmp_path: Path) -> None:
+def test_the_usual_question_starts_no_python(node: paths.LabNode, tmp_path: Path) -> None:
     tool = tmp_path / "crictl"
-    text = (node.at(places.BIN) / "crictl").read_text().replace(sys.executable, "/none/python")
+    text = (node.local_path(paths.BIN_DIR) / "crictl").read_text().replace(sys.executable, "/none/python")
     tool.write_text(text)
     asked = "ps -q --state Running --label io.kubernetes.container.name=etcdctl"
     asked += " --label io.kubernetes.pod.namespace=openshift-etcd"
@@ -80,20 +79,20 @@ def test_the_usual_question_starts_no_python(node: places.Node, tmp_path: Path) 
 
 
 def test_newest_container_is_listed_first_although_it_is_not_the_member(tmp_path: Path) -> None:
-    plan = places.plan(tmp_path, nodes=1, identity="x", user="root", version="3.5.1")
+    plan = paths.create_layout(tmp_path, node_count=1, identity="x", user="root", etcd_version="3.5.1")
     host = plan.nodes[0]
-    tree.write_host(plan, host, "/usr/bin:/bin")
+    host_files.write_host_files(plan, host, "/usr/bin:/bin")
     kubelet = Kubelet(host, {"PATH": "/usr/bin:/bin"}, Mock())
 
     def list_ids() -> list[str]:
         question = "ps -q --label io.kubernetes.container.name=etcd"
-        return ask([str(host.at(places.BIN) / "crictl")], *question.split())[1].split()
+        return ask([str(host.local_path(paths.BIN_DIR) / "crictl")], *question.split())[1].split()
 
     def start_pod(name: str, namespace: str) -> str:
         known = set(list_ids())
         container = {"name": "etcd", "command": ["sleep", "600"]}
         pod = {"metadata": {"name": name, "namespace": namespace}, "spec": {"containers": [container]}}
-        host.at(f"{places.MANIFESTS}/{name}.yaml").write_text(json.dumps(pod))
+        host.local_path(f"{paths.MANIFESTS_DIR}/{name}.yaml").write_text(json.dumps(pod))
         return until(lambda: set(list_ids()) - known).pop()
 
     kubelet.start()

@@ -7,13 +7,13 @@ import sys
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.lab import paths as places
+from etcdtui.lab import paths
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only there a choice is known to others")
 def test_what_one_lab_has_chosen_no_other_chooses(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(places, "PORT_RANGE", range(19_000, 19_040))
-    first, second = places.free_ports(5), places.free_ports(5)
+    monkeypatch.setattr(paths, "PORT_RANGE", range(19_000, 19_040))
+    first, second = paths.find_free_ports(5), paths.find_free_ports(5)
     assert len({*first, *second}) == 10
     with pytest.raises(NotAllowed, match="There are not 31 free ports"):
-        places.free_ports(31)
+        paths.find_free_ports(31)

@@ -7,28 +7,26 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.children import etcd_binaries as binaries
+from etcdtui.child_processes import etcd_binaries
 from etcdtui.cli import main as cli
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.lab import __main__ as command
-from etcdtui.lab import control, up
-from etcdtui.lab import sample_keys as content
-from etcdtui.lab.api.selectors import selected
+from etcdtui.lab import __main__, control, sample_keys, up
+from etcdtui.lab.api.selectors import matches_selectors
 from etcdtui.lab.faults import actions
-from etcdtui.lab.sample_objects import KINDS, make_object
-from etcdtui.model.backups.contents import key_name
+from etcdtui.lab.sample_objects import SAMPLE_KINDS, make_object
+from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.openshift.objects.decode import decode_value
 
 
 def test_an_unknown_action_names_the_known_ones() -> None:
     with pytest.raises(NotAllowed, match=r"does not know 'explode'.*freeze.*wrong-cert"):
-        actions.check("explode", None)
+        actions.validate_action("explode", None)
 
 
 @pytest.mark.parametrize(("action", "node"), [("freeze", None), ("api-down", "masternode1")])
 def test_a_node_is_wanted_or_not(action: str, node: str | None) -> None:
     with pytest.raises(NotAllowed, match=r"wants a node|for the whole lab"):
-        actions.check(action, node)
+        actions.validate_action(action, node)
 
 
 def test_every_action_explains_itself() -> None:
@@ -38,7 +36,7 @@ def test_every_action_explains_itself() -> None:
 
 
 def test_do_without_a_lab_is_a_sentence(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert command.main(["do", str(tmp_path), "status"]) == 64
+    assert __main__.main(["do", str(tmp_path), "status"]) == 64
     assert "There is no running lab" in capsys.readouterr().err
 
 
@@ -62,7 +60,7 @@ def test_both_command_lines_are_one(
 ) -> None:
     (tmp_path / "lab.json").write_text('{"port": 1, "token": "x", "pid": 1}')
     words = [str(tmp_path) if word == "DIR" else word for word in words]
-    for main, given in ((command.main, words), (cli.main, ["lab", *words])):
+    for main, given in ((__main__.main, words), (cli.main, ["lab", *words])):
         try:
             ended: object = main(given)
         except SystemExit as end:
@@ -75,7 +73,7 @@ def test_both_command_lines_are_one(
 def test_a_folder_with_other_things_is_refused(tmp_path: Path) -> None:
     (tmp_path / "thesis.tex").write_text("")
     said: list[str] = []
-    assert up.run(tmp_path, say=said.append) == 64
+    assert up.run_lab(tmp_path, report=said.append) == 64
     assert said == [f"{tmp_path} is not empty, and not a lab. Name an empty or a new folder."]
     assert (tmp_path / "thesis.tex").exists()
 
@@ -84,29 +82,29 @@ def test_a_folder_with_other_things_is_refused(tmp_path: Path) -> None:
 def test_options_that_make_no_sense(tmp_path: Path, options: dict[str, object]) -> None:
     sound = {"nodes": 3, "ssh": "auto", "keys": 0}
     with pytest.raises(ConfigError):
-        up.checked(tmp_path, **{**sound, **options})  # type: ignore[arg-type]
+        up.validate_options(tmp_path, **{**sound, **options})  # type: ignore[arg-type]
 
 
 def test_a_folder_without_etcd_is_named(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=str(tmp_path)):
-        binaries.find(tmp_path)
+        etcd_binaries.find_binaries(tmp_path)
 
 
 def test_wrappers_are_not_programs(tmp_path: Path) -> None:
     for name in ("etcd", "etcdctl"):
         (tmp_path / name).write_text("#!/usr/bin/python\n")
     with pytest.raises(ConfigError):
-        binaries.find(tmp_path)
+        etcd_binaries.find_binaries(tmp_path)
 
 
 def test_a_stale_lab_does_not_answer(tmp_path: Path) -> None:
     (tmp_path / "lab.json").write_text('{"port": 1, "token": "x", "pid": 1}')
     with pytest.raises(Exception, match="does not answer"):
-        control.send(tmp_path, "status")
+        control.send_action(tmp_path, "status")
 
 
 def test_keys_look_like_a_clusters_and_repeat() -> None:
-    first, again = list(content.entries(500)), list(content.entries(500))
+    first, again = list(sample_keys.generate_entries(500)), list(sample_keys.generate_entries(500))
     assert first == again
     assert len({key for key, _ in first}) == 500
     assert all(key.startswith("/kubernetes.io/") and value.startswith(b"k8s\x00") for key, value in first)
@@ -114,10 +112,10 @@ def test_keys_look_like_a_clusters_and_repeat() -> None:
 
 
 def test_every_sample_decodes_to_the_object_that_its_key_names() -> None:
-    for key, value in content.entries(500):
-        (body, unknown), name = decode_value(value), key_name(key)
+    for key, value in sample_keys.generate_entries(500):
+        (body, unknown), name = decode_value(value), parse_object_name(key)
         del body["metadata"]["managedFields"]
-        kind = next(kind for kind in KINDS if kind.plural == name.kind)
+        kind = next(kind for kind in SAMPLE_KINDS if kind.plural == name.kind)
         assert body == make_object(kind, name.namespace, name.name) and not unknown
 
 
@@ -139,11 +137,11 @@ def test_selectors(query: dict[str, str], expected: bool) -> None:
         "metadata": {"name": "etcd-masternode1", "labels": {"app": "etcd", "k8s-app": "etcd"}},
         "spec": {"nodeName": "masternode1"},
     }
-    assert selected(item, query) is expected
+    assert matches_selectors(item, query) is expected
 
 
 def test_the_scripts_are_sound_shell() -> None:
-    files = Path(content.__file__).parent / "files"
+    files = Path(sample_keys.__file__).parent / "files"
     for script in sorted(files.iterdir()):
         if script.is_file() and script.suffix != ".py":
             shell = "bash" if script.suffix == ".sh" else "/bin/sh"

@@ -10,30 +10,30 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.cli import main as cli
-from etcdtui.config.user import state_directory
+from etcdtui.cli import main
+from etcdtui.config.user import get_state_directory
 from etcdtui.errors import NotAllowed
-from etcdtui.etcd.cluster_version import parse, parse_value
+from etcdtui.etcd.cluster_version import parse_resource, parse_value
 from etcdtui.etcd.snapshot import bbolt
-from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.local_files import LocalFault
-from etcdtui.model.backups.grouping import join_places
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.local_files import LocalFileError
+from etcdtui.model.backups.grouping import group_copies_into_backups
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.backups.origin import RunningCluster, identify
-from etcdtui.model.cluster.backup_inventory import foreign_to
+from etcdtui.model.backups.origin import RunningCluster, identify_origin
+from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
-from etcdtui.monitoring.saved_inventory import Inventory, path_of, remember
+from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, save_inventory
 from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.inspect import ReadProgress, prove_again
-from etcdtui.procedures.backup.manifests import parsed
-from etcdtui.procedures.restore.choose import as_read, chosen
+from etcdtui.procedures.backup.local_backups import ReadProgress, reverify_backup
+from etcdtui.procedures.backup.manifests import decode_manifest
+from etcdtui.procedures.restore.selection import choose_backup_files, read_version_from_snapshot
 from tests.procedures import FakeRunner
 from tests.shelved import placed
 from tests.snapshotfiles import FORMER, OPENSHIFT, written
@@ -48,9 +48,9 @@ def seen(*sets: BackupCopy, **changes: object) -> ClusterView:
     """A healthy cluster whose ID the API tells, with the addresses of the one that the snapshot is of."""
     kinds: dict[Location, tuple[BackupCopy, ...]] = {}
     for one in sets:
-        kinds[one.place] = (*kinds.get(one.place, ()), one)
+        kinds[one.location] = (*kinds.get(one.location, ()), one)
     places = tuple(LocationView(place, Reading(there, NOW)) for place, there in kinds.items())
-    return replace(healthy(api=api(cluster_id=PRESENT), places=places), **changes)  # type: ignore[arg-type]
+    return replace(healthy(api=api(cluster_id=PRESENT), locations=places), **changes)  # type: ignore[arg-type]
 
 
 def claimed(root: Path) -> BackupCopy:
@@ -62,8 +62,8 @@ def claimed(root: Path) -> BackupCopy:
         told["cluster"] |= {"openshift_id": PRESENT, "cluster_id": "c1"}
         told["checks"] = [check for check in told["checks"] if check["name"] != "openshift"]
 
-    path = edited(Path(copy.set.directory), claim)
-    return replace(copy, manifest=parsed(path.read_bytes(), ""))
+    path = edited(Path(copy.file_set.directory), claim)
+    return replace(copy, manifest=decode_manifest(path.read_bytes(), ""))
 
 
 # -- the snapshot
@@ -73,11 +73,11 @@ def claimed(root: Path) -> BackupCopy:
 def test_the_newest_one_is_read_also_from_a_page_that_is_too_large_to_be_held(
     whole: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(bbolt, "WHOLE", whole)
-    proof = prove(written(tmp_path, OPENSHIFT))
-    assert proof.good and proof.facts is not None
+    monkeypatch.setattr(bbolt, "MAX_FULL_READ_BYTES", whole)
+    proof = verify_snapshot(written(tmp_path, OPENSHIFT))
+    assert proof.is_good and proof.facts is not None
     assert proof.facts.openshift == ClusterVersion(FORMER, "4.16.3")
-    assert proof.checks[-1].sentence == f"Taken from OpenShift cluster {FORMER}, release 4.16.3."
+    assert proof.checks[-1].message == f"Taken from OpenShift cluster {FORMER}, release 4.16.3."
 
 
 @pytest.mark.parametrize(
@@ -88,7 +88,7 @@ def test_what_is_no_cluster_version_tells_nothing(value: bytes) -> None:
 
 
 def test_foreign_text_in_it_stays_text() -> None:
-    told = parse({"spec": {"clusterID": "a\x1b[31m"}, "status": {"desired": {"version": 4}}})
+    told = parse_resource({"spec": {"clusterID": "a\x1b[31m"}, "status": {"desired": {"version": 4}}})
     assert "\x1b" not in told.cluster_id and told.version == ""
 
 
@@ -96,14 +96,17 @@ def test_foreign_text_in_it_stays_text() -> None:
 
 
 def test_another_id_outweighs_members_and_addresses_that_are_the_same(tmp_path: Path) -> None:
-    proof = prove(written(tmp_path, OPENSHIFT))
+    proof = verify_snapshot(written(tmp_path, OPENSHIFT))
     assert proof.facts is not None
-    ours = identify(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(FORMER)))
-    other = identify(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(PRESENT)))
-    assert ours.foreign is False and other.foreign is True
-    assert FORMER in other.sentence and PRESENT in other.sentence
+    ours = identify_origin(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(FORMER)))
+    other = identify_origin(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(PRESENT)))
+    assert ours.is_foreign is False and other.is_foreign is True
+    assert FORMER in other.evidence and PRESENT in other.evidence
     # What is not known decides nothing.
-    assert identify(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion())).foreign is False
+    assert (
+        identify_origin(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion())).is_foreign
+        is False
+    )
 
 
 def test_while_the_api_is_down_what_etcd_keeps_or_was_remembered_tells() -> None:
@@ -117,15 +120,17 @@ def test_while_the_api_is_down_what_etcd_keeps_or_was_remembered_tells() -> None
 def test_a_backup_of_the_former_installation_is_not_restored(tmp_path: Path) -> None:
     copy = placed(tmp_path, STAMP, "openshift")
     assert copy.manifest is not None
-    (backup,) = join_places([replace(copy, manifest=replace(copy.manifest, openshift_id=FORMER))])
+    (backup,) = group_copies_into_backups(
+        [replace(copy, manifest=replace(copy.manifest, openshift_id=FORMER))]
+    )
     view = seen()
     with pytest.raises(
         NotAllowed, match=f"another cluster .OpenShift cluster {FORMER}.* prod has the ID {PRESENT}"
     ):
-        chosen(view, backup, "")
+        choose_backup_files(view, backup, "")
     # By an ID that was only remembered it is refused, too; then there is a way out.
     with pytest.raises(NotAllowed) as refused:
-        chosen(seen(api=Reading(), stored_openshift=ClusterVersion(PRESENT)), backup, "")
+        choose_backup_files(seen(api=Reading(), stored_openshift=ClusterVersion(PRESENT)), backup, "")
     assert "If prod was installed again since etcdtui last saw it, remove " in refused.value.hint
 
 
@@ -134,56 +139,59 @@ def test_a_backup_of_the_former_installation_is_not_restored(tmp_path: Path) -> 
 
 def test_a_manifest_that_names_the_wrong_cluster_is_corrected_by_the_next_proof(tmp_path: Path) -> None:
     copy = claimed(tmp_path)
-    (backup,) = join_places([copy])
-    again = prove_again(backup, ReadProgress())
-    assert again.good
+    (backup,) = group_copies_into_backups([copy])
+    again = reverify_backup(backup, ReadProgress())
+    assert again.is_good
     assert (
-        f"named the cluster {PRESENT}, which it is not of: that is corrected." in again.against[-1].sentence
+        f"named the cluster {PRESENT}, which it is not of: that is corrected."
+        in again.manifest_checks[-1].message
     )
-    (manifest,) = Path(copy.set.directory).glob("*.manifest.json")
-    told = parsed(manifest.read_bytes(), "")
+    (manifest,) = Path(copy.file_set.directory).glob("*.manifest.json")
+    told = decode_manifest(manifest.read_bytes(), "")
     assert (told.openshift_id, told.openshift_version) == (FORMER, "4.16.3")
-    assert (told.cluster, told.cluster_id) == ("", "") and told.read_openshift
+    assert (told.cluster, told.cluster_id) == ("", "") and told.has_identity_from_snapshot
     assert (
-        prove_again(backup, ReadProgress())
-        .against[-1]
-        .sentence.endswith("is still the file that was verified then.")
+        reverify_backup(backup, ReadProgress())
+        .manifest_checks[-1]
+        .message.endswith("is still the file that was verified then.")
     )
     # A copy elsewhere that still claims it is not believed.
     there = Location(LocationKind.HOST, "masternode1")
-    stale = replace(copy, place=there, set=replace(copy.set, host="masternode1"))
-    (both,) = join_places([stale, replace(copy, manifest=told)])
-    assert both.manifest == told and foreign_to(seen(), both) is True
+    stale = replace(copy, location=there, file_set=replace(copy.file_set, host="masternode1"))
+    (both,) = group_copies_into_backups([stale, replace(copy, manifest=told)])
+    assert both.manifest == told and is_from_other_cluster(seen(), both) is True
     # Where no ID is known to compare it with, an address that is the same is no proof any more.
-    assert foreign_to(seen(api=Reading()), both) is None
+    assert is_from_other_cluster(seen(api=Reading()), both) is None
 
 
 def test_a_plan_does_not_rely_on_a_manifest_of_an_earlier_release(tmp_path: Path) -> None:
     copy = claimed(tmp_path)
-    (backup,) = join_places([copy])
-    taken = chosen(seen(), backup, "")
+    (backup,) = group_copies_into_backups([copy])
+    taken = choose_backup_files(seen(), backup, "")
     with pytest.raises(NotAllowed, match=f"is of another cluster .OpenShift cluster {FORMER}"):
-        as_read(seen(), backup, taken)
+        read_version_from_snapshot(seen(), backup, taken)
     own = seen(api=api(cluster_id=FORMER))
-    assert as_read(own, backup, replace(taken, version="")).version == "4.16.3"
-    (Path(copy.set.directory) / taken.snapshot.name).write_bytes(b"")
-    assert as_read(seen(), backup, taken) == taken, "the proof tells what is wrong with it"
+    assert read_version_from_snapshot(own, backup, replace(taken, version="")).version == "4.16.3"
+    (Path(copy.file_set.directory) / taken.snapshot.name).write_bytes(b"")
+    assert read_version_from_snapshot(seen(), backup, taken) == taken, "the proof tells what is wrong with it"
 
 
 def test_verify_corrects_it_and_says_whose_it_is(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    remember(path_of(state_directory(), "prod"), Inventory((("m1", "h"),), openshift_id=PRESENT))
+    save_inventory(
+        get_inventory_path(get_state_directory(), "prod"), Inventory((("m1", "h"),), openshift_id=PRESENT)
+    )
     config = tmp_path / "clusters.toml"
     config.write_text('[[clusters.prod.hosts]]\nname = "m1"\naddress = "h"\n')
     (tmp_path / "here").mkdir()
-    folder = claimed(tmp_path / "here").set.directory
-    assert cli.main(["verify", "--config", str(config), folder]) == 0, "its files are good"
+    folder = claimed(tmp_path / "here").file_set.directory
+    assert main.main(["verify", "--config", str(config), folder]) == 0, "its files are good"
     said = capsys.readouterr().out
     assert f"named the cluster {PRESENT}" in said
     assert f"It is of ANOTHER cluster than prod ({PRESENT}): never restore it there." in said
-    assert cli.main(["verify", "--config", str(config), "--json", folder]) == 0
+    assert main.main(["verify", "--config", str(config), "--json", folder]) == 0
     snapshot, second = json.loads(capsys.readouterr().out)["files"]
     assert snapshot["foreign"] is True and second["foreign"] is None
     assert snapshot["facts"]["openshift"] == {"cluster_id": FORMER, "version": "4.16.3"}
@@ -191,12 +199,12 @@ def test_verify_corrects_it_and_says_whose_it_is(
 
 def test_a_manifest_that_cannot_be_written_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(path: Path, manifest: object) -> None:
-        raise LocalFault("The disk is full.")
+        raise LocalFileError("The disk is full.")
 
-    (backup,) = join_places([claimed(tmp_path)])
-    monkeypatch.setattr(manifests, "replace_with", full)
-    again = prove_again(backup, ReadProgress())
-    assert again.good and "and that stays so: The disk is full." in again.against[-1].sentence
+    (backup,) = group_copies_into_backups([claimed(tmp_path)])
+    monkeypatch.setattr(manifests, "write_manifest", full)
+    again = reverify_backup(backup, ReadProgress())
+    assert again.is_good and "and that stays so: The disk is full." in again.manifest_checks[-1].message
 
 
 # -- etcd itself
@@ -213,7 +221,7 @@ class Told:
         self.board = ClusterState(ClusterSettings("prod", False, True), lambda: NOW)
         self.selector = QueryHostSelector(self.board, lambda: None)
         access = HostAccess(etcdctl="etcdctl", ca="/ca", certificate="/c", key="/k")
-        self.selector.able("masternode1", cast("Any", self.runner), access, ())
+        self.selector.add_candidate("masternode1", cast("Any", self.runner), access, ())
         self.remembered = 0
         self.watcher = StoredVersionWatcher(self.board, self.selector, self._remember)
 
@@ -223,16 +231,16 @@ class Told:
     def answers(self) -> None:
         url = endpoint(1).url
         self.board.set_endpoints([url])
-        self.board.endpoint(url, lambda _: endpoint(1))
+        self.board.update_endpoint(url, lambda _: endpoint(1))
 
 
 def test_etcd_is_asked_once_the_api_has_failed_and_a_member_answers() -> None:
     told = Told()
     told.answers()
-    told.watcher.round()
+    told.watcher.poll()
     assert not told.runner.ran, "the API may still tell it"
-    told.board.api_failed(Problem(Fault.REFUSED, "It is down."))
-    told.watcher.round()
+    told.board.record_api_failure(Problem(Fault.REFUSED, "It is down."))
+    told.watcher.poll()
     assert told.board.view().openshift == ClusterVersion(PRESENT, "4.16.3")
     assert told.watcher.closed.is_set() and told.remembered == 1
 
@@ -242,6 +250,6 @@ def test_etcd_is_not_asked_for_what_the_api_tells() -> None:
     told.answers()
     facts = api(cluster_id=PRESENT).value
     assert facts is not None
-    told.board.api(facts)
-    told.watcher.round()
+    told.board.set_api_facts(facts)
+    told.watcher.poll()
     assert not told.runner.ran and told.watcher.closed.is_set()

@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from etcdtui.model import line_diff
-from etcdtui.model.line_diff import ALIGNED, Sign, diff_lines
+from etcdtui.model.backups import line_diff
+from etcdtui.model.backups.line_diff import MAX_DIFFLIB_LINES, DiffMarker, diff_lines
 
 
 def test_equal_texts_have_no_difference() -> None:
@@ -29,22 +29,22 @@ def test_a_change_is_shown_with_the_lines_that_it_is_nested_in() -> None:
     ]
 
 
-@pytest.mark.parametrize("aligned", [0, ALIGNED])
+@pytest.mark.parametrize("aligned", [0, MAX_DIFFLIB_LINES])
 def test_both_texts_can_be_rebuilt_from_an_unfolded_difference(
     aligned: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(line_diff, "ALIGNED", aligned)
-    monkeypatch.setattr(line_diff, "CONTEXT", 50)
+    monkeypatch.setattr(line_diff, "MAX_DIFFLIB_LINES", aligned)
+    monkeypatch.setattr(line_diff, "CONTEXT_LINES", 50)
     pick = random.Random(1)
     for _ in range(200):
         before, after = ([*pick.choices("abcd", k=pick.randrange(20)), end] for end in "xy")
         found = diff_lines(before, after)
-        assert [text for sign, text in found if sign is not Sign.ADDED] == before
-        assert [text for sign, text in found if sign is not Sign.REMOVED] == after
+        assert [text for sign, text in found if sign is not DiffMarker.ADDED] == before
+        assert [text for sign, text in found if sign is not DiffMarker.REMOVED] == after
 
 
 def test_huge_texts_that_differ_everywhere_give_only_their_changes() -> None:
     before = [f"line {n}" for n in range(40_000)]
     after = [line if n % 2 else f"other {n}" for n, line in enumerate(before)]
     signs = [sign for sign, _ in diff_lines(before, after)]
-    assert signs.count(Sign.REMOVED) == signs.count(Sign.ADDED) == 20_000
+    assert signs.count(DiffMarker.REMOVED) == signs.count(DiffMarker.ADDED) == 20_000

@@ -11,11 +11,15 @@ import pytest
 
 from etcdtui.errors import AuthFailed, EtcdTuiError, Unreachable
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.problems import Fault
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.watchers import api_watcher as watching
-from etcdtui.monitoring.watchers.api_watcher import FIRST_PAUSE, LONGEST_PAUSE, ApiWatcher
-from etcdtui.remote.kubernetes import api as reaching
+from etcdtui.monitoring.watchers import api_watcher
+from etcdtui.monitoring.watchers.api_watcher import (
+    INITIAL_LOGIN_BACKOFF_SECONDS,
+    MAX_LOGIN_BACKOFF_SECONDS,
+    ApiWatcher,
+)
+from etcdtui.remote.kubernetes import api_client
 from tests.waiting import GIVE_UP
 
 
@@ -28,7 +32,7 @@ class FakeApi:
         FakeApi.made = self
         self.logins: list[str | EtcdTuiError] = ["first"]
         self.accepted = {"first"}
-        self.token, self.server, self.authenticated, self.changed = "", "", True, False
+        self.token, self.server, self.is_server_verified, self.is_kubeconfig_changed = "", "", True, False
         self.loads = self.asked = 0
         self.down = False
 
@@ -64,19 +68,19 @@ class Clock:
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     clock = Clock()
-    monkeypatch.setattr(watching, "time", clock)
+    monkeypatch.setattr(api_watcher, "time", clock)
     return clock
 
 
 @pytest.fixture
 def watch(monkeypatch: pytest.MonkeyPatch, clock: Clock) -> Iterator[ApiWatcher]:
-    monkeypatch.setattr(reaching, "Api", FakeApi)
+    monkeypatch.setattr(api_client, "ApiClient", FakeApi)
 
     def collect(_: object, get: Callable[[str], object]) -> ApiFacts:
         get("/version")
         return ApiFacts()
 
-    monkeypatch.setattr(watching, "collect", collect)
+    monkeypatch.setattr(api_watcher, "collect_api_facts", collect)
     board = ClusterState(ClusterSettings("prod", False, True), time.time)
     watcher = ApiWatcher(None, None, board, lambda nodes: None, lambda: None)
     yield watcher
@@ -95,9 +99,9 @@ def tries(watcher: ApiWatcher, clock: Clock, seconds: float) -> int:
 
 def one(watcher: ApiWatcher) -> EtcdTuiError | None:
     try:
-        watcher.round()
+        watcher.poll()
     except EtcdTuiError as error:
-        watcher.failed(error)
+        watcher.record_error(error)
         return error
     return None
 
@@ -114,7 +118,7 @@ def test_a_login_that_stays_refused_is_read_ever_more_seldom(watch: ApiWatcher, 
     assert one(watch) is None
     FakeApi.made.accepted = set()
     assert tries(watch, clock, 60) <= 5
-    assert tries(watch, clock, 1200) <= 1200 / LONGEST_PAUSE + 2
+    assert tries(watch, clock, 1200) <= 1200 / MAX_LOGIN_BACKOFF_SECONDS + 2
     problem = watch.state.view().api.problem
     assert problem is not None and problem.fault is Fault.LOGIN
 
@@ -135,13 +139,17 @@ def test_a_human_who_asks_or_logs_in_is_not_kept_waiting(watch: ApiWatcher, cloc
     FakeApi.made.accepted, FakeApi.made.logins = set(), [AuthFailed("no")]
     tries(watch, clock, 300)
     loads = FakeApi.made.loads
-    watch.poked = True
+    watch.poll_was_requested = True
     one(watch)
     assert FakeApi.made.loads == loads + 1
-    watch.poked = False
+    watch.poll_was_requested = False
     one(watch)
     assert FakeApi.made.loads == loads + 1
-    FakeApi.made.accepted, FakeApi.made.logins, FakeApi.made.changed = {"third"}, ["third"], True
+    FakeApi.made.accepted, FakeApi.made.logins, FakeApi.made.is_kubeconfig_changed = (
+        {"third"},
+        ["third"],
+        True,
+    )
     assert one(watch) is None
 
 
@@ -152,9 +160,9 @@ def test_a_login_that_works_again_begins_with_the_short_pause(watch: ApiWatcher,
     FakeApi.made.accepted = {"first"}
     assert one(watch) is None
     FakeApi.made.accepted = set()
-    clock.now += LONGEST_PAUSE
+    clock.now += MAX_LOGIN_BACKOFF_SECONDS
     one(watch)
-    assert tries(watch, clock, FIRST_PAUSE * 2 + watch.period) >= 1
+    assert tries(watch, clock, INITIAL_LOGIN_BACKOFF_SECONDS * 2 + watch.period) >= 1
 
 
 def test_an_api_that_is_down_costs_no_login(watch: ApiWatcher, clock: Clock) -> None:
@@ -165,7 +173,7 @@ def test_an_api_that_is_down_costs_no_login(watch: ApiWatcher, clock: Clock) -> 
 
 def test_whether_the_server_proves_itself_is_part_of_the_facts(watch: ApiWatcher, clock: Clock) -> None:
     assert one(watch) is None
-    FakeApi.made.authenticated = False
+    FakeApi.made.is_server_verified = False
     clock.now += 60
     one(watch)
     facts = watch.state.view().api.value
@@ -187,7 +195,7 @@ def test_a_login_that_hangs_holds_up_neither_the_start_nor_the_end(
         def close(self) -> None:
             ended.set()
 
-    monkeypatch.setattr(reaching, "Api", Hanging)
+    monkeypatch.setattr(api_client, "ApiClient", Hanging)
     watch.start()
     assert begun.wait(GIVE_UP) and not left.is_set()
     watch.close()

@@ -10,17 +10,28 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.config.clusters import Host
+from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.model.backups.locations import HERE, LocationView
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.members import MemberList
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
-from etcdtui.monitoring.readiness import hosts_read, places_listed, settled, ssh_tried
-from etcdtui.monitoring.saved_inventory import Inventory, Memory, path_of, recall, remember
+from etcdtui.monitoring.readiness import (
+    are_hosts_inspected,
+    are_locations_listed,
+    has_tried_ssh,
+    is_view_complete,
+)
+from etcdtui.monitoring.saved_inventory import (
+    Inventory,
+    SavedClusterState,
+    get_inventory_path,
+    load_inventory,
+    save_inventory,
+)
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.runner import Runner
@@ -39,18 +50,18 @@ def board() -> ClusterState:
 class TestQueryHostSelector:
     def test_keeps_its_host_while_it_is_able(self) -> None:
         selector = QueryHostSelector(board(), lambda: None)
-        selector.able("b", RUNNER, ACCESS, SUDO)
-        selector.able("a", RUNNER, ACCESS, SUDO)
-        assert selector.chosen().host == "b"
+        selector.add_candidate("b", RUNNER, ACCESS, SUDO)
+        selector.add_candidate("a", RUNNER, ACCESS, SUDO)
+        assert selector.get_selected_host().host == "b"
 
     def test_changes_at_once_when_its_host_falls_silent(self) -> None:
         changes: list[int] = []
         selector = QueryHostSelector(board(), lambda: changes.append(1))
-        selector.able("a", RUNNER, ACCESS, SUDO)
-        selector.able("b", RUNNER, ACCESS, SUDO)
-        turn = selector.chosen().turn
-        selector.unable("a")
-        assert selector.chosen().host == "b" and selector.chosen().turn > turn
+        selector.add_candidate("a", RUNNER, ACCESS, SUDO)
+        selector.add_candidate("b", RUNNER, ACCESS, SUDO)
+        turn = selector.get_selected_host().generation
+        selector.remove_candidate("a")
+        assert selector.get_selected_host().host == "b" and selector.get_selected_host().generation > turn
         assert len(changes) == 2
 
     def test_the_board_knows_at_once_how_many_hosts_are_left(self) -> None:
@@ -58,55 +69,60 @@ class TestQueryHostSelector:
         b = board()
         selector = QueryHostSelector(b, lambda: None)
         for name in "abc":
-            selector.able(name, RUNNER, ACCESS, SUDO)
-        selector.unable("b")
-        selector.unable("c")
-        assert (b.view().speaking, b.view().voices) == ("a", 1)
+            selector.add_candidate(name, RUNNER, ACCESS, SUDO)
+        selector.remove_candidate("b")
+        selector.remove_candidate("c")
+        assert (b.view().query_host, b.view().query_host_count) == ("a", 1)
 
     def test_another_is_one_that_has_not_looked_yet_and_pipes_come_first(self) -> None:
         selector = QueryHostSelector(board(), lambda: None)
-        selector.able("c", RUNNER, ACCESS, SUDO)
-        selector.able("a", RUNNER, HostAccess(etcdctl="etcdctl", ca="/ca", certificate="/c", key="/k"), SUDO)
-        selector.able("b", RUNNER, ACCESS, SUDO)
-        assert selector.another(["c"]) and selector.chosen().host == "b"
-        assert selector.another(["c", "b"]) and selector.chosen().host == "a"
-        assert not selector.another(["a", "b", "c"]) and selector.chosen().host == "a"
+        selector.add_candidate("c", RUNNER, ACCESS, SUDO)
+        selector.add_candidate(
+            "a", RUNNER, HostAccess(etcdctl="etcdctl", ca="/ca", certificate="/c", key="/k"), SUDO
+        )
+        selector.add_candidate("b", RUNNER, ACCESS, SUDO)
+        assert selector.select_untried_host(["c"]) and selector.get_selected_host().host == "b"
+        assert selector.select_untried_host(["c", "b"]) and selector.get_selected_host().host == "a"
+        assert not selector.select_untried_host(["a", "b", "c"]) and selector.get_selected_host().host == "a"
 
     def test_says_so_when_no_host_is_left(self) -> None:
         selector = QueryHostSelector(board(), lambda: None)
-        selector.able("a", RUNNER, ACCESS, SUDO)
-        selector.unable("a")
+        selector.add_candidate("a", RUNNER, ACCESS, SUDO)
+        selector.remove_candidate("a")
         with pytest.raises(Unreachable, match="No control plane host"):
-            selector.chosen()
+            selector.get_selected_host()
 
     def test_takes_up_new_certificates_of_its_host(self) -> None:
         selector = QueryHostSelector(board(), lambda: None)
-        selector.able("a", RUNNER, ACCESS, SUDO)
-        turn = selector.chosen().turn
-        selector.able("a", RUNNER, ACCESS, SUDO)
-        assert selector.chosen().turn == turn
-        selector.able("a", RUNNER, HostAccess(ca="/new", openssl="openssl"), SUDO)
-        assert selector.chosen().turn > turn and selector.chosen().access.ca == "/new"
+        selector.add_candidate("a", RUNNER, ACCESS, SUDO)
+        turn = selector.get_selected_host().generation
+        selector.add_candidate("a", RUNNER, ACCESS, SUDO)
+        assert selector.get_selected_host().generation == turn
+        selector.add_candidate("a", RUNNER, HostAccess(ca="/new", openssl="openssl"), SUDO)
+        assert (
+            selector.get_selected_host().generation > turn
+            and selector.get_selected_host().access.ca == "/new"
+        )
 
     def test_prefers_the_host_of_the_last_time(self) -> None:
         selector = QueryHostSelector(board(), lambda: None)
-        selector.prefer("c")
+        selector.set_preferred_host("c")
         for name in "abc":
-            selector.able(name, RUNNER, ACCESS, SUDO)
-        selector.unable("a")
-        assert selector.chosen().host == "c"
+            selector.add_candidate(name, RUNNER, ACCESS, SUDO)
+        selector.remove_candidate("a")
+        assert selector.get_selected_host().host == "c"
 
 
 class TestInventory:
     MEMBERS = MemberList(0xC1, (member(1), member(2, learner=True)))
 
     def test_comes_back_as_it_was_and_is_private(self, tmp_path: Path) -> None:
-        path = path_of(tmp_path, "prod")
+        path = get_inventory_path(tmp_path, "prod")
         kept = Inventory((("m1", "10.0.0.1"), ("m2", "fd00::2")), self.MEMBERS, NOW, "m2", "8c1f")
-        remember(path, kept)
-        assert recall(path) == kept
+        save_inventory(path, kept)
+        assert load_inventory(path) == kept
         path.write_text(path.read_text().replace(', "openshift_id": "8c1f"', ""))
-        assert recall(path) == replace(kept, openshift_id=""), "as an earlier release wrote it"
+        assert load_inventory(path) == replace(kept, openshift_id=""), "as an earlier release wrote it"
         assert path.stat().st_mode & 0o777 == 0o600
         assert path.parent.stat().st_mode & 0o777 == 0o700
 
@@ -115,29 +131,29 @@ class TestInventory:
         given = healthy()
         guess = MemberList(0, (member(1, id=1, listed=False), member(2, id=2, listed=False)))
         supposed = replace(given, members=Reading(guess))
-        memory = Memory(path_of(tmp_path, "prod"))
-        memory.keep(supposed, [Host("m1", "10.0.0.1")])
-        assert memory.recall().members is None and memory.recall().hosts == (("m1", "10.0.0.1"),)
-        memory.keep(given, [])
-        memory.keep(supposed, [])
-        kept = memory.recall().members
+        memory = SavedClusterState(get_inventory_path(tmp_path, "prod"))
+        memory.save_if_changed(supposed, [ConfiguredHost("m1", "10.0.0.1")])
+        assert memory.load().members is None and memory.load().hosts == (("m1", "10.0.0.1"),)
+        memory.save_if_changed(given, [])
+        memory.save_if_changed(supposed, [])
+        kept = memory.load().members
         assert kept is not None and kept.members == healthy().members.value.members  # type: ignore[union-attr]
-        remember(path_of(tmp_path, "prod"), Inventory(members=guess))
-        assert memory.recall().members is None, "as an earlier release wrote it"
+        save_inventory(get_inventory_path(tmp_path, "prod"), Inventory(members=guess))
+        assert memory.load().members is None, "as an earlier release wrote it"
 
     @pytest.mark.parametrize("content", ["", "{", "[]", "null", '{"hosts": 1}', '{"hosts": [[1]], "at": 0}'])
     def test_nonsense_is_an_empty_inventory(self, tmp_path: Path, content: str) -> None:
         path = tmp_path / "x.json"
         path.write_text(content)
-        assert recall(path) == Inventory()
+        assert load_inventory(path) == Inventory()
 
     @pytest.mark.parametrize("name", ["../../etc/passwd", "/etc/passwd", "..", "", "a/b", "[/red]"])
     def test_an_odd_cluster_name_stays_in_the_folder(self, tmp_path: Path, name: str) -> None:
-        assert path_of(tmp_path, name).resolve().parent == (tmp_path / "clusters").resolve()
+        assert get_inventory_path(tmp_path, name).resolve().parent == (tmp_path / "clusters").resolve()
 
     def test_a_folder_that_cannot_be_written_is_no_reason_to_stop(self, tmp_path: Path) -> None:
         (tmp_path / "clusters").write_text("a file is in the way")
-        remember(path_of(tmp_path, "prod"), Inventory((("m1", "a"),)))
+        save_inventory(get_inventory_path(tmp_path, "prod"), Inventory((("m1", "a"),)))
 
 
 class TestBoard:
@@ -148,25 +164,25 @@ class TestBoard:
 
     def test_a_supposed_member_list_gives_way_to_a_told_one(self) -> None:
         b = board()
-        b.suppose_members(MemberList(3, (member(3),)))
-        assert b.view().members.value == MemberList(3, (member(3),)) and not b.members_told
-        b.members(MemberList(1, (member(1),)))
-        b.suppose_members(MemberList(2, (member(2),)), 5.0)
+        b.set_provisional_members(MemberList(3, (member(3),)))
+        assert b.view().members.value == MemberList(3, (member(3),)) and not b.has_live_member_list
+        b.set_members(MemberList(1, (member(1),)))
+        b.set_provisional_members(MemberList(2, (member(2),)), 5.0)
         assert b.view().members.value == MemberList(1, (member(1),))
 
     def test_endpoints_follow_the_list_and_keep_what_is_known(self) -> None:
         b = board()
         b.set_endpoints(["u1", "u2"])
-        b.endpoint("u1", lambda e: e.__class__(e.url, member_id=7))
+        b.update_endpoint("u1", lambda e: e.__class__(e.url, member_id=7))
         assert b.set_endpoints(["u1", "u3", "u3"]) == ({"u3"}, {"u2"})
         assert [(e.url, e.member_id) for e in b.view().endpoints] == [("u1", 7), ("u3", None)]
 
     def test_listeners_hear_every_change(self) -> None:
         heard: list[int] = []
         b = board()
-        b.listen(lambda: heard.append(1))
-        b.query_host("m1", 1)
-        b.seen_from(("m1",))
+        b.set_listener(lambda: heard.append(1))
+        b.set_query_host("m1", 1)
+        b.set_checked_from(("m1",))
         assert len(heard) == 2
 
 
@@ -180,13 +196,13 @@ class Counter(Watcher):
         self.error = error
         self.done = threading.Event()
 
-    def round(self) -> None:
+    def poll(self) -> None:
         self.rounds += 1
         self.done.set()
         if self.error is not None:
             raise self.error
 
-    def failed(self, error: EtcdTuiError) -> None:
+    def record_error(self, error: EtcdTuiError) -> None:
         self.errors.append(error)
 
 
@@ -196,7 +212,7 @@ class TestWatcher:
         counter = Counter(b)
         counter.start()
         assert counter.done.wait(GIVE_UP)
-        assert b.wait_rounds({counter: counter.poke()}, GIVE_UP)
+        assert b.wait_for_polls({counter: counter.request_poll()}, GIVE_UP)
         assert counter.rounds == 2
         counter.close()
 
@@ -204,17 +220,17 @@ class TestWatcher:
         b, go_on = board(), threading.Event()
 
         class Slow(Counter):
-            def round(self) -> None:
-                super().round()
+            def poll(self) -> None:
+                super().poll()
                 go_on.wait(GIVE_UP)
 
         slow = Slow(b)
         slow.start()
         assert slow.done.wait(GIVE_UP)
-        asked = {slow: slow.poke()}
-        assert not b.wait_rounds(asked, 0.1)
+        asked = {slow: slow.request_poll()}
+        assert not b.wait_for_polls(asked, 0.1)
         go_on.set()
-        assert b.wait_rounds(asked, GIVE_UP) and slow.rounds == 2
+        assert b.wait_for_polls(asked, GIVE_UP) and slow.rounds == 2
         slow.close()
 
     def test_a_source_that_ends_is_waited_for_no_longer(self) -> None:
@@ -224,7 +240,7 @@ class TestWatcher:
         assert counter.done.wait(GIVE_UP)
         ending = threading.Timer(0.1, counter.close)
         ending.start()
-        assert b.wait_rounds({counter: time.monotonic() + 60}, GIVE_UP)
+        assert b.wait_for_polls({counter: time.monotonic() + 60}, GIVE_UP)
         ending.join()
 
     @pytest.mark.parametrize(
@@ -239,7 +255,7 @@ class TestWatcher:
         counter = Counter(b, error)
         counter.start()
         assert b.wait(lambda _: bool(counter.errors), GIVE_UP)
-        assert b.wait_rounds({counter: counter.poke()}, GIVE_UP) and counter.rounds >= 2
+        assert b.wait_for_polls({counter: counter.request_poll()}, GIVE_UP) and counter.rounds >= 2
         counter.close()
         counter._thread.join(GIVE_UP)  # a last round must not log during the next test
         assert all(isinstance(e, EtcdTuiError) for e in counter.errors)
@@ -247,22 +263,22 @@ class TestWatcher:
     @pytest.mark.logs_exception("ValueError")
     def test_a_bug_while_an_error_is_recorded_does_not_stop_it_either(self) -> None:
         class Clumsy(Counter):
-            def failed(self, error: EtcdTuiError) -> None:
-                super().failed(error)
+            def record_error(self, error: EtcdTuiError) -> None:
+                super().record_error(error)
                 raise ValueError("another bug")
 
         b = board()
         clumsy = Clumsy(b, Unreachable("m1 is gone."))
         clumsy.start()
         assert b.wait(lambda _: bool(clumsy.errors), GIVE_UP)
-        assert b.wait_rounds({clumsy: clumsy.poke()}, GIVE_UP) and clumsy.rounds >= 2
+        assert b.wait_for_polls({clumsy: clumsy.request_poll()}, GIVE_UP) and clumsy.rounds >= 2
         clumsy.close()
         clumsy._thread.join(GIVE_UP)
 
 
 class TestSettled:
     def test_a_healthy_view_is(self) -> None:
-        assert settled(healthy())
+        assert is_view_complete(healthy())
 
     @pytest.mark.parametrize(
         "changes",
@@ -275,31 +291,35 @@ class TestSettled:
             {"endpoints": (endpoint(1), endpoint(2), endpoint(3, status=Reading()))},
             {
                 "endpoints": (
-                    endpoint(1, status=Reading(None, None, Problem(Fault.NOT_ASKED, "no host"), NOW)),
+                    endpoint(1, status=Reading(None, None, Problem(Fault.NOT_QUERIED, "no host"), NOW)),
                 )
             },
         ],
     )
     def test_a_source_on_its_way_is_waited_for(self, changes: dict[str, Any]) -> None:
-        assert not settled(healthy(**changes))
+        assert not is_view_complete(healthy(**changes))
 
     def test_a_verdict_does_not_wait_for_stores(self) -> None:
-        view = healthy(places=(LocationView(HERE),))
-        assert settled(view)
-        assert not places_listed(view)
+        view = healthy(locations=(LocationView(LOCAL_MACHINE),))
+        assert is_view_complete(view)
+        assert not are_locations_listed(view)
 
     def test_a_source_that_failed_is_not_waited_for(self) -> None:
         dead: Reading[float] = Reading(None, None, Problem(Fault.REFUSED, "no"), NOW)
-        assert settled(healthy(hosts=(host(1, link=dead), host(2), host(3))))
-        assert settled(healthy(hosts=(host(1, link=dead),), endpoints=(), speaking=""))
+        assert is_view_complete(healthy(hosts=(host(1, link=dead), host(2), host(3))))
+        assert is_view_complete(healthy(hosts=(host(1, link=dead),), endpoints=(), query_host=""))
 
     def test_a_host_that_ssh_may_still_reach_is_waited_for(self) -> None:
         """Else it would be chance whether the backups on it are seen."""
         seen = host(1).facts
         assert seen.value is not None
-        in_pod = replace(seen, value=replace(seen.value, whole=False))
+        in_pod = replace(seen, value=replace(seen.value, has_host_access=False))
         rest = host(2), host(3)
-        assert ssh_tried(healthy()) and hosts_read(healthy())
-        assert not ssh_tried(healthy(hosts=(host(1, reach=Reach.API, awaits_ssh=True), *rest)))
-        assert not hosts_read(healthy(hosts=(host(1, facts=in_pod), *rest)))
-        assert hosts_read(healthy(hosts=(host(1, reach=Reach.API, facts=in_pod), *rest))), "SSH failed"
+        assert has_tried_ssh(healthy()) and are_hosts_inspected(healthy())
+        assert not has_tried_ssh(
+            healthy(hosts=(host(1, access_method=AccessMethod.API, awaits_ssh=True), *rest))
+        )
+        assert not are_hosts_inspected(healthy(hosts=(host(1, facts=in_pod), *rest)))
+        assert are_hosts_inspected(
+            healthy(hosts=(host(1, access_method=AccessMethod.API, facts=in_pod), *rest))
+        ), "SSH failed"

@@ -10,15 +10,15 @@ import pytest
 from etcdtui.errors import TimedOut, Unreachable
 from etcdtui.etcd import commands
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.monitoring.command_log import KEPT, CommandLog, LoggedRunner
+from etcdtui.monitoring.command_log import MAX_RECORDS, CommandLog, LoggedRunner
 from etcdtui.openshift.host import host_scripts
-from etcdtui.openshift.host.host_scripts import article_lines
-from etcdtui.openshift.host.probe_scripts import member_script
+from etcdtui.openshift.host.host_scripts import format_documented_health_commands
+from etcdtui.openshift.host.probe_scripts import build_member_script
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.command_wrapping import ending_with_stdin
-from etcdtui.remote.runner import Completed, Stream
-from etcdtui.shell import script
-from etcdtui.text import command_line
+from etcdtui.remote.command_wrapping import wrap_to_exit_on_eof
+from etcdtui.remote.runner import CommandResult, Stream
+from etcdtui.shell import load_script
+from etcdtui.text import format_shell_command
 
 SCRIPT = "a=$1\necho $a\n"
 
@@ -47,11 +47,11 @@ class FakeStream:
 class FakeRunner:
     host = "masternode1"
 
-    def __init__(self, answer: Completed | Exception | None = None) -> None:
+    def __init__(self, answer: CommandResult | Exception | None = None) -> None:
         self.answer = answer
         self.stream_given = FakeStream()
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if isinstance(self.answer, Exception):
             raise self.answer
         assert self.answer is not None
@@ -67,7 +67,7 @@ class FakeRunner:
     def close(self) -> None: ...
 
 
-def logged(answer: Completed | Exception | None = None) -> tuple[CommandLog, LoggedRunner, FakeRunner]:
+def logged(answer: CommandResult | Exception | None = None) -> tuple[CommandLog, LoggedRunner, FakeRunner]:
     time = count()
     log = CommandLog(lambda: 5000.0, lambda: float(next(time)))
     inner = FakeRunner(answer)
@@ -87,11 +87,11 @@ def logged(answer: Completed | Exception | None = None) -> tuple[CommandLog, Log
     ],
 )
 def test_a_script_is_called_a_script(argv: tuple[str, ...], title: str) -> None:
-    assert command_line(argv) == title
+    assert format_shell_command(argv) == title
 
 
 def test_a_command_that_ended_well_has_no_reason() -> None:
-    log, runner, _ = logged(Completed(("true",), 0, b"", b"a warning\n"))
+    log, runner, _ = logged(CommandResult(("true",), 0, b"", b"a warning\n"))
     runner.run(("true", "a b"), timeout=1)
     (record,) = log.records()
     assert (record.host, record.command, record.status, record.error) == (
@@ -104,7 +104,7 @@ def test_a_command_that_ended_well_has_no_reason() -> None:
 
 
 def test_a_failed_command_tells_its_last_words() -> None:
-    log, runner, _ = logged(Completed(("x",), 1, b"out", b"first\nsudo: a password is required\n\n"))
+    log, runner, _ = logged(CommandResult(("x",), 1, b"out", b"first\nsudo: a password is required\n\n"))
     runner.run(("x",), timeout=1)
     assert (log.records()[0].status, log.records()[0].error) == (1, "sudo: a password is required")
 
@@ -146,49 +146,49 @@ def test_silence_does_not_end_a_stream_and_a_break_does() -> None:
 
 
 def test_the_same_failure_again_and_again_is_one_record() -> None:
-    log, runner, inner = logged(Completed(("good",), 0, b"", b""))
+    log, runner, inner = logged(CommandResult(("good",), 0, b"", b""))
     runner.run(("good",), timeout=1)
     for reason in ("refused", "refused", "refused", "no answer"):
         inner.answer = Unreachable(reason)
         for command in ("cat", "look"):  # two sources fail in turn
             with pytest.raises(Unreachable):
                 runner.run((command,), timeout=1)
-    assert [(r.command, r.error, r.times) for r in log.records()] == [
+    assert [(r.command, r.error, r.repeat_count) for r in log.records()] == [
         ("good", "", 1),
         ("cat", "refused", 3),
         ("look", "refused", 3),
         ("cat", "no answer", 1),
         ("look", "no answer", 1),
     ]
-    inner.answer = Completed(("cat",), 0, b"", b"")
+    inner.answer = CommandResult(("cat",), 0, b"", b"")
     runner.run(("cat",), timeout=1)
     inner.answer = Unreachable("no answer")
     with pytest.raises(Unreachable):
         runner.run(("cat",), timeout=1)
-    assert [r.times for r in log.records()][-2:] == [1, 1], "a success between them parts them"
+    assert [r.repeat_count for r in log.records()][-2:] == [1, 1], "a success between them parts them"
 
 
 def test_the_log_is_bounded_and_keeps_what_runs_on() -> None:
-    log, runner, _ = logged(Completed(("x",), 0, b"", b""))
+    log, runner, _ = logged(CommandResult(("x",), 0, b"", b""))
     stream = runner.stream(("cat",), timeout=1)
-    for _ in range(KEPT // 2):
+    for _ in range(MAX_RECORDS // 2):
         runner.run(("x",), timeout=1)
     assert log.records()[0].command == "cat"
-    for number in range(KEPT):
-        log.began("masternode1", (str(number),))
-    assert len(log.records()) == KEPT
+    for number in range(MAX_RECORDS):
+        log.record_start("masternode1", (str(number),))
+    assert len(log.records()) == MAX_RECORDS
     stream.close()
 
 
 def test_of_a_failure_nothing_is_kept_beyond_its_record() -> None:
     log, _, _ = logged()
-    for number in range(KEPT + 9):
-        log.ended(log.began("masternode1", ("look", str(number))), None, "refused")
-    assert len(log._failed) == len(log.records()) == KEPT
+    for number in range(MAX_RECORDS + 9):
+        log.record_finish(log.record_start("masternode1", ("look", str(number))), None, "refused")
+    assert len(log._last_failures) == len(log.records()) == MAX_RECORDS
 
 
 def test_the_articles_way_is_told_as_it_is_typed() -> None:
-    assert article_lines(Layout(root="/a lab", etcd_scripts="/scripts")) == (
+    assert format_documented_health_commands(Layout(root="/a lab", etcd_scripts="/scripts")) == (
         "source '/a lab/scripts/etcd-common-tools'",
         "source '/a lab/scripts/etcd.env'",
         "etcdctl endpoint health",
@@ -201,24 +201,26 @@ ACCESS = ClientAccess("/ca", "/crt", "/key", ("https://10.0.0.1:2379",), contain
 @pytest.mark.parametrize(
     ("argv", "reads"),
     [
-        (host_scripts.look_script(Layout()), True),
-        (host_scripts.access_script(Layout()), True),
-        (host_scripts.article_health(Layout()), True),
-        (("sudo", "-n", "sh", "-c", script("restore/page"), "etcdtui-read-page", "/db", "0", "8"), True),
-        (member_script(Layout(), 3), True),
-        (commands.member_list_json(ACCESS), True),
-        (commands.endpoint_status_json(ACCESS.lasting), True),
+        (host_scripts.build_full_probe_script(Layout()), True),
+        (host_scripts.build_access_script(Layout()), True),
+        (host_scripts.build_documented_health_command(Layout()), True),
+        (("sudo", "-n", "sh", "-c", load_script("restore/page"), "etcdtui-read-page", "/db", "0", "8"), True),
+        (build_member_script(Layout(), 3), True),
+        (commands.make_member_list_command(ACCESS), True),
+        (commands.make_endpoint_status_command(ACCESS.with_container_lookup), True),
         (
-            ending_with_stdin(commands.openssl_pipe("10.0.0.1", 2379, certificate="c", key="k", ca="a")),
+            wrap_to_exit_on_eof(
+                commands.make_openssl_pipe_command("10.0.0.1", 2379, certificate="c", key="k", ca="a")
+            ),
             True,
         ),
-        (("sh", "-c", script("locks/take"), "etcdtui-lock", "/x", "run", "who"), True),
-        (("sh", "-c", script("locks/break"), "etcdtui-lock", "/x", "run", "who"), False),
-        (("sh", "-c", script("jobs/start"), "etcdtui-job", "/x", "job", "who", "reboot"), False),
+        (("sh", "-c", load_script("locks/take"), "etcdtui-lock", "/x", "run", "who"), True),
+        (("sh", "-c", load_script("locks/break"), "etcdtui-lock", "/x", "run", "who"), False),
+        (("sh", "-c", load_script("jobs/start"), "etcdtui-job", "/x", "job", "who", "reboot"), False),
         (("cat",), True),
         (("sudo", "-n", "cat", "/etc/hosts"), True),
-        (commands.member_remove(ACCESS, 0xA3), False),
-        (commands.defragment(ACCESS, "https://10.0.0.1:2379"), False),
+        (commands.make_member_remove_command(ACCESS, 0xA3), False),
+        (commands.make_defrag_command(ACCESS, "https://10.0.0.1:2379"), False),
         (("sudo", "-n", "systemctl", "restart", "kubelet"), False),
         (("sudo", "-n", "sh", "-c", SCRIPT, "etcdtui-look"), False),
         (("oc", "delete", "secret", "etcd-peer-a"), False),
@@ -226,18 +228,18 @@ ACCESS = ClientAccess("/ca", "/crt", "/key", ("https://10.0.0.1:2379",), contain
 )
 def test_what_only_reads_is_told_from_what_may_change_something(argv: Sequence[str], reads: bool) -> None:
     log = CommandLog()
-    log.began("masternode1", argv)
-    assert [record.reads for record in log.records()] == [reads]
+    log.record_start("masternode1", argv)
+    assert [record.is_read_only for record in log.records()] == [reads]
 
 
 def test_changes_stay_longer_than_what_was_only_read() -> None:
     log = CommandLog()
-    log.ended(log.began("masternode1", ("sudo", "-n", "reboot")), 0)
-    for _ in range(KEPT + 5):
-        log.ended(log.began("masternode1", ("cat", "/x")), 0)
+    log.record_finish(log.record_start("masternode1", ("sudo", "-n", "reboot")), 0)
+    for _ in range(MAX_RECORDS + 5):
+        log.record_finish(log.record_start("masternode1", ("cat", "/x")), 0)
     kept = log.records()
-    assert len(kept) == KEPT and kept[0].title == "sudo -n reboot"
+    assert len(kept) == MAX_RECORDS and kept[0].title == "sudo -n reboot"
 
 
 def test_a_script_without_a_name_is_shown_whole() -> None:
-    assert command_line(("sh", "-c", SCRIPT)) == f"sh -c '{SCRIPT}'"
+    assert format_shell_command(("sh", "-c", SCRIPT)) == f"sh -c '{SCRIPT}'"

@@ -8,16 +8,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdtui.cli.status_text import as_json
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.probe import Probe
+from etcdtui.cli.status_text import status_to_json
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring import diagnoses
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher, diagnose_members
-from etcdtui.way_on import WayKind
 from tests.support.troubles import Situation, TroubledWorld
 from tests.views import healthy
 from tests.waiting import GIVE_UP
@@ -31,64 +31,66 @@ class HeldWorld(TroubledWorld):
         self.released = threading.Event()
         self.probed: list[int] = []
 
-    def examine(self, member_id: int, hear: object) -> Probe:
+    def probe_member(self, member_id: int, on_progress: object) -> MemberProbeResult:
         self.probed.append(member_id)
         self.released.wait(GIVE_UP)
-        return super().examine(member_id, hear)
+        return super().probe_member(member_id, on_progress)
 
 
 class WorldState(ClusterState):
     """The view of a world, with the probes that were recorded."""
 
-    def __init__(self, world: TroubledWorld) -> None:
+    def __init__(self, context: TroubledWorld) -> None:
         super().__init__(ClusterSettings("prod", False, True))
-        self.world = world
+        self.context = context
 
     def view(self) -> ClusterView:
-        return replace(self.world.shown, probes=super().view().probes)
+        return replace(self.context.shown, probes=super().view().probes)
 
 
 def test_healthy_cluster_is_not_probed() -> None:
-    world = HeldWorld(Situation())
-    assert not diagnose_members(world).probes and not world.probed
+    context = HeldWorld(Situation())
+    assert not diagnose_members(context).probes and not context.probed
 
 
 def test_status_names_no_cause_when_the_probe_is_late() -> None:
-    world = HeldWorld(Situation(third="hung"))
-    view = diagnose_members(world, 0.01)
-    world.released.set()
-    told = as_json(view, judge(view), find(view, judge(view)))
+    context = HeldWorld(Situation(third="hung"))
+    view = diagnose_members(context, 0.01)
+    context.released.set()
+    told = status_to_json(
+        view, assess_cluster_health(view), collect_findings(view, assess_cluster_health(view))
+    )
     assert [one["cause"] for one in told["members"]] == [None, None, None]
     assert (told["findings"][0]["code"], told["findings"][0]["cause"]) == ("member-failed", None)
 
 
 def test_status_names_a_defragmentation_with_its_age_and_advises_to_wait() -> None:
     view = diagnose_members(TroubledWorld(Situation(third="defragmenting")))
-    first, *_ = findings = find(view, judge(view))
-    told = as_json(view, judge(view), findings)
+    first, *_ = findings = collect_findings(view, assess_cluster_health(view))
+    told = status_to_json(view, assess_cluster_health(view), findings)
     assert told["members"][2]["cause"] == told["findings"][0]["cause"] == "being-defragmented"
-    assert first.severity is Severity.WARNING and "for 40 s" in first.sentence
-    assert first.way is not None and first.way.kind is WayKind.WAIT
+    assert first.severity is Severity.WARNING and "for 40 s" in first.summary
+    assert first.action is not None and first.action.kind is NextStepKind.WAIT
 
 
 def test_watcher_follows_a_failure_from_its_start_to_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
     clock = SimpleNamespace(monotonic=lambda: 0.0)
     monkeypatch.setattr(diagnoses, "time", clock)
-    world = HeldWorld(Situation(third="wal"))
-    state = WorldState(world)
-    watcher = DiagnosisWatcher(state, world)
+    context = HeldWorld(Situation(third="wal"))
+    state = WorldState(context)
+    watcher = DiagnosisWatcher(state, context)
 
     def run_round(at: float) -> int:
         """The number of probes so far, once they have ended."""
         clock.monotonic = lambda: at
-        watcher.round()
+        watcher.poll()
         # A thread that ends leaves threading.enumerate() while it is still alive.
-        for thread in watcher._probing.values():
+        for thread in watcher._probe_threads.values():
             thread.join(GIVE_UP)
-        return len(world.probed)
+        return len(context.probed)
 
-    world.released.set()
+    context.released.set()
     assert [run_round(at) for at in (0, 2, 3, 5, 6, 12, 24, 43, 44)] == [0, 0, 1, 1, 2, 3, 4, 4, 5]
     assert set(state.view().probes) == {0xA3}
-    world.shown = healthy()
+    context.shown = healthy()
     assert run_round(100) == 5 and not state.view().probes

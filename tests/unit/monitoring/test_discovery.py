@@ -9,18 +9,23 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config import clusters as config
-from etcdtui.config.clusters import ClusterConfig, Host, SshOptions
+from etcdtui.config import clusters
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
 from etcdtui.errors import ConfigError, ConnectionRefused
 from etcdtui.model.cluster.platform import ApiFacts, NodeFacts
-from etcdtui.model.members import MemberList
+from etcdtui.model.membership.members import MemberList
 from etcdtui.monitoring import Cluster, saved_inventory
-from etcdtui.monitoring.hosts.discovery import Identity, KnownHost, found_host, supposed, twins
-from etcdtui.monitoring.saved_inventory import Inventory, path_of, recall
+from etcdtui.monitoring.hosts.discovery import (
+    HostIdentity,
+    KnownHost,
+    find_duplicate_hosts,
+    make_discovered_host,
+    make_provisional_member_list,
+)
+from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, load_inventory
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
-from etcdtui.remote.runner import Completed, Runner, Stream
-from tests.views import healthy, member
-from tests.views import host as view_of_host
+from etcdtui.remote.runner import CommandResult, Runner, Stream
+from tests.views import healthy, host, member
 from tests.waiting import GIVE_UP
 
 LISTED = MemberList(0xC1, (member(1), member(2), member(3)))
@@ -30,10 +35,10 @@ FACTS = ApiFacts(nodes=(NodeFacts("masternode1", "192.168.50.10", True), NodeFac
 class Nobody:
     """A host where nothing listens."""
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: ConfiguredHost) -> None:
         self.host = host.name
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         raise ConnectionRefused(f"{self.host} refuses the connection.")
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
@@ -46,17 +51,17 @@ class Nobody:
         pass
 
 
-Start = Callable[[ClusterConfig], tuple[Cluster, list[Host]]]
+Start = Callable[[ClusterConfig], tuple[Cluster, list[ConfiguredHost]]]
 
 
 @pytest.fixture
 def start(tmp_path: Path) -> Iterator[Start]:
     clusters: list[Cluster] = []
 
-    def begin(cluster_config: ClusterConfig) -> tuple[Cluster, list[Host]]:
-        connected: list[Host] = []
+    def begin(cluster_config: ClusterConfig) -> tuple[Cluster, list[ConfiguredHost]]:
+        connected: list[ConfiguredHost] = []
 
-        def connect(host: Host, options: SshOptions) -> Runner:
+        def connect(host: ConfiguredHost, options: SshOptions) -> Runner:
             connected.append(host)
             return Nobody(host)
 
@@ -76,9 +81,9 @@ def names(cluster: Cluster, count: int) -> dict[str, str]:
 
 
 def test_one_master_is_enough_the_member_list_names_the_others(start: Start) -> None:
-    cluster, connected = start(config.from_ssh("core@192.168.50.10:2222").cluster(None))
+    cluster, connected = start(clusters.make_config_from_ssh("core@192.168.50.10:2222").get_cluster(None))
     names(cluster, 1)
-    cluster._watched.members_told(LISTED, True)
+    cluster._watchers.handle_member_list(LISTED, True)
     assert names(cluster, 3) == {
         "192.168.50.10": "192.168.50.10",
         "masternode2": "192.168.50.11",
@@ -90,8 +95,8 @@ def test_one_master_is_enough_the_member_list_names_the_others(start: Start) -> 
 def test_the_api_names_hosts_and_the_next_start_remembers_them(start: Start) -> None:
     only_api = ClusterConfig("prod", discover=True)
     cluster, _ = start(only_api)
-    cluster._watched.nodes_told(FACTS.nodes)
-    cluster._watched.api_answered()
+    cluster._watchers.handle_nodes(FACTS.nodes)
+    cluster._watchers.handle_api_response()
     found = names(cluster, 2)
     assert found == {"masternode1": "192.168.50.10", "m2": "fd00::2"}
     cluster.close()
@@ -100,45 +105,45 @@ def test_the_api_names_hosts_and_the_next_start_remembers_them(start: Start) -> 
 
 
 def test_hosts_that_are_configured_are_the_only_ones(start: Start) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
-    cluster._watched.members_told(LISTED, True)
-    cluster._watched.nodes_told(FACTS.nodes)
-    cluster._watched.api_answered()
+    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    cluster._watchers.handle_member_list(LISTED, True)
+    cluster._watchers.handle_nodes(FACTS.nodes)
+    cluster._watchers.handle_api_response()
     time.sleep(0.1)
     assert names(cluster, 1) == {"m1": "10.0.0.1"}
 
 
 def test_remembered_members_are_shown_until_a_member_tells_newer_ones(start: Start) -> None:
-    first, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
+    first, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     names(first, 1)
-    first._watched.members_told(LISTED, True)
+    first._watchers.handle_member_list(LISTED, True)
     first.close()
-    again, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
+    again, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     view = again.wait(lambda v: v.members.value is not None and len(v.endpoints) >= 3, GIVE_UP)
     assert view.members.value is not None and view.members.value.members == LISTED.members
     assert len(view.endpoints) == 3
 
 
 def test_a_list_told_without_a_leader_is_not_believed_against_one_with(start: Start) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
-    cluster._watched.members_told(LISTED, True)
+    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    cluster._watchers.handle_member_list(LISTED, True)
     old = MemberList(0xC1, (*LISTED.members, member(4)))
-    cluster._watched.members_told(old, False)
+    cluster._watchers.handle_member_list(old, False)
     told = cluster.view().members.value
     assert told is not None and told.members == LISTED.members
 
 
 def test_a_member_restored_alone_does_not_replace_the_list(start: Start) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
-    cluster._watched.members_told(LISTED, True)
-    cluster._watched.members_told(MemberList(0xBAD, (member(1),)), True)
+    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    cluster._watchers.handle_member_list(LISTED, True)
+    cluster._watchers.handle_member_list(MemberList(0xBAD, (member(1),)), True)
     told = cluster.view().members.value
     assert told is not None and told.cluster_id == 0xC1 and len(cluster.view().endpoints) == 3
 
 
 def short_and_long(start: Start) -> Cluster:
     """masternode1 by its short name, from the command line, and by its long one, from the API."""
-    cluster, _ = start(config.from_ssh("core@masternode1").cluster(None))
+    cluster, _ = start(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
     names(cluster, 1)
     facts = ApiFacts(
         nodes=(
@@ -146,8 +151,8 @@ def short_and_long(start: Start) -> Cluster:
             NodeFacts("masternode2.example.com", "192.168.50.11", True),
         )
     )
-    cluster._watched.nodes_told(facts.nodes)
-    cluster._watched.api_answered()
+    cluster._watchers.handle_nodes(facts.nodes)
+    cluster._watchers.handle_api_response()
     names(cluster, 3)
     return cluster
 
@@ -165,12 +170,12 @@ def test_one_machine_under_two_names_is_one_host_for_good(start: Start, access: 
     cluster = short_and_long(start)
     long = cluster.runner("masternode1.example.com")
     for _ in range(2):
-        cluster._watched.identified(cluster.config.hosts[0], access)
-        cluster._watched.nodes_told((NodeFacts("masternode1.example.com", "192.168.50.10", True),))
+        cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], access)
+        cluster._watchers.handle_nodes((NodeFacts("masternode1.example.com", "192.168.50.10", True),))
         assert [h.name for h in cluster.view().hosts] == ["masternode1", "masternode2.example.com"]
     assert cluster.view().hosts[0].node == "masternode1.example.com"
     assert cluster.runner("masternode1.example.com") is cluster.runner("masternode1") is not long
-    cluster._watched.identified(cluster.config.hosts[0], HostAccess(hostname="localhost"))
+    cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], HostAccess(hostname="localhost"))
     assert [h.name for h in cluster.view().hosts] == ["masternode1", "masternode2.example.com"]
 
 
@@ -179,7 +184,7 @@ def test_one_machine_under_two_names_is_one_host_for_good(start: Start, access: 
 )
 def test_names_that_merely_look_alike_are_two_hosts(start: Start, access: HostAccess) -> None:
     cluster = short_and_long(start)
-    cluster._watched.identified(cluster.config.hosts[0], access)
+    cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], access)
     assert len(cluster.view().hosts) == 3
 
 
@@ -187,37 +192,39 @@ def test_etcd_is_not_asked_through_a_host_that_is_another_one(start: Start) -> N
     cluster = short_and_long(start)
     access = HostAccess(hostname="masternode1.example.com", etcdctl="etcdctl", certificate="/c")
     for name in ("masternode1.example.com", "masternode1"):
-        cluster._selector.able(name, cluster.runner(name), access, ())
-    assert cluster._selector.chosen().host == "masternode1.example.com"
-    cluster._watched.identified(cluster.config.hosts[0], access)
-    assert cluster._selector.chosen().host == "masternode1"
-    watching = {watcher.name for watcher in cluster._watched.all()}
+        cluster._selector.add_candidate(name, cluster.runner(name), access, ())
+    assert cluster._selector.get_selected_host().host == "masternode1.example.com"
+    cluster._watchers.merge_duplicate_hosts(cluster.config.hosts[0], access)
+    assert cluster._selector.get_selected_host().host == "masternode1"
+    watching = {watcher.name for watcher in cluster._watchers.list_watchers()}
     assert "link masternode1" in watching and "link masternode1.example.com" not in watching
 
 
 def test_on_loopback_an_address_is_no_proof(start: Start) -> None:
-    cluster, _ = start(config.from_ssh("core@127.0.0.1:2201").cluster(None))
+    cluster, _ = start(clusters.make_config_from_ssh("core@127.0.0.1:2201").get_cluster(None))
     names(cluster, 1)
-    cluster._watched.nodes_told((NodeFacts("m1", "127.0.0.1", True), NodeFacts("m2", "127.0.0.1", True)))
+    cluster._watchers.handle_nodes((NodeFacts("m1", "127.0.0.1", True), NodeFacts("m2", "127.0.0.1", True)))
     (only,) = cluster.view().hosts
     assert only.node == ""
-    with pytest.raises(config.ConfigError):
+    with pytest.raises(clusters.ConfigError):
         cluster.runner("m2")
 
 
 def test_what_is_one_machine_is_not_remembered_as_two(start: Start) -> None:
     cluster = short_and_long(start)
-    cluster._watched.identified(cluster.config.hosts[0], HostAccess(hostname="masternode1.example.com"))
+    cluster._watchers.merge_duplicate_hosts(
+        cluster.config.hosts[0], HostAccess(hostname="masternode1.example.com")
+    )
     cluster.close()
-    again, _ = start(config.from_ssh("core@masternode1").cluster(None))
+    again, _ = start(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
     assert set(names(again, 2)) == {"masternode1", "masternode2.example.com"}
 
 
 FOUND = [KnownHost("a", "10.0.0.1", True), KnownHost("b", "10.0.0.2", True)]
 
 
-def told(*names: str, addresses: tuple[str, ...] = ()) -> Identity:
-    return Identity(frozenset(names), frozenset(addresses))
+def told(*names: str, addresses: tuple[str, ...] = ()) -> HostIdentity:
+    return HostIdentity(frozenset(names), frozenset(addresses))
 
 
 @pytest.mark.parametrize(
@@ -257,7 +264,7 @@ def told(*names: str, addresses: tuple[str, ...] = ()) -> Identity:
     ],
 )
 def test_twins(hosts: list[KnownHost], same: dict[str, str]) -> None:
-    assert twins(hosts) == same
+    assert find_duplicate_hosts(hosts) == same
 
 
 BAD = [
@@ -279,13 +286,15 @@ BAD = [
 
 @pytest.mark.parametrize("bad", BAD)
 def test_a_name_that_no_host_has_is_a_problem_and_never_a_connection(start: Start, bad: str) -> None:
-    cluster, connected = start(config.from_ssh("core@masternode1").cluster(None))
+    cluster, connected = start(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
     names(cluster, 1)
-    cluster._watched.nodes_told((NodeFacts("m2", bad or "-", True), NodeFacts(bad or "-", "10.0.0.2", True)))
+    cluster._watchers.handle_nodes(
+        (NodeFacts("m2", bad or "-", True), NodeFacts(bad or "-", "10.0.0.2", True))
+    )
     found = cluster.view().hosts[1:]
     assert found and all(h.link.problem and "does not connect" in h.link.problem.message for h in found)
     assert [host.name for host in connected] == ["masternode1"]
-    with pytest.raises(config.ConfigError):
+    with pytest.raises(clusters.ConfigError):
         cluster.runner("m2")
 
 
@@ -294,23 +303,25 @@ def test_a_name_that_no_host_has_is_a_problem_and_never_a_connection(start: Star
 )
 def test_names_of_hosts(name: str) -> None:
     for address in (name, f"[{name}]"):
-        assert found_host(name, address, ClusterConfig("prod")).address == name
+        assert make_discovered_host(name, address, ClusterConfig("prod")).address == name
 
 
 def test_an_unknown_host_has_no_runner(start: Start) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
-    with pytest.raises(config.ConfigError, match="No host is called 'nobody'"):
+    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    with pytest.raises(clusters.ConfigError, match="No host is called 'nobody'"):
         cluster.runner("nobody")
 
 
 def test_a_host_is_known_by_name_from_the_start(tmp_path: Path) -> None:
     """Whoever goes on with a run at once needs it; to connect may take its time."""
 
-    def connect(host: Host, options: SshOptions) -> Runner:
+    def connect(host: ConfiguredHost, options: SshOptions) -> Runner:
         time.sleep(0.3)
         return Nobody(host)
 
-    cluster = Cluster(config.from_ssh("core@192.168.50.10").cluster(None), tmp_path, connect=connect)
+    cluster = Cluster(
+        clusters.make_config_from_ssh("core@192.168.50.10").get_cluster(None), tmp_path, connect=connect
+    )
     cluster.start()
     try:
         with pytest.raises(ConnectionRefused, match=r"192\.168\.50\.10 refuses the connection"):
@@ -333,27 +344,30 @@ def test_members_of_an_ipv6_cluster_are_named_by_etcd_env_alone(written: str) ->
         'env export NODE_master_1_ETCD_URL_HOST="[fd00::2]"',
     )
     access = parse_access("\n".join(("etcdtui access", "hostname master-0", *env, "end")))
-    assert [member.name for member in supposed(access).members] == ["master-0", "master-1"]
+    assert [member.name for member in make_provisional_member_list(access).members] == [
+        "master-0",
+        "master-1",
+    ]
 
 
 def test_a_host_that_was_replaced_is_not_remembered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster(ClusterConfig("prod"), tmp_path)
-    replaced = view_of_host(9, name="masternode9", node="", address="192.168.50.99")
-    seen = healthy(hosts=(view_of_host(1), replaced))
+    replaced = host(9, name="masternode9", node="", address="192.168.50.99")
+    seen = healthy(hosts=(host(1), replaced))
     monkeypatch.setattr(cluster._state, "view", lambda: seen)
     for one in seen.hosts:
-        cluster._watched.roster.add(Host(one.name, one.address))
-    cluster._watched.remember()
-    assert [name for name, _ in recall(path_of(tmp_path, "prod")).hosts] == ["masternode1"]
+        cluster._watchers.registry.add(ConfiguredHost(one.name, one.address))
+    cluster._watchers.persist_inventory()
+    assert [name for name, _ in load_inventory(get_inventory_path(tmp_path, "prod")).hosts] == ["masternode1"]
     cluster.close()
 
 
 def test_an_older_list_that_comes_late_leaves_no_member_unwatched(
     start: Start, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
-    watched, go_on = cluster._watched, threading.Event()
-    watched.members_told(LISTED, True)
+    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    watched, go_on = cluster._watchers, threading.Event()
+    watched.handle_member_list(LISTED, True)
     watch, older = watched._watch_endpoints, MemberList(0xC1, LISTED.members[:2])
 
     def late(urls: Sequence[str]) -> None:
@@ -362,13 +376,13 @@ def test_an_older_list_that_comes_late_leaves_no_member_unwatched(
 
     with monkeypatch.context() as stopped:
         stopped.setattr(watched, "_watch_endpoints", late)
-        telling = threading.Thread(target=watched.members_told, args=(older, True))
+        telling = threading.Thread(target=watched.handle_member_list, args=(older, True))
         telling.start()
         assert cluster.wait(lambda v: v.members.value == older, GIVE_UP).members.value == older
-    watched.members_told(LISTED, True)
+    watched.handle_member_list(LISTED, True)
     go_on.set()
     telling.join()
-    watched.members_told(LISTED, True)
+    watched.handle_member_list(LISTED, True)
     assert len(cluster.view().endpoints) == 3
 
 
@@ -376,9 +390,9 @@ def test_the_newest_inventory_is_saved_last(
     start: Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With the API down, the next start finds the hosts by it alone."""
-    cluster, _ = start(ClusterConfig("prod", hosts=(Host("m1", "10.0.0.1"),)))
+    cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     names(cluster, 1)
-    write, writing, newer = saved_inventory.remember, threading.Event(), threading.Event()
+    write, writing, newer = saved_inventory.save_inventory, threading.Event(), threading.Event()
 
     def late(path: Path, inventory: Inventory) -> None:
         if inventory.members == older:
@@ -386,13 +400,13 @@ def test_the_newest_inventory_is_saved_last(
             newer.wait(0.3)
         write(path, inventory)
 
-    monkeypatch.setattr(saved_inventory, "remember", late)
+    monkeypatch.setattr(saved_inventory, "save_inventory", late)
     older = MemberList(0xC1, LISTED.members[:2])
-    telling = threading.Thread(target=cluster._watched.members_told, args=(older, True))
+    telling = threading.Thread(target=cluster._watchers.handle_member_list, args=(older, True))
     telling.start()
     assert writing.wait(GIVE_UP)
-    cluster._watched.members_told(LISTED, True)
+    cluster._watchers.handle_member_list(LISTED, True)
     newer.set()
     telling.join()
-    saved = recall(path_of(tmp_path, "prod")).members
+    saved = load_inventory(get_inventory_path(tmp_path, "prod")).members
     assert saved is not None and saved.members == LISTED.members

@@ -13,13 +13,13 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
-from etcdtui.etcd.gateway_api import linearizable_read
-from etcdtui.etcd.http1 import Request, ResponseParser
+from etcdtui.etcd.gateway_api import make_linearizable_read_request
+from etcdtui.etcd.http1 import HttpRequest, ResponseParser
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
-from etcdtui.monitoring.watchers.late_read import QUORUM_GIVES_UP, LateRead
+from etcdtui.monitoring.watchers.late_read import LATE_READ_TIMEOUT, LateRead
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
 from etcdtui.remote.runner import Runner, Stream
 from tests.recorded import recorded
@@ -80,7 +80,7 @@ def test_a_jump_of_our_clock_does_not_change_the_window_of_metrics() -> None:
         now[0] = clock
         owing = Owing()
         owing.answer(b"etcd_server_leader_changes_seen_total 1\n")
-        watcher._metrics.ask(GatewayPipe(cast("Runner", owing), ["openssl"], URL), 1.0)
+        watcher._metrics.fetch(GatewayPipe(cast("Runner", owing), ["openssl"], URL), 1.0)
     (endpoint,) = state.view().endpoints
     assert endpoint.metrics.value is not None
     assert endpoint.metrics.value.window is not None and 0 < endpoint.metrics.value.window < 60
@@ -90,22 +90,22 @@ class TestLateRead:
     def late(self) -> tuple[Owing, LateRead, list[float]]:
         owing, told = Owing(), list[float]()
         pipe = GatewayPipe(cast("Runner", owing), ["openssl"], URL, clock=lambda: owing.now)
-        pipe.ask([linearizable_read()], 1.0)
+        pipe.send_requests([make_linearizable_read_request()], 1.0)
 
-        def hear(late: LateRead, seconds: float) -> None:
-            if late.end():
+        def on_progress(late: LateRead, seconds: float) -> None:
+            if late.finish():
                 told.append(seconds)
 
-        return owing, LateRead(pipe, hear), told
+        return owing, LateRead(pipe, on_progress), told
 
     def test_is_timed_by_its_bytes_whenever_somebody_looks(self) -> None:
         owing, late, told = self.late()
-        assert not late.over
+        assert not late.is_finished
         owing.now = 101.3
         owing.answer(b'{"header": {}}')
         assert owing.closed.wait(GIVE_UP)
         owing.now = 105.0
-        assert late.over and told == [pytest.approx(1.3)]
+        assert late.is_finished and told == [pytest.approx(1.3)]
 
     def test_is_over_when_its_time_is_recorded(self, monkeypatch: pytest.MonkeyPatch) -> None:
         """Else a newer read could fail in between, and this success would hide it."""
@@ -116,29 +116,29 @@ class TestLateRead:
             asked.set()
             go_on.wait(GIVE_UP)
 
-        monkeypatch.setattr(state, "way_to", way_to)
+        monkeypatch.setattr(state, "get_min_round_trip", way_to)
         selector = QueryHostSelector(state, lambda: None)
         watcher = EndpointWatcher(URL, state, selector, lambda *_: None, lambda _: True)
         pipe = GatewayPipe(cast("Runner", owing), ["openssl"], URL)
-        pipe.ask([linearizable_read()], 1.0)
-        watcher._quorum_is_late(pipe, "m1")
+        pipe.send_requests([make_linearizable_read_request()], 1.0)
+        watcher._hand_off_late_read(pipe, "m1")
         owing.answer(b'{"header": {}}')
-        assert asked.wait(GIVE_UP) and watcher._owed
+        assert asked.wait(GIVE_UP) and watcher._has_pending_read
         go_on.set()
-        assert owing.closed.wait(GIVE_UP) and not watcher._owed
+        assert owing.closed.wait(GIVE_UP) and not watcher._has_pending_read
         assert state.view().endpoints[0].reads.value is not None
 
     def test_a_refusal_is_over_and_tells_no_time(self) -> None:
         owing, late, told = self.late()
         owing.answer(b'{"error": "etcdserver: request timed out", "code": 14}', b"503 Service Unavailable")
         assert owing.closed.wait(GIVE_UP)
-        assert late.over and told == []
+        assert late.is_finished and told == []
 
     def test_one_that_is_closed_tells_nothing(self) -> None:
         owing, late, told = self.late()
         late.close()
         owing.answer(b'{"header": {}}')
-        assert late.over and owing.closed.is_set() and told == []
+        assert late.is_finished and owing.closed.is_set() and told == []
 
 
 CASES = {
@@ -161,33 +161,33 @@ class BusyPipe:
         self._own, self._quorum, self._late = own, quorum, late
         self._due: list[PipeResponse] = []
         self._waited = 0.0
-        self.warm = False
+        self.is_warm = False
 
     @property
-    def outstanding(self) -> int:
+    def pending_count(self) -> int:
         return len(self._due)
 
     @property
-    def usable(self) -> bool:
+    def is_usable(self) -> bool:
         return not self._due
 
-    def ask(self, requests: Sequence[Request], patience: float) -> Iterator[PipeResponse]:
+    def send_requests(self, requests: Sequence[HttpRequest], timeout: float) -> Iterator[PipeResponse]:
         self._waited = 0.0
         for index, request in enumerate(requests):
             (response,) = ResponseParser().feed(ANSWERS[request.path])
-            seconds = self._quorum if request == linearizable_read() else self._own
+            seconds = self._quorum if request == make_linearizable_read_request() else self._own
             self._due.append(PipeResponse(index, response, seconds))
-        return self.more(patience)
+        return self.receive_responses(timeout)
 
-    def more(self, patience: float) -> Iterator[PipeResponse]:
-        if patience == QUORUM_GIVES_UP:
+    def receive_responses(self, timeout: float) -> Iterator[PipeResponse]:
+        if timeout == LATE_READ_TIMEOUT:
             self._late.wait(GIVE_UP)
         while self._due:
-            if self._due[0].seconds - self._waited > patience:
-                self._waited += patience
+            if self._due[0].seconds - self._waited > timeout:
+                self._waited += timeout
                 raise TimedOut("no answer")
             answer = self._due.pop(0)
-            self._waited, self.warm = answer.seconds, True
+            self._waited, self.is_warm = answer.seconds, True
             yield answer
 
     def close(self) -> None:
@@ -200,21 +200,21 @@ def test_what_is_always_slow_is_not_called_dead_again_and_again(
 ) -> None:
     """On busy masters that would look like a lost quorum."""
     state, late = state_of_one(), threading.Event()
-    monkeypatch.setattr(endpoint_watcher, "open_pipe", lambda *_: BusyPipe(own, quorum, late))
-    access = SimpleNamespace(can_pipe=True, can_etcdctl=True)
-    query_host = SimpleNamespace(host="m1", turn=1, access=access)
-    selector = cast(Any, SimpleNamespace(chosen=lambda: query_host, http_port=lambda url: None))
+    monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(own, quorum, late))
+    access = SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
+    query_host = SimpleNamespace(host="m1", generation=1, access=access)
+    selector = cast(Any, SimpleNamespace(chosen=lambda: query_host, find_http_port=lambda url: None))
     watcher = EndpointWatcher(URL, state, selector, lambda *_: None, lambda _: True)
 
     def problem() -> bool:
         late.clear()
         try:
-            watcher.round()
+            watcher.poll()
         except EtcdTuiError as error:
-            watcher.failed(error)
+            watcher.record_error(error)
         (endpoint,) = state.view().endpoints
         late.set()
-        until(lambda: not watcher._owed)
+        until(lambda: not watcher._has_pending_read)
         return (endpoint.status.problem or endpoint.reads.problem) is not None
 
     problems = [problem() for _ in range(6)]

@@ -10,13 +10,13 @@ import pytest
 
 from etcdtui.errors import CommandFailed
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.cluster.view import Transport
+from etcdtui.model.cluster.view import EndpointTransport
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.etcdctl import EtcdctlReading, ask_etcdctl
-from etcdtui.monitoring.watchers import endpoint_watcher as endpoints
+from etcdtui.monitoring.etcdctl import EtcdctlReading, query_with_etcdctl
+from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import HostAccess
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.runner import CommandResult
 from tests.views import status
 
 URL = "https://192.168.50.10:2379"
@@ -26,30 +26,34 @@ def test_an_endpoint_that_etcdctl_asks_has_no_latencies(monkeypatch: pytest.Monk
     board = ClusterState(ClusterSettings("prod", False, False))
     board.set_endpoints([URL])
     warm = LatencySeries((0.002,) * 5)
-    board.endpoint(URL, lambda e: replace(e, way=Transport.PIPE, linearizable=warm, serializable=warm))
+    board.update_endpoint(
+        URL, lambda e: replace(e, transport=EndpointTransport.PIPE, linearizable=warm, serializable=warm)
+    )
     told = EtcdctlReading(status(1), 0.043, None, None)
-    monkeypatch.setattr(endpoints, "ask_etcdctl", lambda voice, url: told)
-    access = SimpleNamespace(can_pipe=False, http_port=None)
-    selector = SimpleNamespace(chosen=lambda: SimpleNamespace(host="masternode1", turn=1, access=access))
+    monkeypatch.setattr(endpoint_watcher, "query_with_etcdctl", lambda voice, url: told)
+    access = SimpleNamespace(can_open_pipe=False, find_http_port=None)
+    selector = SimpleNamespace(
+        chosen=lambda: SimpleNamespace(host="masternode1", generation=1, access=access)
+    )
     watcher = EndpointWatcher(URL, board, cast(Any, selector), lambda *_: None, lambda host: True)
-    watcher.round()
+    watcher.poll()
     (endpoint,) = board.view().endpoints
-    assert (endpoint.way, endpoint.took) == (Transport.ETCDCTL, 0.043)
+    assert (endpoint.transport, endpoint.health_check_duration) == (EndpointTransport.ETCDCTL, 0.043)
     assert endpoint.linearizable == endpoint.serializable == LatencySeries()
-    assert replace(endpoint, way=Transport.PIPE).took is None
+    assert replace(endpoint, transport=EndpointTransport.PIPE).health_check_duration is None
 
 
 def test_etcdctl_is_run_in_the_container_of_now() -> None:
     """A rollout on the host that is asked through has given it another ID."""
     ran: list[tuple[str, ...]] = []
 
-    def run(argv: tuple[str, ...], timeout: float) -> Completed:
+    def run(argv: tuple[str, ...], timeout: float) -> CommandResult:
         ran.append(argv)
-        return Completed(argv, 1, b"", b"")
+        return CommandResult(argv, 1, b"", b"")
 
     voice = SimpleNamespace(
         host="m1", sudo=(), access=HostAccess(container="0123"), runner=SimpleNamespace(run=run)
     )
     with pytest.raises(CommandFailed):
-        ask_etcdctl(cast(Any, voice), URL)
+        query_with_etcdctl(cast(Any, voice), URL)
     assert ran and "0123" not in ran[0] and "crictl" in ran[0]

@@ -9,15 +9,15 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import ConnectionRefused, EtcdTuiError, TimedOut
-from etcdtui.etcd.http1 import NoGateway, Request, ResponseParser
-from etcdtui.model.cluster.view import EndpointView, Transport
-from etcdtui.model.members import MemberList
-from etcdtui.model.problems import Fault
+from etcdtui.etcd.http1 import HttpRequest, NoGateway, ResponseParser
+from etcdtui.model.cluster.view import EndpointTransport, EndpointView
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.etcdctl import EtcdctlReading
-from etcdtui.monitoring.gateway_connection import gateway_ports
+from etcdtui.monitoring.gateway_connection import list_gateway_ports
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
-from etcdtui.monitoring.watchers import endpoint_watcher as endpoints
+from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.etcd_pipe import PipeResponse
@@ -61,25 +61,25 @@ class Etcd:
 class Connection:
     def __init__(self, etcd: Etcd, port: int) -> None:
         self._etcd, self._port, self._of = etcd, port, etcd.restarts
-        self.warm, self.usable, self.outstanding = False, True, 0
+        self.is_warm, self.is_usable, self.pending_count = False, True, 0
 
-    def ask(self, requests: Sequence[Request], patience: float) -> Iterator[PipeResponse]:
+    def send_requests(self, requests: Sequence[HttpRequest], timeout: float) -> Iterator[PipeResponse]:
         what = self._etcd.ports.get(self._port, "refused")
         if self._of != self._etcd.restarts:
             raise ConnectionRefused("the connection ended")
         if what in GONE:
-            self.outstanding = int(what == "silent")
+            self.pending_count = int(what == "silent")
             raise GONE[what]
         for index, request in enumerate(requests):
             (response,) = ResponseParser().feed(ANSWERS[request.path])
-            self.warm = True
+            self.is_warm = True
             yield PipeResponse(index, response, 0.001 * (index + 1))
 
-    def more(self, patience: float) -> Iterator[PipeResponse]:
-        return self.ask([], patience)
+    def receive_responses(self, timeout: float) -> Iterator[PipeResponse]:
+        return self.send_requests([], timeout)
 
     def close(self) -> None:
-        self.usable, self.outstanding = False, 0
+        self.is_usable, self.pending_count = False, 0
 
 
 class Watched:
@@ -87,12 +87,12 @@ class Watched:
         self.named, self.by_etcdctl = named, 0
         self.board = ClusterState(ClusterSettings("prod", False, False))
         self.board.set_endpoints([URL])
-        monkeypatch.setattr(endpoints, "open_pipe", etcd.open)
-        monkeypatch.setattr(endpoints, "ask_etcdctl", self._etcdctl)
+        monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", etcd.open)
+        monkeypatch.setattr(endpoint_watcher, "query_with_etcdctl", self._etcdctl)
         voice = SimpleNamespace(
-            host="masternode2", turn=1, access=SimpleNamespace(can_pipe=True, can_etcdctl=True)
+            host="masternode2", generation=1, access=SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
         )
-        selector = SimpleNamespace(chosen=lambda: voice, http_port=lambda url: self.named)
+        selector = SimpleNamespace(chosen=lambda: voice, find_http_port=lambda url: self.named)
         self.watcher = EndpointWatcher(URL, self.board, cast(Any, selector), lambda *_: None, lambda _: True)
 
     def _etcdctl(self, voice: object, url: str) -> EtcdctlReading:
@@ -101,17 +101,17 @@ class Watched:
 
     def look(self) -> EndpointView:
         try:
-            self.watcher.round()
+            self.watcher.poll()
         except EtcdTuiError as error:
-            self.watcher.failed(error)
+            self.watcher.record_error(error)
         (endpoint,) = self.board.view().endpoints
         return endpoint
 
 
 def test_each_member_has_ports_of_its_own() -> None:
-    assert gateway_ports(URL, None) == (2379, 2381)
-    assert gateway_ports(URL, 2390) == (2379, 2390)
-    assert gateway_ports("https://127.0.0.1:20001", None) == (20001,)
+    assert list_gateway_ports(URL, None) == (2379, 2381)
+    assert list_gateway_ports(URL, 2390) == (2379, 2390)
+    assert list_gateway_ports("https://127.0.0.1:20001", None) == (20001,)
 
 
 @pytest.mark.parametrize(
@@ -124,7 +124,7 @@ def test_the_gateway_is_found_and_its_port_remembered(
     watched = Watched(etcd, monkeypatch)
     for _ in range(3):
         seen = watched.look()
-        assert (seen.way, seen.port, seen.status.problem) == (Transport.PIPE, port, None)
+        assert (seen.transport, seen.port, seen.status.problem) == (EndpointTransport.PIPE, port, None)
     assert etcd.asked == list(etcd.ports)
 
 
@@ -134,7 +134,7 @@ def test_a_closed_http_port_blames_no_member(monkeypatch: pytest.MonkeyPatch, cl
     watched = Watched(etcd, monkeypatch)
     for _ in range(3):
         seen = watched.look()
-        assert (seen.way, seen.port, seen.status.problem) == (Transport.ETCDCTL, None, None)
+        assert (seen.transport, seen.port, seen.status.problem) == (EndpointTransport.ETCDCTL, None, None)
     assert etcd.asked == [2379, 2381], "not again each time"
     watched.named = 2390  # its host's manifest is read later
     etcd.ports[2390] = "http"
@@ -174,10 +174,10 @@ def test_a_member_that_ends_is_named_by_its_client_port(monkeypatch: pytest.Monk
 def test_the_port_is_that_of_the_members_own_host() -> None:
     board = ClusterState(ClusterSettings("prod", False, False))
     one, two = member(1), member(2)
-    board.members(MemberList(0xC1, (one, two), one.id))
+    board.set_members(MemberList(0xC1, (one, two), one.id))
     selector = QueryHostSelector(board, lambda: None)
     for known, port in ((one, None), (two, 2381)):
         board.add_host(known.name, "192.168.50.10")
-        selector.able(known.name, cast(Any, object()), HostAccess(http_port=port), ())
-    assert [selector.http_port(m.client_urls[0]) for m in (one, two)] == [None, 2381]
-    assert selector.http_port("https://192.168.50.99:2379") is None
+        selector.add_candidate(known.name, cast(Any, object()), HostAccess(http_port=port), ())
+    assert [selector.find_http_port(m.client_urls[0]) for m in (one, two)] == [None, 2381]
+    assert selector.find_http_port("https://192.168.50.99:2379") is None

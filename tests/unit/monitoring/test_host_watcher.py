@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from typing import Any, cast
 from unittest.mock import Mock
 
-from etcdtui.config.clusters import Host
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.config.clusters import ConfiguredHost
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.runner import CommandResult
 
 
 class ChangingWay:
@@ -22,18 +22,20 @@ class ChangingWay:
     layout = Layout()
 
     def __init__(self) -> None:
-        self.reach, self.chosen = Reach.SSH, Mock()
+        self.access_method, self.method_selected = AccessMethod.SSH, Mock()
 
     @property
-    def looking(self) -> Layout:
-        return self.layout if self.reach.whole else etcd_pod.inside("etcd-master1")
+    def host_read_layout(self) -> Layout:
+        return (
+            self.layout if self.access_method.has_host_access else etcd_pod.build_pod_layout("etcd-master1")
+        )
 
-    asking = looking
+    etcd_query_layout = host_read_layout
 
-    def run(self, argv: Sequence[str], *, timeout: float) -> Completed:
-        self.reach = Reach.API
+    def run(self, argv: Sequence[str], *, timeout: float) -> CommandResult:
+        self.access_method = AccessMethod.API
         title = "access" if "etcdtui-access" in argv else "look"
-        return Completed(tuple(argv), 0, f"etcdtui {title}\nend\n".encode(), b"")
+        return CommandResult(tuple(argv), 0, f"etcdtui {title}\nend\n".encode(), b"")
 
 
 def test_a_pod_is_not_taken_for_its_host() -> None:
@@ -42,6 +44,8 @@ def test_a_pod_is_not_taken_for_its_host() -> None:
     state.add_host("master1", "10.0.0.1")
     selector = QueryHostSelector(state, lambda: None)
     way = cast(Any, ChangingWay())
-    HostWatcher(Host("master1", "10.0.0.1"), way, state, selector, lambda *_: None, lambda _: "").round()
+    HostWatcher(
+        ConfiguredHost("master1", "10.0.0.1"), way, state, selector, lambda *_: None, lambda _: ""
+    ).poll()
     (host,) = state.view().hosts
-    assert host.facts.value is not None and not host.facts.value.whole
+    assert host.facts.value is not None and not host.facts.value.has_host_access

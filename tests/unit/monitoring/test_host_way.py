@@ -10,30 +10,30 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdtui.config.clusters import ClusterConfig, Host, SshOptions
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
 from etcdtui.errors import (
     AuthFailed,
+    ConnectionDropped,
     ConnectionRefused,
-    Dropped,
     HostKeyUnknown,
     NotFound,
+    RequestTimedOut,
     TimedOut,
-    Unanswered,
     Unreachable,
 )
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.platform import HostFacts
-from etcdtui.model.cluster.reach import Reach
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog
-from etcdtui.monitoring.hosts import host_way
-from etcdtui.monitoring.hosts.connections import ApiWay
-from etcdtui.monitoring.hosts.host_way import HostWay
-from etcdtui.monitoring.hosts.host_ways import HostWays
+from etcdtui.monitoring.hosts import host_transport
+from etcdtui.monitoring.hosts.connections import SharedApiClient
+from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.transport_pool import TransportPool
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.kubernetes.api import Api
+from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.node_runner import NodeRunner
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.runner import Runner
@@ -41,7 +41,7 @@ from tests.views import healthy
 from tests.waiting import GIVE_UP, until
 
 LAYOUT = Layout()
-EXEC = etcd_pod.exec_words("etcd-masternode1")
+EXEC = etcd_pod.build_exec_prefix("etcd-masternode1")
 
 
 class Line:
@@ -79,7 +79,7 @@ class Way:
         self.held.wait()
         if self.error is not None:
             raise self.error
-        if self.missing and etcd_pod.is_exec(argv):
+        if self.missing and etcd_pod.has_exec_prefix(argv):
             raise NotFound("pods “etcd-masternode1” not found")
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> None:
@@ -95,18 +95,18 @@ class Way:
 
     def close(self) -> None: ...
 
-    def allow(self) -> None:
+    def allow_debug_pod(self) -> None:
         self.allowed = True
 
-    def withdraw(self) -> None:
+    def remove_debug_pod(self) -> None:
         self.allowed = False
 
 
-def way(ssh: Way | None, api: Way | None) -> HostWay:
-    return HostWay(LAYOUT, lambda: "etcd-masternode1", ssh, api)  # type: ignore[arg-type]
+def way(ssh: Way | None, api: Way | None) -> HostTransport:
+    return HostTransport(LAYOUT, lambda: "etcd-masternode1", ssh, api)  # type: ignore[arg-type]
 
 
-def pinged(both: HostWay, true: Callable[[], bool]) -> None:
+def pinged(both: HostTransport, true: Callable[[], bool]) -> None:
     """Pings until something has come true."""
     until(lambda: both.ping(GIVE_UP) is not None and true())
 
@@ -115,33 +115,33 @@ def test_with_ssh_there_the_api_is_not_asked() -> None:
     ssh, api = Way(), Way()
     both = way(ssh, api)
     both.ping(GIVE_UP)
-    assert (both.reach, both.asking, api.calls) == (Reach.SSH, LAYOUT, [])
+    assert (both.access_method, both.etcd_query_layout, api.calls) == (AccessMethod.SSH, LAYOUT, [])
 
 
 def test_without_ssh_etcds_pod_answers_and_commands_for_the_host_go_nowhere_else() -> None:
     ssh, api = Way(ConnectionRefused("nothing listens there")), Way()
     both = way(ssh, api)
     both.ping(GIVE_UP)
-    assert (both.reach, both.asking.sudo, both.layout) == (Reach.API, EXEC, LAYOUT)
+    assert (both.access_method, both.etcd_query_layout.sudo, both.layout) == (AccessMethod.API, EXEC, LAYOUT)
     assert api.calls == [(*EXEC, "cat")]
 
 
 def test_ssh_that_is_only_late_is_taken_when_it_answers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(host_way, "PREFER", 0.01)
+    monkeypatch.setattr(host_transport, "SSH_HEAD_START_SECONDS", 0.01)
     ssh, api = Way(), Way()
     ssh.held.clear()
     both = way(ssh, api)
     both.ping(GIVE_UP)
-    assert both.reach is Reach.API and both.awaits_ssh
+    assert both.access_method is AccessMethod.API and both.awaits_ssh
     ssh.held.set()
-    pinged(both, lambda: both.reach is Reach.SSH)
+    pinged(both, lambda: both.access_method is AccessMethod.SSH)
     assert not both.awaits_ssh
 
 
 def test_ssh_that_failed_is_not_awaited() -> None:
     both = way(Way(ConnectionRefused("nothing listens there")), Way())
     both.ping(GIVE_UP)
-    assert both.reach is Reach.API and not both.awaits_ssh
+    assert both.access_method is AccessMethod.API and not both.awaits_ssh
 
 
 def test_ssh_that_is_lost_is_replaced_and_taken_again_when_somebody_asks() -> None:
@@ -150,10 +150,10 @@ def test_ssh_that_is_lost_is_replaced_and_taken_again_when_somebody_asks() -> No
     both.ping(GIVE_UP)
     ssh.error = TimedOut("no echo")
     both.ping(GIVE_UP)
-    assert both.reach is Reach.API
+    assert both.access_method is AccessMethod.API
     ssh.error = None
     both.reconnect()
-    pinged(both, lambda: both.reach is Reach.SSH)
+    pinged(both, lambda: both.access_method is AccessMethod.SSH)
 
 
 def test_where_no_way_leads_there_the_one_that_did_says_why() -> None:
@@ -172,21 +172,21 @@ def test_an_api_server_that_is_down_says_nothing_about_the_host() -> None:
     both = way(ssh, api)
     with pytest.raises(AuthFailed):
         both.ping(GIVE_UP)
-    assert both.reach is Reach.SSH
+    assert both.access_method is AccessMethod.SSH
 
 
 def test_a_key_that_nobody_knows_is_told_though_the_api_leads_there() -> None:
     both = way(Way(HostKeyUnknown("masternode1", 22, "ed25519", "SHA256:x", "line")), Way())
     both.ping(GIVE_UP)
-    assert both.reach is Reach.API and both.unknown_key is not None
+    assert both.access_method is AccessMethod.API and both.unknown_host_key is not None
 
 
 def test_a_stream_that_was_cut_is_opened_anew() -> None:
     api = Way()
     both = way(None, api)
     both.ping(GIVE_UP)
-    api.error = Dropped("cut")
-    with pytest.raises(Dropped):
+    api.error = ConnectionDropped("cut")
+    with pytest.raises(ConnectionDropped):
         both.ping(GIVE_UP)
     api.error = None
     assert both.ping(GIVE_UP) >= 0
@@ -196,22 +196,26 @@ def test_a_debug_pod_is_the_way_while_etcds_own_pod_is_away() -> None:
     api = Way()
     both = way(None, api)
     both.ping(GIVE_UP)
-    both.open()
-    assert (both.reach, both.looking, both.asking.sudo) == (Reach.DEBUG_POD, LAYOUT, EXEC)
-    api.error, api.missing = Dropped("its container ended"), True
-    with pytest.raises(Dropped):
+    both.open_host_access()
+    assert (both.access_method, both.host_read_layout, both.etcd_query_layout.sudo) == (
+        AccessMethod.DEBUG_POD,
+        LAYOUT,
+        EXEC,
+    )
+    api.error, api.missing = ConnectionDropped("its container ended"), True
+    with pytest.raises(ConnectionDropped):
         both.ping(GIVE_UP)
     api.error = None
     both.ping(GIVE_UP)
-    assert both.asking == LAYOUT
-    both.shut()
-    assert (both.reach, api.allowed) == (Reach.API, False)
+    assert both.etcd_query_layout == LAYOUT
+    both.delete_debug_pod()
+    assert (both.access_method, api.allowed) == (AccessMethod.API, False)
 
 
 def test_nothing_is_opened_once_it_was_let_go() -> None:
     """A try that was under way would make a connection that nobody closes."""
 
-    def asked() -> Api:
+    def asked() -> ApiClient:
         raise AssertionError("the API was asked")
 
     node = NodeRunner("masternode1", lambda: "masternode1", "/jobs", asked)
@@ -219,9 +223,9 @@ def test_nothing_is_opened_once_it_was_let_go() -> None:
     with pytest.raises(Unreachable, match="let go"):
         node.stream((*EXEC, "cat"), timeout=1.0)
     config, log = ClusterConfig(name="prod", kubeconfig="/nowhere", reach="api"), CommandLog(lambda: 0.0)
-    api = ApiWay(config, log)
-    ways = HostWays(config, lambda host, options: pytest.fail("SSH"), log, api, healthy)
-    late = ways.add(Host("masternode1", "masternode1"))
+    api = SharedApiClient(config, log)
+    ways = TransportPool(config, lambda host, options: pytest.fail("SSH"), log, api, healthy)
+    late = ways.add(ConfiguredHost("masternode1", "masternode1"))
     late.close()
     with pytest.raises(Unreachable, match="let go"):
         late.run((*EXEC, "true"), timeout=1.0)
@@ -238,40 +242,44 @@ def test_a_forwarded_port_is_not_taken_for_the_host(tmp_path: Path, line: str, b
     config, log = ClusterConfig(name="prod", kubeconfig="/nowhere", ssh=options), CommandLog(lambda: 0.0)
     made: list[str] = []
 
-    def connect(host: Host, options: SshOptions) -> Runner:
+    def connect(host: ConfiguredHost, options: SshOptions) -> Runner:
         made.append(host.name)
         return LocalRunner(host.name)
 
-    HostWays(config, connect, log, ApiWay(config, log), healthy).add(Host("masternode1", "127.0.0.1"))
+    TransportPool(config, connect, log, SharedApiClient(config, log), healthy).add(
+        ConfiguredHost("masternode1", "127.0.0.1")
+    )
     assert made == ["masternode1"] * by_ssh
 
 
 def test_a_debug_pod_that_goes_while_its_host_is_read_is_no_trouble(monkeypatch: pytest.MonkeyPatch) -> None:
     board = ClusterState(ClusterSettings("prod", False, False))
     board.add_host("masternode1", "10.0.0.1")
-    way = SimpleNamespace(reach=Reach.DEBUG_POD, asking=LAYOUT, looking=LAYOUT, chosen=Mock())
-    host, speaker = Host("masternode1", "10.0.0.1"), QueryHostSelector(board, lambda: None)
+    way = SimpleNamespace(
+        access_method=AccessMethod.DEBUG_POD, etcd_query_layout=LAYOUT, host_read_layout=LAYOUT, chosen=Mock()
+    )
+    host, speaker = ConfiguredHost("masternode1", "10.0.0.1"), QueryHostSelector(board, lambda: None)
     watcher = HostWatcher(host, way, board, speaker, lambda host, access: None, lambda run: "")  # type: ignore[arg-type]
 
     def facts() -> HostFacts:
-        if way.reach is Reach.DEBUG_POD:
-            way.reach = Reach.API
+        if way.access_method is AccessMethod.DEBUG_POD:
+            way.access_method = AccessMethod.API
             raise Unreachable("A command on masternode1 was ended: etcdtui let go of it.")
-        return HostFacts("masternode1", whole=False)
+        return HostFacts("masternode1", has_host_access=False)
 
-    monkeypatch.setattr(watcher, "_facts", facts)
-    watcher.round()
+    monkeypatch.setattr(watcher, "_read_facts", facts)
+    watcher.poll()
     assert board.view().hosts[0].facts.problem is None
-    monkeypatch.setattr(watcher, "_facts", lambda: (_ for _ in ()).throw(Unreachable("It is off.")))
+    monkeypatch.setattr(watcher, "_read_facts", lambda: (_ for _ in ()).throw(Unreachable("It is off.")))
     with pytest.raises(Unreachable, match="It is off"):
-        watcher.round()
+        watcher.poll()
 
 
 def test_hanging_api_request_is_reported_beside_ssh_that_never_worked():
-    both = way(Way(ConnectionRefused("port 22")), Way(Unanswered("exec")))
-    with pytest.raises(Unanswered, match="port 22"):
+    both = way(Way(ConnectionRefused("port 22")), Way(RequestTimedOut("exec")))
+    with pytest.raises(RequestTimedOut, match="port 22"):
         both.ping(GIVE_UP)
-    assert both.reach is Reach.API
+    assert both.access_method is AccessMethod.API
 
 
 def test_debug_pod_answers_for_a_host_without_ssh_and_without_etcds_pod():
@@ -280,6 +288,6 @@ def test_debug_pod_answers_for_a_host_without_ssh_and_without_etcds_pod():
     both = way(Way(ConnectionRefused("port 22")), api)
     with pytest.raises(NotFound):
         both.ping(GIVE_UP)
-    both.open()
+    both.open_host_access()
     both.ping(GIVE_UP)
-    assert (both.reach, both.asking) == (Reach.DEBUG_POD, LAYOUT)
+    assert (both.access_method, both.etcd_query_layout) == (AccessMethod.DEBUG_POD, LAYOUT)

@@ -7,16 +7,16 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.config.clusters import ClusterConfig, Host
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog
-from etcdtui.monitoring.hosts.connections import ApiWay
+from etcdtui.monitoring.hosts.connections import SharedApiClient
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import LinkWatcher
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.remote.kubernetes import api as reaching
+from etcdtui.remote.kubernetes import api_client
 from tests.waiting import GIVE_UP, until
 
 
@@ -29,10 +29,10 @@ class Noting(Watcher):
         super().__init__("noting", state)
         self.rounds: list[bool] = []
 
-    def round(self) -> None:
-        self.rounds.append(self.poked)
+    def poll(self) -> None:
+        self.rounds.append(self.poll_was_requested)
 
-    def failed(self, error: EtcdTuiError) -> None:
+    def record_error(self, error: EtcdTuiError) -> None:
         raise error
 
 
@@ -41,7 +41,7 @@ def test_a_request_at_the_start_of_a_round_is_not_taken_for_answered() -> None:
     state = ClusterState(ClusterSettings("prod", False, False))
     watcher = Noting(state)
     asked: list[float] = []
-    asking = threading.Thread(target=lambda: asked.append(watcher.poke()))
+    asking = threading.Thread(target=lambda: asked.append(watcher.request_poll()))
 
     class Poked(threading.Event):
         def clear(self) -> None:
@@ -50,22 +50,22 @@ def test_a_request_at_the_start_of_a_round_is_not_taken_for_answered() -> None:
                 asking.join(0.2)
             super().clear()
 
-    watcher._poked = Poked()
+    watcher._poll_requested = Poked()
     watcher.start()
     until(lambda: asked)
-    assert state.wait_rounds({watcher: asked[0]}, GIVE_UP)
+    assert state.wait_for_polls({watcher: asked[0]}, GIVE_UP)
     assert watcher.rounds == [False, True]
     watcher.close()
 
 
 def test_an_api_that_is_opened_while_all_is_closed_is_not_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    way = ApiWay(ClusterConfig("prod", kubeconfig=""), CommandLog())
+    way = SharedApiClient(ClusterConfig("prod", kubeconfig=""), CommandLog())
 
     class Opening:
         def __init__(self, *_: object, **__: object) -> None:
             way.close()
 
-    monkeypatch.setattr(reaching, "Api", Opening)
+    monkeypatch.setattr(api_client, "ApiClient", Opening)
     with pytest.raises(Unreachable, match="let go of it"):
         way.get()
 
@@ -73,7 +73,7 @@ def test_an_api_that_is_opened_while_all_is_closed_is_not_asked(monkeypatch: pyt
 class BusyHost:
     """A host that always needs 2 s for an echo."""
 
-    reach, awaits_ssh, asking, unknown_key = Reach.SSH, False, None, None
+    access_method, awaits_ssh, etcd_query_layout, unknown_host_key = AccessMethod.SSH, False, None, None
 
     def ping(self, timeout: float) -> float:
         if timeout < 2.0:
@@ -86,8 +86,13 @@ def test_a_busy_host_is_not_called_unreachable_again_and_again() -> None:
     state.add_host("m1", "10.0.0.1")
     selector = QueryHostSelector(state, lambda: None)
     link = LinkWatcher(
-        Host("m1", "10.0.0.1"), cast(Any, BusyHost()), state, selector, lambda: None, lambda *_: None
+        ConfiguredHost("m1", "10.0.0.1"),
+        cast(Any, BusyHost()),
+        state,
+        selector,
+        lambda: None,
+        lambda *_: None,
     )
     for _ in range(4):
-        link.round()
+        link.poll()
     assert state.view().hosts[0].link.problem is None

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from etcdtui.etcd.metrics import LEADER_CHANGES, STARTED, scrape
+from etcdtui.etcd.metrics import LEADER_CHANGES_METRIC, START_TIME_METRIC, parse_scrape
 from etcdtui.model.cluster.view import EndpointView
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.saved_inventory import Memory
+from etcdtui.monitoring.saved_inventory import SavedClusterState
 from etcdtui.monitoring.watchers.member_metrics import MemberMetrics
 from tests.views import NOW, status
 
@@ -20,11 +20,13 @@ def watch(folder: Path, *times: float, changes: int = 1, started: int = 1000) ->
     """One run of the program. Returns its endpoint, and whether the next round scrapes again."""
     state = ClusterState(ClusterSettings("prod", False, False), lambda: NOW)
     state.set_endpoints([URL])
-    state.endpoint(URL, lambda e: replace(e, status=Reading(status(1), NOW)))
-    metrics = MemberMetrics(URL, state, Memory(folder / "clusters" / "prod.json"))
+    state.update_endpoint(URL, lambda e: replace(e, status=Reading(status(1), NOW)))
+    metrics = MemberMetrics(URL, state, SavedClusterState(folder / "clusters" / "prod.json"))
     for at in times:
-        metrics.add(scrape(f"{LEADER_CHANGES} {changes}\n{STARTED} {started}\n", at), NOW + at)
-    return state.view().endpoints[0], metrics.due
+        metrics.add_scrape(
+            parse_scrape(f"{LEADER_CHANGES_METRIC} {changes}\n{START_TIME_METRIC} {started}\n", at), NOW + at
+        )
+    return state.view().endpoints[0], metrics.is_due
 
 
 def test_window_grows_to_half_a_minute_and_then_slides(tmp_path: Path) -> None:
@@ -39,5 +41,5 @@ def test_scrapes_follow_each_other_only_in_the_first_seconds(tmp_path: Path) -> 
 
 def test_later_run_knows_the_leader_changes_of_the_same_process_only(tmp_path: Path) -> None:
     watch(tmp_path, 0, changes=40)
-    assert watch(tmp_path, 60, changes=46)[0].change_history == ((NOW, 40), (NOW + 60, 46))
-    assert watch(tmp_path, 120, started=2000)[0].change_history == ((NOW + 120, 1),)
+    assert watch(tmp_path, 60, changes=46)[0].leader_change_history == ((NOW, 40), (NOW + 60, 46))
+    assert watch(tmp_path, 120, started=2000)[0].leader_change_history == ((NOW + 120, 1),)

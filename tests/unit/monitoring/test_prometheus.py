@@ -9,16 +9,25 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.errors import EtcdTuiError, Forbidden, KubeletSilent, PodMissing, UnexpectedOutput
-from etcdtui.model.cluster.measurements.history import Event, Figure, History, Series
-from etcdtui.model.cluster.measurements.recorded import FRESH_ALERTS, HOUR, FiringAlert, Recorded
+from etcdtui.errors import EtcdTuiError, Forbidden, KubeletUnreachable, PodMissing, UnexpectedOutput
+from etcdtui.model.cluster.measurements.history import GraphMetric, MetricHistory, Series, TimelineEvent
+from etcdtui.model.cluster.measurements.prometheus_data import (
+    ALERTS_MAX_AGE_SECONDS,
+    HOUR,
+    FiringAlert,
+    PrometheusData,
+)
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.problems import Fault, Problem
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.watchers.prometheus_watcher import EVERY, SELDOM, PrometheusWatcher
-from etcdtui.openshift.prometheus import MOST_SERIES, PODS, parse_alerts, parse_elections, parse_figure
+from etcdtui.monitoring.watchers.prometheus_watcher import (
+    ALERT_POLL_INTERVAL,
+    UNAVAILABLE_POLL_INTERVAL,
+    PrometheusWatcher,
+)
+from etcdtui.openshift.prometheus import MAX_SERIES, PODS, parse_alerts, parse_elections, parse_metric
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.runner import CommandResult
 
 NOW = 1_800_000_000.0
 CONFIG = ClusterConfig("prod", kubeconfig="kubeconfig")
@@ -54,7 +63,7 @@ def test_figure_has_only_numbers_and_only_known_peers() -> None:
         write_series({30: 0.1}, To="b0"),
         write_series({30: 0.1}, To="dead"),
     )
-    found = parse_figure(answer, HOUR, {"b0": "b"})
+    found = parse_metric(answer, HOUR, {"b0": "b"})
     assert found == {"a": Series(30, ((0, 0.25), (30, 0.5))), "b": Series(30, ((30, 0.1),))}
 
 
@@ -62,13 +71,19 @@ def test_new_and_reelected_leaders_are_elections_but_the_first_is_not() -> None:
     a = write_series({0: 1, 30: 1, 60: 1, 210: 4}, pod="etcd-a")
     b = write_series({60: 2, 90: 2, 150: 2, 180: 3}, pod="etcd-b")
     found = parse_elections(write_answer(a, b))
-    assert found == [Event(60, True, "b"), Event(180, True, "b"), Event(210, True, "a")]
+    assert found == [
+        TimelineEvent(60, True, "b"),
+        TimelineEvent(180, True, "b"),
+        TimelineEvent(210, True, "a"),
+    ]
 
 
 def test_election_that_was_seen_here_is_marked_once() -> None:
-    own = History(events=(Event(1000, True, "a"),))
-    recorded = History(events=(Event(500, True, "a"), Event(1040, True, "a"), Event(1070, True, "b")))
-    assert [event.at for event in own.join_events(recorded)] == [500, 1000, 1070]
+    own = MetricHistory(events=(TimelineEvent(1000, True, "a"),))
+    recorded = MetricHistory(
+        events=(TimelineEvent(500, True, "a"), TimelineEvent(1040, True, "a"), TimelineEvent(1070, True, "b"))
+    )
+    assert [event.at for event in own.merge_events(recorded)] == [500, 1000, 1070]
 
 
 def test_recorded_points_fill_only_the_times_without_own_ones() -> None:
@@ -86,7 +101,7 @@ def test_recorded_points_fill_only_the_times_without_own_ones() -> None:
         b'{"data": {"result": [{"metric": {"pod": 1}}]}}',
         b'{"data": {"result": [{"metric": {"pod": "\xff"}}]}}',
         b'{"deep": ' + b"[" * 100_000,
-        write_answer(*[write_alert("etcdA", 1)] * (MOST_SERIES + 1)),
+        write_answer(*[write_alert("etcdA", 1)] * (MAX_SERIES + 1)),
     ],
     ids=range(7),
 )
@@ -105,66 +120,73 @@ class Watched:
         self.figures = write_answer(write_series({30: 1}, pod="etcd-a"))
         self.asked: list[str] = []
         self.state = ClusterState(ClusterSettings("prod", False, True), lambda: self.now)
-        self.state.api(ApiFacts())
+        self.state.set_api_facts(ApiFacts())
         self.watcher = PrometheusWatcher(config, self.state, lambda: pytest.fail("no API is needed"))
         monkeypatch.setattr(PodRunner, "run", lambda runner, argv, **_: self.answer(runner.host, argv))
 
-    def answer(self, pod: str, argv: Sequence[str]) -> Completed:
+    def answer(self, pod: str, argv: Sequence[str]) -> CommandResult:
         self.asked.append(pod)
         if pod in self.errors:
             raise self.errors[pod]
         is_range = any(word.endswith("query_range") for word in argv)
-        return Completed((), 0, self.figures if is_range else write_answer(write_alert("etcdA", 1)), b"")
+        return CommandResult((), 0, self.figures if is_range else write_answer(write_alert("etcdA", 1)), b"")
 
-    def ask(self) -> Recorded:
+    def ask(self) -> PrometheusData:
         self.asked.clear()
         try:
-            self.watcher.round()
+            self.watcher.poll()
         except EtcdTuiError as error:
-            self.watcher.failed(error)
-        return self.state.view().recorded
+            self.watcher.record_error(error)
+        return self.state.view().prometheus
 
 
 def test_second_replica_answers_for_the_first_and_stays(monkeypatch: pytest.MonkeyPatch) -> None:
     it = Watched(monkeypatch)
-    it.errors[PODS[0]] = KubeletSilent("down")
+    it.errors[PODS[0]] = KubeletUnreachable("down")
     recorded = it.ask()
-    assert recorded.list_firing(NOW) and (Figure.FSYNC, "a") in recorded.get_span(120).value.series
-    assert not recorded.list_firing(NOW + FRESH_ALERTS + 1)
-    it.now += EVERY
+    assert (
+        recorded.list_firing_alerts(NOW)
+        and (GraphMetric.FSYNC, "a") in recorded.get_history(120).value.series
+    )
+    assert not recorded.list_firing_alerts(NOW + ALERTS_MAX_AGE_SECONDS + 1)
+    it.now += ALERT_POLL_INTERVAL
     it.ask()
     assert it.asked == [PODS[1]]  # alerts, but no figures yet
 
 
 def test_long_span_is_read_only_when_chosen(monkeypatch: pytest.MonkeyPatch) -> None:
     it = Watched(monkeypatch)
-    assert set(it.ask().spans) == {HOUR}
-    it.watcher.look_back(24 * HOUR)
-    assert set(it.ask().spans) == {HOUR, 24 * HOUR}
+    assert set(it.ask().history_by_span) == {HOUR}
+    it.watcher.set_history_span(24 * HOUR)
+    assert set(it.ask().history_by_span) == {HOUR, 24 * HOUR}
 
 
 def test_only_alerts_are_read_while_nothing_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
     it = Watched(monkeypatch)
-    it.watcher.look_back(0)
-    assert it.ask().list_firing(NOW) and len(it.asked) == 1
-    it.watcher.look_back(120)
-    assert set(it.ask().spans) == {HOUR}
+    it.watcher.set_history_span(0)
+    assert it.ask().list_firing_alerts(NOW) and len(it.asked) == 1
+    it.watcher.set_history_span(120)
+    assert set(it.ask().history_by_span) == {HOUR}
 
 
 def test_failed_figures_keep_the_alerts_and_the_last_figures(monkeypatch: pytest.MonkeyPatch) -> None:
     it = Watched(monkeypatch)
     it.ask()
-    it.now, it.figures = NOW + 2 * EVERY, write_answer()
+    it.now, it.figures = NOW + 2 * ALERT_POLL_INTERVAL, write_answer()
     recorded = it.ask()
-    assert recorded.list_firing(it.now) and recorded.spans[HOUR].problem and recorded.spans[HOUR].value
+    assert (
+        recorded.list_firing_alerts(it.now)
+        and recorded.history_by_span[HOUR].problem
+        and recorded.history_by_span[HOUR].value
+    )
 
 
 @pytest.mark.parametrize(
     ("errors", "fault", "period"),
     [
-        ((Forbidden("no"), Forbidden("no")), Fault.RIGHTS, SELDOM),
-        ((PodMissing("no"), PodMissing("no")), Fault.NO_POD, SELDOM),
-        ((PodMissing("no"), KubeletSilent("no")), Fault.KUBELET, EVERY),
+        ((Forbidden("no"), Forbidden("no")), Fault.PERMISSION, UNAVAILABLE_POLL_INTERVAL),
+        ((PodMissing("no"), PodMissing("no")), Fault.NO_POD, UNAVAILABLE_POLL_INTERVAL),
+        ((PodMissing("no"), KubeletUnreachable("no")), Fault.KUBELET, ALERT_POLL_INTERVAL),
     ],
 )
 def test_failure_is_told_and_ends_the_alerts(
@@ -175,12 +197,12 @@ def test_failure_is_told_and_ends_the_alerts(
     it.errors = dict(zip(PODS, errors, strict=True))
     recorded = it.ask()
     assert (recorded.alerts.problem.fault, it.watcher.period) == (fault, period)
-    assert not recorded.list_firing(NOW)
+    assert not recorded.list_firing_alerts(NOW)
 
 
 @pytest.mark.parametrize("config", [replace(CONFIG, kubeconfig=None), replace(CONFIG, reach="ssh"), CONFIG])
 def test_nothing_is_asked_without_the_api(config: ClusterConfig, monkeypatch: pytest.MonkeyPatch) -> None:
     it = Watched(monkeypatch, config)
     if config == CONFIG:
-        it.state.api_failed(Problem(Fault.SILENT, "down"))
+        it.state.record_api_failure(Problem(Fault.SILENT, "down"))
     assert it.ask().alerts.problem and not it.asked

@@ -8,8 +8,8 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.model.problems import Fault
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring import quorum_recheck
 from etcdtui.monitoring.quorum_recheck import QuorumRecheck
 from tests.views import gone, leaderless, with_endpoints
@@ -17,20 +17,22 @@ from tests.views import gone, leaderless, with_endpoints
 
 def test_a_busy_host_has_seen_nothing_before_it_asked(monkeypatch: pytest.MonkeyPatch) -> None:
     """Else two hosts would vouch for what the isolated one saw alone."""
-    monkeypatch.setattr(quorum_recheck, "LOOK", 0.0)
+    monkeypatch.setattr(quorum_recheck, "OBSERVATION_SECONDS", 0.0)
     seen: list[tuple[str, ...]] = []
 
     def view() -> Any:
         endpoints = (gone(1, Fault.SILENT), leaderless(2), gone(3, Fault.SILENT))
-        shown = with_endpoints(*(replace(each, asked_through=through) for each in endpoints))
+        shown = with_endpoints(*(replace(each, query_host=through) for each in endpoints))
         before = ("masternode1",)
-        return replace(shown, api=Reading(), voices=3, speaking="masternode2", seen_from=before)
+        return replace(
+            shown, api=Reading(), query_host_count=3, query_host="masternode2", checked_from=before
+        )
 
-    state = cast(Any, SimpleNamespace(view=view, seen_from=seen.append))
-    recheck = QuorumRecheck(state, cast(Any, SimpleNamespace(another=lambda hosts: False)))
+    state = cast(Any, SimpleNamespace(view=view, set_checked_from=seen.append))
+    recheck = QuorumRecheck(state, cast(Any, SimpleNamespace(select_untried_host=lambda hosts: False)))
     through = "masternode1"
-    recheck.round()
+    recheck.poll()
     assert seen == []
     through = "masternode2"
-    recheck.round()
+    recheck.poll()
     assert seen == [("masternode1", "masternode2")]

@@ -4,21 +4,23 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
-from etcdtui.monitoring.readiness import has_verdict, is_confirmed, settled
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.readiness import has_verdict, is_verdict_confirmed, is_view_complete
 from tests.views import NOW, endpoint, gone, healthy, host, with_endpoints
 
 
 def test_view_is_not_settled_while_a_usable_host_is_yet_to_ask_etcd():
-    assert not settled(healthy(speaking="", endpoints=()))
+    assert not is_view_complete(healthy(query_host="", endpoints=()))
 
 
-@pytest.mark.parametrize(("fault", "final"), [(Fault.SILENT, False), (Fault.RIGHTS, True)])
+@pytest.mark.parametrize(("fault", "final"), [(Fault.SILENT, False), (Fault.PERMISSION, True)])
 def test_failed_exec_ends_the_wait_unless_it_timed_out(fault, final):
-    hosts = (host(1, reach=Reach.API, link=Reading().failed(Problem(fault, "exec"), NOW)),)
-    assert has_verdict(healthy(hosts=hosts, speaking="", endpoints=())) is final
+    hosts = (
+        host(1, access_method=AccessMethod.API, link=Reading().with_problem(Problem(fault, "exec"), NOW)),
+    )
+    assert has_verdict(healthy(hosts=hosts, query_host="", endpoints=())) is final
 
 
 @pytest.mark.parametrize(
@@ -27,5 +29,5 @@ def test_failed_exec_ends_the_wait_unless_it_timed_out(fault, final):
 )
 def test_silence_is_confirmed_only_when_it_lasts(fault, seconds, confirmed):
     third = gone(3, fault)
-    third = replace(third, status=replace(third.status, since=NOW - seconds))
-    assert is_confirmed(with_endpoints(endpoint(1), endpoint(2), third)) is confirmed
+    third = replace(third, status=replace(third.status, failing_since=NOW - seconds))
+    assert is_verdict_confirmed(with_endpoints(endpoint(1), endpoint(2), third)) is confirmed

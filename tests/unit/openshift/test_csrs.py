@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from etcdtui.openshift import csrs
-from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT, SERVING, CsrState
+from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT_SIGNER, SERVING_SIGNER, CsrState
 
 KEY = ec.generate_private_key(ec.SECP256R1())
 NODE = "masternode4"
@@ -40,7 +40,7 @@ def pkcs10(subject: str = f"system:node:{NODE}", group: str = "system:nodes", *n
 
 def client(**spec: Any) -> dict[str, Any]:
     asked = {
-        "signerName": CLIENT,
+        "signerName": CLIENT_SIGNER,
         "username": BOOTSTRAPPER,
         "groups": ["system:serviceaccounts", "system:authenticated"],
         "usages": ["digital signature", "client auth"],
@@ -52,7 +52,7 @@ def client(**spec: Any) -> dict[str, Any]:
 
 def serving(*names: str, **spec: Any) -> dict[str, Any]:
     asked = {
-        "signerName": SERVING,
+        "signerName": SERVING_SIGNER,
         "username": f"system:node:{NODE}",
         "groups": ["system:nodes", "system:authenticated"],
         "usages": ["digital signature", "server auth"],
@@ -62,7 +62,7 @@ def serving(*names: str, **spec: Any) -> dict[str, Any]:
 
 
 def read(document: dict[str, Any]) -> csrs.CertificateRequest:
-    found = csrs.parse(document)
+    found = csrs.parse_csr(document)
     assert found is not None
     return found
 
@@ -80,25 +80,25 @@ def test_long_node_name_is_read_without_a_warning(recwarn: pytest.WarningsRecord
 def test_the_first_certificate_of_a_new_node() -> None:
     request = read(client(expirationSeconds=86400))
     assert (request.node, request.names, request.lifetime) == (NODE, (), 86400)
-    verdict = csrs.may_approve(request, AWAITED)
+    verdict = csrs.check_approvable(request, AWAITED)
     assert verdict.allowed
     assert "first or next client certificate of masternode4" in verdict.reason
     assert "its bootstrapper" in verdict.reason
-    sentence = request.sentence(request.created + 300 if request.created else 0)
+    sentence = request.describe(request.created + 300 if request.created else 0)
     assert "node-bootstrapper requests the certificate with which a kubelet logs in" in sentence
     assert "for masternode4, valid" in sentence and sentence.endswith("ago. It is pending.")
 
 
 def test_a_node_that_renews_its_own() -> None:
     own = client(username=f"system:node:{NODE}", groups=["system:nodes"])
-    assert csrs.may_approve(read(own), AWAITED).allowed
+    assert csrs.check_approvable(read(own), AWAITED).allowed
 
 
 def test_a_serving_certificate() -> None:
     request = read(serving())
     assert request.names == (NODE, "10.0.0.4")
-    assert csrs.may_approve(request, AWAITED).allowed
-    assert "with the names masternode4 and 10.0.0.4" in request.sentence(0)
+    assert csrs.check_approvable(request, AWAITED).allowed
+    assert "with the names masternode4 and 10.0.0.4" in request.describe(0)
 
 
 @pytest.mark.parametrize(
@@ -126,7 +126,7 @@ def test_a_serving_certificate() -> None:
     ],
 )
 def test_what_is_not_approved(document: dict[str, Any], says: str) -> None:
-    verdict = csrs.may_approve(read(document), AWAITED)
+    verdict = csrs.check_approvable(read(document), AWAITED)
     assert not verdict.allowed
     assert says in verdict.reason
     assert verdict.reason.startswith("csr-")
@@ -139,17 +139,17 @@ def test_a_signature_of_another_key() -> None:
     pem = b"-----BEGIN CERTIFICATE REQUEST-----\n" + base64.b64encode(der)
     pem += b"\n-----END CERTIFICATE REQUEST-----\n"
     request = read(client(request=base64.b64encode(pem).decode()))
-    assert "cannot be parsed" in csrs.may_approve(request, AWAITED).reason
+    assert "cannot be parsed" in csrs.check_approvable(request, AWAITED).reason
 
 
 def test_addresses_that_nobody_knows() -> None:
     request = replace(read(serving()), subject="system:node:masternode5", requestor="system:node:masternode5")
-    assert not csrs.may_approve(request, AWAITED).allowed
-    assert csrs.may_approve(replace(request, names=("masternode5",)), AWAITED).allowed
+    assert not csrs.check_approvable(request, AWAITED).allowed
+    assert csrs.check_approvable(replace(request, names=("masternode5",)), AWAITED).allowed
 
 
 def test_nobody_is_awaited() -> None:
-    assert "expected: none" in csrs.may_approve(read(client()), {}).reason
+    assert "expected: none" in csrs.check_approvable(read(client()), {}).reason
 
 
 @pytest.mark.parametrize(
@@ -166,12 +166,12 @@ def test_nobody_is_awaited() -> None:
 def test_states(status: dict[str, Any], state: CsrState) -> None:
     request = read(client() | {"status": status})
     assert request.state is state
-    assert csrs.may_approve(request, AWAITED).allowed is (state is CsrState.PENDING)
+    assert csrs.check_approvable(request, AWAITED).allowed is (state is CsrState.PENDING)
 
 
 def test_an_approval_is_the_whole_object_and_leaves_the_old_one_alone() -> None:
     document = client()
-    body = csrs.approval(document, 1764000000.0, "jane@laptop")
+    body = csrs.build_approval(document, 1764000000.0, "jane@laptop")
     assert document["status"] == {}
     assert body["metadata"] == document["metadata"] and body["spec"] == document["spec"]
     assert body["status"]["conditions"] == [
@@ -183,13 +183,15 @@ def test_an_approval_is_the_whole_object_and_leaves_the_old_one_alone() -> None:
             "lastUpdateTime": "2025-11-24T16:00:00Z",
         }
     ]
-    assert csrs.approval_path(csrs.V1, "csr-a").endswith("/v1/certificatesigningrequests/csr-a/approval")
+    assert csrs.build_approval_path(csrs.V1_PATH, "csr-a").endswith(
+        "/v1/certificatesigningrequests/csr-a/approval"
+    )
 
 
 def test_the_client_request_comes_before_the_serving_one() -> None:
-    found = csrs.parse_all([serving(), client(), {}, None, {"metadata": {"name": "odd"}, "spec": 7}])
+    found = csrs.parse_csrs([serving(), client(), {}, None, {"metadata": {"name": "odd"}, "spec": 7}])
     assert [r.name for r in found][-1] == "csr-a"  # the only one with a time
-    assert found[-1].signer == CLIENT
+    assert found[-1].signer == CLIENT_SIGNER
     same = client()
     del same["metadata"]["creationTimestamp"]
-    assert [r.name for r in csrs.parse_all([serving(), same])] == ["csr-a", "csr-b"]
+    assert [r.name for r in csrs.parse_csrs([serving(), same])] == ["csr-a", "csr-b"]

@@ -12,10 +12,12 @@ from kubernetes import client
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.openshift import debug_pod
-from etcdtui.openshift.pod_containers import containers_of
+from etcdtui.openshift.pod_containers import parse_pod_containers
 from tests.waiting import GIVE_UP
 
-POD = debug_pod.manifest("master1.example.com", "quay.io/etcd:1", "/var/tmp/etcdtui", "me@here 7", "abc123")
+POD = debug_pod.build_manifest(
+    "master1.example.com", "quay.io/etcd:1", "/var/tmp/etcdtui", "me@here 7", "abc123"
+)
 
 
 def test_its_manifest_is_what_the_api_takes() -> None:
@@ -26,12 +28,12 @@ def test_its_manifest_is_what_the_api_takes() -> None:
 
 
 def test_its_jobs_are_where_it_was_told() -> None:
-    assert debug_pod.jobs_of(POD) == "/var/tmp/etcdtui"
-    assert debug_pod.is_busy("/var/tmp/etcdtui")[-1] == "/host/var/tmp/etcdtui"
+    assert debug_pod.parse_jobs_directory(POD) == "/var/tmp/etcdtui"
+    assert debug_pod.build_busy_check("/var/tmp/etcdtui")[-1] == "/host/var/tmp/etcdtui"
 
 
 def test_every_right_is_asked_for_once() -> None:
-    asked = debug_pod.reviews("default")
+    asked = debug_pod.build_access_reviews("default")
     assert {"create pods", "create pods/exec", "use securitycontextconstraints/privileged"} < set(asked)
     model: Any = client.V1SelfSubjectAccessReview
     for body in asked.values():
@@ -51,13 +53,13 @@ def job(folder: Path, process: int, *, ended: bool) -> None:
 )
 def test_it_is_busy_while_a_job_runs(tmp_path: Path, alive: bool, ended: bool, busy: bool) -> None:
     job(tmp_path, os.getpid() if alive else 2**22 + 1, ended=ended)
-    *words, _ = debug_pod.is_busy("/var/tmp/etcdtui")
+    *words, _ = debug_pod.build_busy_check("/var/tmp/etcdtui")
     assert (subprocess.run([*words, str(tmp_path)], check=False).returncode == 0) is (alive and not ended)
 
 
 def test_it_ends_when_nobody_shows_a_sign_of_life(tmp_path: Path) -> None:
     *program, _, jobs = POD["spec"]["containers"][0]["command"]
-    script = program[2].replace(debug_pod.ALIVE, str(tmp_path / "alive"))
+    script = program[2].replace(debug_pod.KEEPALIVE_FILE, str(tmp_path / "alive"))
     assert jobs == "/host/var/tmp/etcdtui"
     words = [*program[:2], script, program[3], "0", str(tmp_path)]
     assert subprocess.run(words, timeout=GIVE_UP, check=False).returncode == 0
@@ -87,12 +89,12 @@ def test_it_ends_when_nobody_shows_a_sign_of_life(tmp_path: Path) -> None:
     ],
 )
 def test_why_it_does_not_run(status: dict[str, Any], told: str) -> None:
-    assert debug_pod.trouble({"status": status}) == told
+    assert debug_pod.describe_pod_failure({"status": status}) == told
 
 
 def test_a_pod_without_an_image_is_no_model_for_it() -> None:
     with pytest.raises(UnexpectedOutput):
-        debug_pod.image_of({"spec": {"containers": [{"name": "guard", "image": "x"}]}})
+        debug_pod.find_etcd_image({"spec": {"containers": [{"name": "guard", "image": "x"}]}})
 
 
 def test_etcds_containers_by_its_pod() -> None:
@@ -108,9 +110,11 @@ def test_etcds_containers_by_its_pod() -> None:
         "state": {"waiting": {"reason": "CrashLoopBackOff"}},
         "lastState": {"terminated": ended},
     }
-    (found,) = containers_of({"status": {"containerStatuses": [status]}}, ("panic: freelist\n", ""), 0.0)
+    (found,) = parse_pod_containers(
+        {"status": {"containerStatuses": [status]}}, ("panic: freelist\n", ""), 0.0
+    )
     assert (found.id, found.state, found.exit_code, found.attempt) == ("aa", "exited", 2, 4)
-    assert found.last_words == "panic: freelist"
+    assert found.exit_message == "panic: freelist"
     running = {**status, "state": {"running": {"startedAt": "2026-12-18T07:05:00Z"}}}
-    newest, former = containers_of({"status": {"containerStatuses": [running]}}, ("up", "down"), 0.0)
-    assert (newest.running, newest.last_words, former.last_words) == (True, "up", "down")
+    newest, former = parse_pod_containers({"status": {"containerStatuses": [running]}}, ("up", "down"), 0.0)
+    assert (newest.is_running, newest.exit_message, former.exit_message) == (True, "up", "down")

@@ -9,8 +9,8 @@ import pytest
 from etcdtui.etcd import commands
 from etcdtui.openshift.host import host_scripts, repair_scripts
 from etcdtui.openshift.host.host_load import build_load_script
-from etcdtui.openshift.host.probe_scripts import member_script
-from etcdtui.shell import script
+from etcdtui.openshift.host.probe_scripts import build_member_script
+from etcdtui.shell import load_script
 from tests.support.containers import ContainerHost
 
 MEMBER = ("openshift-etcd", "etcd-master-0")
@@ -44,7 +44,11 @@ def start_process(tmp_path):
 
 @pytest.mark.parametrize(
     "build_script",
-    [host_scripts.access_script, repair_scripts.state_script, lambda layout: member_script(layout, 60)],
+    [
+        host_scripts.build_access_script,
+        repair_scripts.build_state_script,
+        lambda layout: build_member_script(layout, 60),
+    ],
     ids=["access", "repair", "diagnosis"],
 )
 def test_script_reports_only_the_container_of_the_member(host, build_script):
@@ -57,13 +61,19 @@ def test_script_reports_only_the_container_of_the_member(host, build_script):
 
 def test_etcdctl_container_of_another_pod_is_not_reported_as_a_client(host):
     host.start(*HOSTED, "etcdctl")
-    assert "etcdctl container" not in host.run(host_scripts.look_script(host.layout)).splitlines()
+    assert "etcdctl container" not in host.run(host_scripts.build_full_probe_script(host.layout)).splitlines()
     host.start(*MEMBER, "etcdctl")
-    assert "etcdctl container" in host.run(host_scripts.look_script(host.layout)).splitlines()
+    assert "etcdctl container" in host.run(host_scripts.build_full_probe_script(host.layout)).splitlines()
 
 
 def test_replacement_does_not_wait_for_the_etcd_of_another_pod(host):
-    argv = ("sh", "-c", script("replace/etcd_state"), "state", *(f"{host.node.root}/{n}/x" for n in "abcd"))
+    argv = (
+        "sh",
+        "-c",
+        load_script("replace/etcd_state"),
+        "state",
+        *(f"{host.node.root}/{n}/x" for n in "abcd"),
+    )
     host.start(*HOSTED, "etcd")
     assert host.run(argv).split() == ["state", "end"]
     host.start(*MEMBER, "etcd")
@@ -73,8 +83,10 @@ def test_replacement_does_not_wait_for_the_etcd_of_another_pod(host):
 @pytest.mark.parametrize(
     "build_command",
     [
-        lambda layout: commands.member_remove(commands.ClientAccess(container="old", sudo=()).lasting, 5),
-        host_scripts.article_health,
+        lambda layout: commands.make_member_remove_command(
+            commands.ClientAccess(container="old", sudo=()).with_container_lookup, 5
+        ),
+        host_scripts.build_documented_health_command,
     ],
     ids=["member remove", "endpoint health"],
 )
@@ -100,7 +112,7 @@ def test_load_is_that_of_the_process_with_the_database_although_crictl_is_silent
     host, tmp_path, start_process
 ):
     start_process(tmp_path / "proxy")
-    member = start_process(host.node.at("/var/lib/etcd/member/snap/db"))
+    member = start_process(host.node.local_path("/var/lib/etcd/member/snap/db"))
     start_process(tmp_path / "hosted/member/snap/db")
     assert read_measured_pids(host) == [member]
 

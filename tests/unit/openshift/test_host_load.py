@@ -12,13 +12,13 @@ import pytest
 from hypothesis import given, strategies
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.model.cluster.measurements.profile import Resource
+from etcdtui.model.cluster.measurements.profile import ResourceScope
 from etcdtui.monitoring import profiler
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.host.host_load import build_load_script, parse_load
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.runner import CommandResult
 
 COUNTERS = """etcdtui load
 uptime 100.00
@@ -56,7 +56,7 @@ def test_counters_become_rates_and_shares():
         0.75,
         30,
     )
-    (other,) = load.others
+    (other,) = load.other_processes
     assert (other.owner, other.cpu, other.written, other.memory) == ("pod ci/build-1", 1.5, 2 << 20, 1 << 20)
     assert other.name.startswith("a b) ") and "\x1b" not in other.name
 
@@ -94,7 +94,7 @@ def test_script_reads_the_counters_of_a_real_process(tmp_path):
             busy.kill()
     load, _ = parse_load(done.stdout, "here")
     assert load.etcd.running + load.etcd.waiting > 0
-    assert load.others and busy.pid not in {one.pid for one in load.others}
+    assert load.other_processes and busy.pid not in {one.pid for one in load.other_processes}
 
 
 def write_event(verb, account, second, **more):
@@ -114,8 +114,8 @@ def write_event(verb, account, second, **more):
 def test_audit_script_counts_recent_requests_and_passes_on_no_body(tmp_path):
     layout = Layout(str(tmp_path), sudo=())
     argv = audit_log.build_audit_script(layout)
-    assert subprocess.run(argv).returncode == audit_log.MISSING
-    log = Path(layout.at(audit_log.PATH))
+    assert subprocess.run(argv).returncode == audit_log.MISSING_LOG_EXIT_CODE
+    log = Path(layout.resolve(audit_log.AUDIT_LOG_PATH))
     log.parent.mkdir(parents=True)
     body = {"verb": "list", "username": "hunter2", "namespace": "hunter2"}
     events = [
@@ -131,21 +131,21 @@ def test_audit_script_counts_recent_requests_and_passes_on_no_body(tmp_path):
     audit = audit_log.parse_audit([said], 0)
     assert b"hunter2" not in said and audit.span == 10
     assert [(one.account, one.verb, one.resource, one.count, one.seconds) for one in audit.requests] == [
-        ("Jane Doe", "list", Resource("secrets"), 4, 2.0),
-        ("sync", "update", Resource("secrets"), 1, 0.5),
+        ("Jane Doe", "list", ResourceScope("secrets"), 4, 2.0),
+        ("sync", "update", ResourceScope("secrets"), 1, 0.5),
     ]
 
 
 def test_other_processes_are_kept_when_etcd_is_not_found():
     load, _ = parse_load(COUNTERS.replace("etcd 40 20 8192 1000 60 etcd\n", "").encode(), "m1")
-    assert load.etcd is None and "pod ci/build-1" in [process.owner for process in load.others]
+    assert load.etcd is None and "pod ci/build-1" in [process.owner for process in load.other_processes]
 
 
-@pytest.mark.parametrize(("layout", "pids"), [(Layout(), [7]), (etcd_pod.inside("etcd-m1"), [])])
+@pytest.mark.parametrize(("layout", "pids"), [(Layout(), [7]), (etcd_pod.build_pod_layout("etcd-m1"), [])])
 def test_processes_are_neighbours_only_if_read_on_the_host_itself(layout, pids):
     cluster = Mock()
-    cluster.looking_layout.return_value = layout
-    cluster.runner().run.return_value = Completed((), 0, COUNTERS.encode(), b"")
-    cluster.objects().text.return_value = ""
-    load, _ = profiler._read_load(cluster, Mock(), lambda: 0.0)
-    assert [process.pid for process in load.others] == pids
+    cluster.get_read_layout.return_value = layout
+    cluster.runner().run.return_value = CommandResult((), 0, COUNTERS.encode(), b"")
+    cluster.get_api_client().get_text.return_value = ""
+    load, _ = profiler._read_host_load(cluster, Mock(), lambda: 0.0)
+    assert [process.pid for process in load.other_processes] == pids

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from etcdtui.openshift import machines
+from etcdtui.openshift import machine_api
 
 OLD: dict[str, Any] = {
     "apiVersion": "machine.openshift.io/v1beta1",
@@ -52,7 +52,7 @@ def other(name: str, **status: Any) -> dict[str, Any]:
 
 def test_a_new_machine_is_the_old_one_without_its_own() -> None:
     before = copy.deepcopy(OLD)
-    new = machines.successor(OLD, ["prod-8qw5l-master-0", "prod-8qw5l-master-1"])
+    new = machine_api.build_replacement_manifest(OLD, ["prod-8qw5l-master-0", "prod-8qw5l-master-1"])
     assert new == {
         "apiVersion": "machine.openshift.io/v1beta1",
         "kind": "Machine",
@@ -81,33 +81,33 @@ def test_a_new_machine_is_the_old_one_without_its_own() -> None:
     ],
 )
 def test_the_next_free_name(name: str, names: list[str], new: str) -> None:
-    assert machines.next_name(name, names) == new
+    assert machine_api.choose_next_name(name, names) == new
 
 
 def test_what_is_shown_is_what_is_made() -> None:
-    new = machines.successor(OLD, [])
-    text = machines.as_yaml(new)
+    new = machine_api.build_replacement_manifest(OLD, [])
+    text = machine_api.format_yaml(new)
     assert yaml.safe_load(text) == new
     assert text.splitlines()[:2] == ["apiVersion: machine.openshift.io/v1beta1", "kind: Machine"]
 
 
 def test_the_machine_of_a_node() -> None:
     others = [other("a", nodeRef={"name": "masternode1"}), other("b")]
-    assert machines.of_node([*others, OLD], "masternode3") is OLD
-    assert machines.of_node(others, "masternode3") is None
-    assert machines.of_node([OLD], "") is None
+    assert machine_api.find_machine_of_node([*others, OLD], "masternode3") is OLD
+    assert machine_api.find_machine_of_node(others, "masternode3") is None
+    assert machine_api.find_machine_of_node([OLD], "") is None
 
 
 def test_the_machine_of_a_node_that_is_gone() -> None:
     lost = other("m2", addresses=[{"type": "InternalDNS", "address": "masternode3"}])
-    assert machines.of_node([other("b"), lost], "masternode3") is lost
+    assert machine_api.find_machine_of_node([other("b"), lost], "masternode3") is lost
 
 
 def test_a_name_that_went_over_to_another_node_is_not_mistaken() -> None:
     moved = other("m2", nodeRef={"name": "other"}, addresses=[{"type": "Hostname", "address": "masternode3"}])
-    assert machines.of_node([moved], "masternode3") is None
+    assert machine_api.find_machine_of_node([moved], "masternode3") is None
     lost = other("m3", addresses=[{"type": "Hostname", "address": "masternode3"}])
-    assert machines.of_node([lost, copy.deepcopy(lost)], "masternode3") is None
+    assert machine_api.find_machine_of_node([lost, copy.deepcopy(lost)], "masternode3") is None
 
 
 @pytest.mark.parametrize(
@@ -115,23 +115,23 @@ def test_a_name_that_went_over_to_another_node_is_not_mistaken() -> None:
 )
 def test_only_an_active_machine_set_counts(state: Any, active: bool) -> None:
     one = {"metadata": {"name": "cluster"}, "spec": {"state": state, "replicas": 3}}
-    assert machines.set_active([one]) is active
-    found = machines.parse_machine_set(one)
+    assert machine_api.has_active_machine_set([one]) is active
+    found = machine_api.parse_machine_set(one)
     assert found is not None and (found.replicas, found.ready) == (3, 0)
 
 
 def test_no_machine_set() -> None:
-    assert not machines.set_active([])
-    assert not machines.set_active([{}])
+    assert not machine_api.has_active_machine_set([])
+    assert not machine_api.has_active_machine_set([{}])
 
 
 def test_a_machine_in_facts() -> None:
-    found = machines.parse_machine(OLD)
+    found = machine_api.parse_machine(OLD)
     assert found is not None
-    assert (found.uid, found.phase, found.node) == ("u-2", machines.Phase.RUNNING, "masternode3")
+    assert (found.uid, found.phase, found.node) == ("u-2", machine_api.MachinePhase.RUNNING, "masternode3")
     assert (found.names, found.addresses) == (("masternode3",), ("10.0.0.3",))
     assert (found.hooks, found.control_plane) == (("clusteroperator/etcd",), True)
-    assert found.sentence == (
+    assert found.description == (
         "The machine prod-8qw5l-master-2 runs as node masternode3; its instance is terminated."
     )
 
@@ -148,17 +148,17 @@ def test_a_machine_in_facts() -> None:
     ],
 )
 def test_phases_in_words(status: dict[str, Any], says: str) -> None:
-    found = machines.parse_machine(other("m3", **status))
+    found = machine_api.parse_machine(other("m3", **status))
     assert found is not None
-    assert says in found.sentence and "\x1b" not in found.sentence
+    assert says in found.description and "\x1b" not in found.description
 
 
 def test_who_holds_a_deletion() -> None:
     document = copy.deepcopy(OLD)
     document["metadata"]["deletionTimestamp"] = "2026-11-24T00:00:00Z"
-    found = machines.parse_machine(document)
+    found = machine_api.parse_machine(document)
     assert found is not None
-    assert "is being deleted; clusteroperator/etcd still delays the deletion" in found.sentence
+    assert "is being deleted; clusteroperator/etcd still delays the deletion" in found.description
 
 
 @pytest.mark.parametrize(
@@ -168,17 +168,17 @@ def test_who_holds_a_deletion() -> None:
 def test_whose_host_carries_etcd(role: Any, carries: bool) -> None:
     document = copy.deepcopy(OLD)
     document["metadata"]["labels"] = {"machine.openshift.io/cluster-api-machine-role": role}
-    found = machines.parse_machine(document)
+    found = machine_api.parse_machine(document)
     assert found is not None and found.control_plane is carries
 
 
 @pytest.mark.parametrize("odd", [{}, {"metadata": None}, {"metadata": {"name": 7}}])
 def test_what_is_no_machine(odd: dict[str, Any]) -> None:
-    assert machines.parse_machine(odd) is None
-    assert machines.of_node([odd], "masternode3") is None
+    assert machine_api.parse_machine(odd) is None
+    assert machine_api.find_machine_of_node([odd], "masternode3") is None
 
 
 @pytest.mark.parametrize("odd", [None, [], "x", 7])
 def test_odd_parts_are_passed_over(odd: Any) -> None:
-    found = machines.parse_machine({"metadata": {"name": "m"}, "spec": odd, "status": odd})
-    assert found is not None and found.phase is machines.Phase.NONE
+    found = machine_api.parse_machine({"metadata": {"name": "m"}, "spec": odd, "status": odd})
+    assert found is not None and found.phase is machine_api.MachinePhase.NONE

@@ -31,16 +31,15 @@ from etcdtui.errors import (
     UnexpectedOutput,
     Unreachable,
 )
-from etcdtui.model.backups.host_files import join
+from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.cluster.platform import NodeUpdate, PoolFacts
-from etcdtui.openshift import api_objects as objects
-from etcdtui.openshift import etcd_pod, machines
-from etcdtui.openshift.host import host_glance, host_output, host_scripts
-from etcdtui.openshift.host.host_clock import Asked
-from etcdtui.openshift.json_values import moment
+from etcdtui.openshift import api_objects, etcd_pod, machine_api
+from etcdtui.openshift.host import host_output, host_scripts, quick_probe
+from etcdtui.openshift.host.host_clock import RequestTimes
+from etcdtui.openshift.json_values import parse_timestamp
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.command_wrapping import split_sudo
-from etcdtui.remote.jobs import Job, cancel, look, start
+from etcdtui.remote.background_jobs import Job, cancel_job, poll_job, start_job
+from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.remote.local import LocalRunner
 from tests.recorded import NASTY
 from tests.waiting import GIVE_UP
@@ -92,7 +91,7 @@ class Master:
         self.path = f"{self.bin}:/usr/bin:/bin"
 
     def write(self, path: str, content: str | bytes = "", mode: int = 0o644) -> Path:
-        place = Path(self.layout.at(path))
+        place = Path(self.layout.resolve(path))
         place.parent.mkdir(parents=True, exist_ok=True)
         place.write_bytes(content.encode() if isinstance(content, str) else content)
         place.chmod(mode)
@@ -108,7 +107,9 @@ class Master:
         return subprocess.run(argv, capture_output=True, env=environment, timeout=GIVE_UP, check=False)
 
     def access(self) -> host_output.HostAccess:
-        return host_output.parse_access(self.run(host_scripts.access_script(self.layout)).stdout, "master-1")
+        return host_output.parse_access(
+            self.run(host_scripts.build_access_script(self.layout)).stdout, "master-1"
+        )
 
 
 @pytest.fixture
@@ -130,7 +131,7 @@ def master(tmp_path: Path) -> Master:
 class TestAccess:
     def test_paths_of_the_pod_become_paths_of_the_host(self, master: Master) -> None:
         access = master.access()
-        host = master.layout.at(master.layout.host_certificates)
+        host = master.layout.resolve(master.layout.host_certificates)
         assert access.ca == f"{host}/configmaps/etcd-all-bundles/server-ca-bundle.crt"
         assert access.certificate == f"{host}/secrets/etcd-all-certs/etcd-peer-master-1.example.com.crt"
         assert access.key.endswith("etcd-peer-master-1.example.com.key")
@@ -138,7 +139,7 @@ class TestAccess:
         assert access.endpoints == ("https://10.0.0.1:2379", "https://[fd00::2]:2379")
         assert access.peers == (("master-0.example.com", "fd00::2"), ("master-1.example.com", "10.0.0.1"))
         assert access.http_port is None and access.missing == ()
-        assert access.can_pipe
+        assert access.can_open_pipe
 
     def test_addresses_by_which_others_may_know_it(self, master: Master) -> None:
         said = "10.0.0.1 127.0.0.1 169.254.169.2 FD00:0::1 fe80::1 ::1 nonsense"
@@ -150,7 +151,7 @@ class TestAccess:
     def test_a_root_before_the_pods_paths(self, master: Master) -> None:
         rooted = ENV.replace(POD, str(master.root) + POD)
         master.write(f"{master.layout.etcd_scripts}/etcd.env", rooted)
-        assert master.access().can_pipe
+        assert master.access().can_open_pipe
 
     def test_the_old_layout_of_4_5(self, master: Master) -> None:
         layout = master.layout
@@ -175,10 +176,10 @@ class TestAccess:
             )
         bare = master.access()
         assert not bare.openssl and not bare.etcdctl and not bare.container
-        assert "there is no openssl" in bare.missing and not bare.can_pipe and not bare.can_etcdctl
+        assert "there is no openssl" in bare.missing and not bare.can_open_pipe and not bare.can_run_etcdctl
         master.standin("crictl", 'case "$*" in *=etcdctl) echo 4f2a9c;; esac')
         assert master.access().container == "4f2a9c"
-        assert master.access().client(()).container == "4f2a9c"
+        assert master.access().make_client_access(()).container == "4f2a9c"
         # The pod of a restore has no other container than etcd's.
         master.standin("crictl", 'case "$*" in *=etcd) echo 77aa;; esac')
         assert master.access().container == "77aa"
@@ -187,7 +188,9 @@ class TestAccess:
         tool = master.write(f"{master.layout.client_tools}/etcdctl", "#!/bin/sh\n", 0o755)
         access = master.access()
         assert access.etcdctl == str(tool)
-        assert access.client(()).container == "" and access.client(()).etcdctl == str(tool)
+        assert access.make_client_access(()).container == "" and access.make_client_access(()).etcdctl == str(
+            tool
+        )
 
     def test_the_http_port_of_newer_releases(self, master: Master) -> None:
         master.write(
@@ -200,7 +203,7 @@ class TestAccess:
     def test_nothing_there(self, tmp_path: Path) -> None:
         empty = Master(tmp_path / "empty")
         access = empty.access()
-        assert access.endpoints == () and not access.can_pipe
+        assert access.endpoints == () and not access.can_open_pipe
         assert any("etcd.env cannot be read" in sentence for sentence in access.missing)
         assert all("\n" not in sentence for sentence in access.missing)
 
@@ -215,17 +218,17 @@ class TestAccess:
     )
     def test_sudo_refuses(self, master: Master, said: str, kind: type[EtcdTuiError]) -> None:
         master.standin("sudo", f"echo '{said}' >&2; exit 1")
-        argv = host_scripts.access_script(replace(master.layout, sudo=("sudo", "-n")))
+        argv = host_scripts.build_access_script(replace(master.layout, sudo=("sudo", "-n")))
         done = master.run(argv)
-        error = host_output.script_failed("master-1", done.returncode, done.stderr.decode())
+        error = host_output.make_script_error("master-1", done.returncode, done.stderr.decode())
         assert type(error) is kind
         assert "master-1" in error.message and said.rstrip(".") in error.message
 
     def test_sudo_comes_first_so_that_a_time_limit_goes_inside_it(self, master: Master) -> None:
         layout = replace(master.layout, sudo=("sudo", "-n"))
-        for argv in (host_scripts.access_script(layout), host_scripts.look_script(layout)):
-            assert split_sudo(argv)[0] == ("sudo", "-n")
-            assert master.run(split_sudo(argv)[1]).returncode == 0
+        for argv in (host_scripts.build_access_script(layout), host_scripts.build_full_probe_script(layout)):
+            assert split_sudo_prefix(argv)[0] == ("sudo", "-n")
+            assert master.run(split_sudo_prefix(argv)[1]).returncode == 0
 
     def test_etcd_env_is_read_not_run(self, master: Master, tmp_path: Path) -> None:
         mark = tmp_path / "ran"
@@ -264,13 +267,13 @@ def test_which_node_this_is(certificate: str, hostname: str, names: list[str], o
 
 class TestLook:
     def look(self, master: Master, now: float = 0.0) -> Any:
-        done = master.run(host_scripts.look_script(master.layout))
+        done = master.run(host_scripts.build_full_probe_script(master.layout))
         assert done.returncode == 0, done
-        return host_output.parse_look(done.stdout, Asked(now, now), "master-1")
+        return host_output.parse_full_probe(done.stdout, RequestTimes(now, now), "master-1")
 
     def test_a_whole_host(self, master: Master) -> None:
         layout = master.layout
-        os.makedirs(layout.at(layout.data))
+        os.makedirs(layout.resolve(layout.data))
         stamp = "2026-11-23_020000"
         master.write(f"{layout.backups}/snapshot_{stamp}.db", b"x" * 544, 0o600)
         master.write(f"{layout.backups}/static_kuberesources_{stamp}.tar.gz", b"y", 0o600)
@@ -287,11 +290,11 @@ class TestLook:
         assert facts.manifests == ("etcd-pod.yaml",)
         assert facts.data_disk and facts.data_disk.free > 0 and facts.data_disk.inodes_free is not None
         assert facts.backup_disk and facts.backup_disk.path.startswith("/")
-        assert facts.backup_directory == layout.at(layout.backups)
-        assert facts.backup_script and facts.openssl and facts.running_jobs == ("backup-1",)
+        assert facts.backup_directory == layout.resolve(layout.backups)
+        assert facts.has_backup_script and facts.openssl and facts.running_jobs == ("backup-1",)
         assert facts.writing_since == 1_789_999_999
-        whole, single = sorted(join(facts.backups), key=lambda s: len(s.directory))
-        assert whole.complete and whole.host == "master-1" and whole.files[0].mode == 0o600
+        whole, single = sorted(group_files_into_sets(facts.backups), key=lambda s: len(s.directory))
+        assert whole.is_complete and whole.host == "master-1" and whole.files[0].mode == 0o600
         assert single.directory.endswith("/monday")
 
     def test_backups_where_the_documentation_has_people_put_them(self, master: Master) -> None:
@@ -300,10 +303,13 @@ class TestLook:
             master.write(f"{folder}/snapshot_{stamp}.db", b"x" * 544)
             master.write(f"{folder}/static_kuberesources_{stamp}.tar.gz", b"y")
         facts = self.look(master)
-        folders = (master.layout.at("/home/core/backup"), master.layout.at("/home/core/assets/backup"))
-        assert facts.searched == folders
-        assert {found.directory for found in join(facts.backups)} == set(folders)
-        assert Layout(backups="/home/core/assets/backup").searched == ("/home/core/assets/backup",)
+        folders = (
+            master.layout.resolve("/home/core/backup"),
+            master.layout.resolve("/home/core/assets/backup"),
+        )
+        assert facts.searched_directories == folders
+        assert {found.directory for found in group_files_into_sets(facts.backups)} == set(folders)
+        assert Layout(backups="/home/core/assets/backup").backup_search_paths == ("/home/core/assets/backup",)
 
     @pytest.mark.parametrize(
         ("tracking", "unit", "ptp", "lost", "without_chrony"),
@@ -322,9 +328,14 @@ class TestLook:
         master.standin("systemctl", f"echo {unit}")
         master.standin("pgrep", '[ "$2" = phc2sys ]' if ptp else "false")
         whole = self.look(master)
-        assert (whole.time_source.lost, whole.time_source.without_chrony) == (lost, without_chrony)
-        glanced = master.run(host_glance.glance_script(master.layout, whole)).stdout
-        assert host_output.parse_glance(glanced, Asked(0, 0), whole).time_source == whole.time_source
+        assert (whole.time_source.is_unsynchronized, whole.time_source.must_not_run_chrony) == (
+            lost,
+            without_chrony,
+        )
+        glanced = master.run(quick_probe.build_quick_probe_script(master.layout, whole)).stdout
+        assert (
+            host_output.parse_quick_probe(glanced, RequestTimes(0, 0), whole).time_source == whole.time_source
+        )
 
     def test_a_glance_tells_what_changes_by_itself(self, master: Master) -> None:
         master.write(f"{master.layout.jobs}/backup-1/start", "1789999999\n")
@@ -332,20 +343,24 @@ class TestLook:
         master.standin("date", '/bin/date -d @1790000000 "$@"')
         master.standin("chronyc", "echo '506 Cannot talk to daemon'; exit 1")
         whole = self.look(master, 1_790_000_000.0)
-        assert whole.running_jobs == () and whole.time_source is not None and whole.time_source.lost
+        assert (
+            whole.running_jobs == () and whole.time_source is not None and whole.time_source.is_unsynchronized
+        )
         heard = datetime.fromtimestamp(1_789_999_900, UTC).strftime("%a %b %d %H:%M:%S %Y")
         master.standin("chronyc", f"echo 'Reference ID : C0A83201 (ntp1)'; echo 'Ref time (UTC) : {heard}'")
 
         def glance(now: float) -> Any:
-            done = master.run(host_glance.glance_script(master.layout, whole))
-            return host_output.parse_glance(done.stdout, Asked(now, now), whole, "master-1")
+            done = master.run(quick_probe.build_quick_probe_script(master.layout, whole))
+            return host_output.parse_quick_probe(done.stdout, RequestTimes(now, now), whole, "master-1")
 
-        os.unlink(master.layout.at(f"{master.layout.jobs}/backup-1/rc"))
+        os.unlink(master.layout.resolve(f"{master.layout.jobs}/backup-1/rc"))
         master.write(f"{master.layout.jobs}/lock", '{"run": "r", "since": 1}')
         later = glance(1_789_999_990.0)
         assert later.clock_offset == pytest.approx(10.0)
-        assert later.time_source.server == "ntp1" and later.time_source.silent == pytest.approx(100, abs=1)
-        assert not later.time_source.lost
+        assert later.time_source.server == "ntp1" and later.time_source.seconds_since_sync == pytest.approx(
+            100, abs=1
+        )
+        assert not later.time_source.is_unsynchronized
         assert later.running_jobs == ("backup-1",) and later.writing_since == 1_789_999_999
         assert later.lock is not None and later.lock.run == "r"
         assert later.data_disk.path == whole.data_disk.path and later.data_disk.free > 0
@@ -360,14 +375,14 @@ class TestLook:
         whole = self.look(master)
         fields = {name: getattr(master.layout, name) for name in Layout.__dataclass_fields__}
         master.write(changed.format(**fields), "more")
-        done = master.run(host_glance.glance_script(master.layout, whole))
-        assert host_output.parse_glance(done.stdout, Asked(0, 0), whole, "master-1") is None
+        done = master.run(quick_probe.build_quick_probe_script(master.layout, whole))
+        assert host_output.parse_quick_probe(done.stdout, RequestTimes(0, 0), whole, "master-1") is None
 
     def test_a_glance_on_a_host_that_cannot_tell_changes(self, master: Master) -> None:
         master.standin("stat", "exit 1")
         whole = self.look(master)
-        done = master.run(host_glance.glance_script(master.layout, whole))
-        assert host_output.parse_glance(done.stdout, Asked(0, 0), whole, "master-1") is None
+        done = master.run(quick_probe.build_quick_probe_script(master.layout, whole))
+        assert host_output.parse_quick_probe(done.stdout, RequestTimes(0, 0), whole, "master-1") is None
 
     def test_what_a_restore_would_stumble_over(self, master: Master) -> None:
         data = master.layout.data
@@ -375,17 +390,17 @@ class TestLook:
         for name in (*of_etcd, "member-replaced-1/x", ".hidden"):
             master.write(f"{data}/{name}", "x")
         facts = self.look(master)
-        assert set(facts.leftovers) == {"member-replaced-1", ".hidden"} and not facts.data_mounted
+        assert set(facts.leftover_files) == {"member-replaced-1", ".hidden"} and not facts.data_is_mount_point
 
     @pytest.mark.skipif(not os.path.ismount("/dev/shm"), reason="there is no second mount")
     def test_a_data_folder_that_is_a_mount_of_its_own(self, master: Master) -> None:
         master.write("/var/lib/x")
         with tempfile.TemporaryDirectory(dir="/dev/shm") as elsewhere:
-            os.symlink(elsewhere, master.layout.at(master.layout.data))
-            assert self.look(master).data_mounted
+            os.symlink(elsewhere, master.layout.resolve(master.layout.data))
+            assert self.look(master).data_is_mount_point
 
     def test_names_cannot_pass_for_lines_of_ours(self, master: Master) -> None:
-        backups = Path(master.layout.at(master.layout.backups))
+        backups = Path(master.layout.resolve(master.layout.backups))
         backups.mkdir(parents=True)
         for name in (
             "snapshot_\nscript\n",
@@ -397,9 +412,9 @@ class TestLook:
         ):
             os.close(os.open(os.fsencode(backups) + b"/" + os.fsencode(name), os.O_CREAT))
         facts = self.look(master)
-        assert not facts.backup_script
+        assert not facts.has_backup_script
         assert not any("\n" in file.name for file in facts.backups)
-        assert len(facts.backups) == 5 and join(facts.backups) == ()
+        assert len(facts.backups) == 5 and group_files_into_sets(facts.backups) == ()
 
     def test_folders_that_are_not_there(self, tmp_path: Path) -> None:
         facts = self.look(Master(tmp_path / "empty"))
@@ -407,22 +422,22 @@ class TestLook:
         assert facts.certificates == () and facts.running_jobs == ()
 
     def test_only_a_live_job_runs(self, master: Master) -> None:
-        jobs = Path(master.layout.at(master.layout.jobs))
+        jobs = Path(master.layout.resolve(master.layout.jobs))
         local = LocalRunner("master-1")
         live = [Job(name, str(jobs), ("sleep", f"60{name[-1]}")) for name in ("backup-3", "other-1")]
         try:
             for job in live:
-                assert start(local, job, 10) == "started"
+                assert start_job(local, job, 10) == "started"
             # Left behind by a restart of the host: a start, and the number of a process of an earlier boot.
             master.write(f"{master.layout.jobs}/backup-1/start", "1700000000")
             master.write(f"{master.layout.jobs}/backup-1/pid", f"{os.getpid()} earlier.1234\n")
             facts = self.look(master)
             assert facts.running_jobs == ("backup-3", "other-1")
-            began = look(local, live[0]).started
+            began = poll_job(local, live[0]).started
             assert facts.writing_since == began and began is not None
         finally:
             for job in live:
-                cancel(local, job, 10)
+                cancel_job(local, job, 10)
             local.close()
         facts = self.look(master)
         assert facts.running_jobs == () and facts.writing_since is None
@@ -436,7 +451,7 @@ class TestLook:
         (master.bin / "sh").symlink_to(shutil.which(shell) or pytest.skip(f"no {shell}"))
         for name in ("start", "pid"):
             master.write(f"{master.layout.jobs}/backup-1/{name}", evil.format(mark=mark) + " x.1\n")
-        os.mkfifo(Path(master.layout.at(master.layout.jobs)) / "start")
+        os.mkfifo(Path(master.layout.resolve(master.layout.jobs)) / "start")
         facts = self.look(master)
         assert not mark.exists() and facts.running_jobs == () and facts.etcdctl is not None
 
@@ -447,7 +462,7 @@ class TestLook:
     def test_of_too_many_files_the_main_folders_newest_stay(
         self, master: Master, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr("etcdtui.openshift.host.host_scripts.BACKUPS", 3)
+        monkeypatch.setattr("etcdtui.openshift.host.host_scripts.MAX_BACKUP_FILES", 3)
         for day in (1, 2, 3, 4):
             master.write(f"{master.layout.backups}/snapshot_2026-11-0{day}_000000.db")
             master.write(f"{master.layout.backups}/old/snapshot_2026-10-0{day}_000000.db")
@@ -456,16 +471,16 @@ class TestLook:
         assert [file.name for file in facts.backups][:3] == [
             f"snapshot_2026-11-0{day}_000000.db" for day in (2, 3, 4)
         ]
-        assert facts.backups_cut == 5 and len(facts.backups) == 4
+        assert facts.omitted_backup_files == 5 and len(facts.backups) == 4
 
     def test_few_files_are_all_there(self, master: Master) -> None:
         master.write(f"{master.layout.backups}/my old * [1]/snapshot_2026-10-01_000000.db")
         facts = self.look(master)
-        assert facts.backups_cut == 0
+        assert facts.omitted_backup_files == 0
         assert [Path(file.directory).name for file in facts.backups] == ["my old * [1]"]
 
     def test_certificates_of_this_node(self, master: Master) -> None:
-        certs = Path(master.layout.at(master.layout.host_certificates)) / "secrets/etcd-all-certs"
+        certs = Path(master.layout.resolve(master.layout.host_certificates)) / "secrets/etcd-all-certs"
         for name in ("peer-master-1", "serving-master-0"):
             (certs / f"etcd-{name}.example.com.crt").write_bytes(pem(30))
         now = time.time()
@@ -488,11 +503,11 @@ class TestLook:
     )
     def test_old_signer_counts_while_a_certificate_ends_with_it(self, master: Master, bundle: str) -> None:
         folder, old = master.layout.host_certificates, pem(100)
-        shutil.rmtree(master.layout.at(f"{folder}/configmaps/etcd-all-bundles"), ignore_errors=True)
+        shutil.rmtree(master.layout.resolve(f"{folder}/configmaps/etcd-all-bundles"), ignore_errors=True)
         master.write(f"{folder}/configmaps/{bundle}", old + pem(1800))
         master.write(f"{folder}/secrets/etcd-all-certs/etcd-serving-metrics-master-1.example.com.crt", old)
-        (signer,) = (one for one in self.look(master).certificates if one.bundle)
-        assert signer.signer == "etcd-metric-signer"
+        (signer,) = (one for one in self.look(master).certificates if one.is_ca_bundle)
+        assert signer.signer_secret == "etcd-metric-signer"
         assert signer.not_after == pytest.approx(time.time() + 100 * 86400, abs=60)
 
     def test_a_certificate_that_cannot_be_read_hides_no_other(self, master: Master) -> None:
@@ -509,29 +524,36 @@ class TestLook:
 class TestArticle:
     def test_it_is_what_a_human_types(self, master: Master) -> None:
         master.standin("etcdctl", 'env | grep ETCDCTL_ | sort; echo "$@"')
-        said = master.run(host_scripts.article_health(master.layout)).stdout.decode()
-        host = master.layout.at(master.layout.host_certificates)
+        said = master.run(host_scripts.build_documented_health_command(master.layout)).stdout.decode()
+        host = master.layout.resolve(master.layout.host_certificates)
         assert f"ETCDCTL_CERT={host}/secrets/" in said and said.endswith("endpoint health\n")
 
     def test_etcds_own_pod_needs_no_preparation(self) -> None:
-        inside = etcd_pod.inside("etcd-masternode1")
-        assert host_scripts.article_health(inside)[-4:] == ("--", "etcdctl", "endpoint", "health")
+        inside = etcd_pod.build_pod_layout("etcd-masternode1")
+        assert host_scripts.build_documented_health_command(inside)[-4:] == (
+            "--",
+            "etcdctl",
+            "endpoint",
+            "health",
+        )
         typed = ("oc rsh -n openshift-etcd -c etcdctl etcd-masternode1", "etcdctl endpoint health")
-        assert host_scripts.article_lines(inside) == typed
+        assert host_scripts.format_documented_health_commands(inside) == typed
 
     def test_in_the_container(self, master: Master) -> None:
         master.path = f"{master.bin}:/nowhere"
         for name in ("bash", "head", "sed"):
             found = next(p for p in (Path(f"/usr/bin/{name}"), Path(f"/bin/{name}")) if p.exists())
             (master.bin / name).symlink_to(found)
-        none = master.run(host_scripts.article_health(master.layout))
+        none = master.run(host_scripts.build_documented_health_command(master.layout))
         assert none.returncode == 127 and b"no etcdctl" in none.stderr
         master.standin("crictl", 'case "$1" in ps) echo 4f2a;; *) echo "$@";; esac')
-        said = master.run(host_scripts.article_health(master.layout)).stdout
+        said = master.run(host_scripts.build_documented_health_command(master.layout)).stdout
         assert said == b"exec 4f2a etcdctl endpoint health\n"
 
     def test_no_etcd_on_this_host(self, tmp_path: Path) -> None:
-        done = Master(tmp_path / "x").run(host_scripts.article_health(Layout(root=str(tmp_path), sudo=())))
+        done = Master(tmp_path / "x").run(
+            host_scripts.build_documented_health_command(Layout(root=str(tmp_path), sudo=()))
+        )
         assert done.returncode == 1 and b"cannot be read" in done.stderr
 
 
@@ -546,7 +568,7 @@ def test_any_output_raises_nothing_but_ours(words: list[str], text: str) -> None
     for title in ("", "etcdtui access\n", "etcdtui look\n"):
         for parse in (
             lambda said: host_output.parse_access(said, "h"),
-            lambda said: host_output.parse_look(said, Asked(1.0, 1.0), "h"),
+            lambda said: host_output.parse_full_probe(said, RequestTimes(1.0, 1.0), "h"),
         ):
             try:
                 parse(title + body)
@@ -559,14 +581,14 @@ def test_any_output_raises_nothing_but_ours(words: list[str], text: str) -> None
 )
 def test_nothing_of_ours_in_the_output(output: bytes) -> None:
     with pytest.raises(UnexpectedOutput, match=r"did not run etcdtui.s script"):
-        host_output.parse_look(output, Asked(1.0, 1.0), "h")
+        host_output.parse_full_probe(output, RequestTimes(1.0, 1.0), "h")
     with pytest.raises(UnexpectedOutput):
         host_output.parse_access(output, "h")
 
 
 def test_a_banner_before_our_lines_is_passed_over() -> None:
-    facts = host_output.parse_look(
-        b"Red Hat CoreOS\n[systemd]\netcdtui look\nhostname m1\nend\n", Asked(1.0, 1.0)
+    facts = host_output.parse_full_probe(
+        b"Red Hat CoreOS\n[systemd]\netcdtui look\nhostname m1\nend\n", RequestTimes(1.0, 1.0)
     )
     assert facts.hostname == "m1" and facts.clock_offset is None and facts.data_disk is None
 
@@ -578,7 +600,7 @@ def test_odd_values_are_left_out() -> None:
         "certificate notAfter=Feb  3 04:05:06 2027 GMT /c d.crt\n"
         "df-backups server:/a b  1000 400 -5 101% /mnt/with space\ndi-backups x 0 0 0 - /mnt\n"
     )
-    facts = host_output.parse_look(said, Asked(1.0, 1.0))
+    facts = host_output.parse_full_probe(said, RequestTimes(1.0, 1.0))
     assert facts.data_disk is None and facts.backups == ()
     assert [(c.path, c.not_after) for c in facts.certificates] == [("/c d.crt", 1801627506.0)]
     assert facts.backup_disk is not None
@@ -610,18 +632,18 @@ def condition(kind: str, status: str, message: str = "", reason: str = "R") -> d
 )
 def test_the_operators_word(message: str, available: int, members: int) -> None:
     resource = {"status": {"conditions": [condition("EtcdMembersAvailable", "True", message, "EtcdQuorate")]}}
-    word = objects.operator_word(objects.parse_conditions(resource))
+    word = api_objects.parse_member_availability(api_objects.parse_conditions(resource))
     assert word is not None
     assert (word.available, word.members, word.message) == (available, members, message)
-    assert word.changed == 1_789_984_800.0
+    assert word.changed_at == 1_789_984_800.0
 
 
 @pytest.mark.parametrize("message", ["", "unknown members", "all well", *NASTY])
 def test_words_without_numbers(message: str) -> None:
-    conditions = objects.parse_conditions(
+    conditions = api_objects.parse_conditions(
         {"status": {"conditions": [condition("EtcdMembersAvailable", "True", message)]}}
     )
-    assert objects.operator_word(conditions) is None
+    assert api_objects.parse_member_availability(conditions) is None
 
 
 def node(name: str, *, ready: str | None = "True", label: str = "master", **spec: Any) -> dict[str, Any]:
@@ -643,7 +665,7 @@ def test_nodes() -> None:
         node("m3", ready=None, label="control-plane"),
         node("a1", label="arbiter"),
     ]
-    found = objects.parse_nodes(items)
+    found = api_objects.parse_nodes(items)
     assert [(n.name, n.ready, n.reason) for n in found] == [
         ("a1", True, ""),
         ("m1", True, ""),
@@ -677,14 +699,14 @@ def test_what_the_machine_config_operator_does_to_a_node(
 ) -> None:
     one = node("m1")
     one["metadata"]["annotations"] = {f"{_CONFIG}/{key}": value for key, value in annotations.items()}
-    (found,) = objects.parse_nodes([one])
+    (found,) = api_objects.parse_nodes([one])
     assert found.update is update
 
 
 def test_a_node_that_is_to_go() -> None:
     going = node("m2")
     going["metadata"]["deletionTimestamp"] = "2026-11-24T00:00:00Z"
-    found = objects.parse_nodes([node("m1", unschedulable=True), going, node("m3", unschedulable="no")])
+    found = api_objects.parse_nodes([node("m1", unschedulable=True), going, node("m3", unschedulable="no")])
     assert [(n.cordoned, n.deleting) for n in found] == [(True, False), (False, True), (False, False)]
 
 
@@ -701,7 +723,7 @@ def test_pools_of_the_control_plane() -> None:
         pool_of("arbiter", 1, 0, Updating="False", Degraded="True"),
         {"metadata": {"name": "master"}, "spec": None, "status": None},
     ]
-    assert objects.parse_pools(items) == (
+    assert api_objects.parse_pools(items) == (
         PoolFacts("arbiter", 1, 0, paused=True, degraded=True),
         PoolFacts("master", 3, 1, updating=True),
         PoolFacts("master", 0, 0),
@@ -732,7 +754,7 @@ def test_pods() -> None:
         pod("revision-pruner-7-m1", [False]),
         {"metadata": {"name": "etcd-m3", "labels": None}, "spec": None, "status": None},
     ]
-    found = objects.parse_pods(items)
+    found = api_objects.parse_pods(items)
     assert [(p.name, p.node, p.ready, p.containers) for p in found] == [
         ("etcd-m1", "m1", 5, 5),
         ("etcd-m2", "m2", 3, 4),
@@ -755,7 +777,7 @@ def test_operators_and_version() -> None:
         },
         {"metadata": {"name": "dns"}, "status": None},
     ]
-    dns, etcd = objects.parse_operators(items)
+    dns, etcd = api_objects.parse_operators(items)
     assert (etcd.available, etcd.progressing, etcd.degraded, etcd.message) == (
         True,
         True,
@@ -764,14 +786,14 @@ def test_operators_and_version() -> None:
     )
     assert not dns.available
     version = {"status": {"desired": {"version": "4.16.3"}}, "spec": {"clusterID": "abc"}}
-    assert objects.parse_version(version) == ("4.16.3", "abc")
+    assert api_objects.parse_version(version) == ("4.16.3", "abc")
 
 
 @pytest.mark.parametrize(
     ("states", "updating"), [((), False), (("Completed", "Partial"), False), (("Partial", "Completed"), True)]
 )
 def test_an_update_that_is_under_way(states: tuple[str, ...], updating: bool) -> None:
-    assert objects.parse_updating({"status": {"history": [{"state": s} for s in states]}}) is updating
+    assert api_objects.parse_updating({"status": {"history": [{"state": s} for s in states]}}) is updating
 
 
 class FakeApi:
@@ -781,7 +803,7 @@ class FakeApi:
 
     def get(self, path: str) -> Any:
         self._ask(path)
-        if path == objects.VERSION:
+        if path == api_objects.CLUSTER_VERSION_PATH:
             return {"status": {"desired": {"version": "4.16.3"}}}
         return {
             "status": {"conditions": [condition("EtcdMembersAvailable", "True", "3 members are available")]}
@@ -789,11 +811,11 @@ class FakeApi:
 
     def get_list(self, path: str, query: Sequence[tuple[str, str]] = ()) -> list[Any]:
         self._ask(path)
-        if path == machines.MACHINES:
+        if path == machine_api.MACHINES_PATH:
             assert dict(query)["labelSelector"].endswith("machine-role in (master,arbiter)")
             meta = {"name": "prod-master-0", "deletionTimestamp": "2026-11-24T00:00:00Z"}
             return [{"metadata": meta, "status": {"nodeRef": {"name": "m1"}}}]
-        return [node("m1"), node("m2")] if path == objects.NODES else []
+        return [node("m1"), node("m2")] if path == api_objects.NODES_PATH else []
 
     def _ask(self, path: str) -> None:
         self.asked.append(path)
@@ -804,16 +826,16 @@ class FakeApi:
 
 def test_collect() -> None:
     api = FakeApi()
-    facts = objects.collect(api.get_list, api.get)
-    assert facts.word is not None and facts.word.members == 3
-    assert facts.version == "4.16.3" and facts.nodes[0].name == "m1" and facts.missing == ()
+    facts = api_objects.collect_api_facts(api.get_list, api.get)
+    assert facts.member_report is not None and facts.member_report.members == 3
+    assert facts.version == "4.16.3" and facts.nodes[0].name == "m1" and facts.unreadable_parts == ()
 
 
 def test_narrow_rights_leave_the_rest() -> None:
     api = FakeApi(nodes=Forbidden("no"), clusteroperators=TimedOut("It gave no answer."))
-    facts = objects.collect(api.get_list, api.get)
-    assert facts.word is not None and facts.nodes == ()
-    assert facts.missing == (
+    facts = api_objects.collect_api_facts(api.get_list, api.get)
+    assert facts.member_report is not None and facts.nodes == ()
+    assert facts.unreadable_parts == (
         "The nodes: not readable with this login.",
         "The cluster operators: It gave no answer.",
     )
@@ -821,30 +843,30 @@ def test_narrow_rights_leave_the_rest() -> None:
 
 def test_a_node_goes_with_its_machine() -> None:
     api = FakeApi()
-    assert [n.deleting for n in objects.collect(api.get_list, api.get).nodes] == [True, False]
+    assert [n.deleting for n in api_objects.collect_api_facts(api.get_list, api.get).nodes] == [True, False]
 
 
 def test_pools_that_may_not_be_read_are_named_and_those_that_are_not_there_are_none() -> None:
     api = FakeApi(machineconfigpools=Forbidden("no"))
-    facts = objects.collect(api.get_list, api.get)
+    facts = api_objects.collect_api_facts(api.get_list, api.get)
     assert facts.pools is None and facts.nodes
-    assert facts.missing == ("The machine config pools: not readable with this login.",)
+    assert facts.unreadable_parts == ("The machine config pools: not readable with this login.",)
     api = FakeApi(machineconfigpools=NotFound("no such kind"), machines=NotFound("no such kind"))
-    facts = objects.collect(api.get_list, api.get)
-    assert facts.pools == () and facts.missing == () and not facts.nodes[0].deleting
+    facts = api_objects.collect_api_facts(api.get_list, api.get)
+    assert facts.pools == () and facts.unreadable_parts == () and not facts.nodes[0].deleting
 
 
 def test_a_dead_api_is_asked_once() -> None:
     api = FakeApi(all=Unreachable("gone"))
     with pytest.raises(Unreachable):
-        objects.collect(api.get_list, api.get)
+        api_objects.collect_api_facts(api.get_list, api.get)
     assert len(api.asked) == 1
 
 
 def test_when_nothing_may_be_read() -> None:
     api = FakeApi(all=Forbidden("no"))
     with pytest.raises(Forbidden):
-        objects.collect(api.get_list, api.get)
+        api_objects.collect_api_facts(api.get_list, api.get)
     assert len(api.asked) == 7
 
 
@@ -869,11 +891,11 @@ JSON = st.recursive(
 
 @given(JSON)
 def test_any_object_raises_nothing_but_ours(value: Any) -> None:
-    objects.parse_nodes(value)
-    objects.parse_pods(value)
-    objects.parse_operators(value)
-    objects.parse_pools(value)
-    for parse in (objects.parse_conditions, objects.parse_version):
+    api_objects.parse_nodes(value)
+    api_objects.parse_pods(value)
+    api_objects.parse_operators(value)
+    api_objects.parse_pools(value)
+    for parse in (api_objects.parse_conditions, api_objects.parse_version):
         try:
             parse(value)
         except UnexpectedOutput:
@@ -884,5 +906,5 @@ def test_any_object_raises_nothing_but_ours(value: Any) -> None:
     "text", [None, 5, "", "yesterday", "2026-13-01T00:00:00Z", "0001-01-01T00:00:00", "9" * 50]
 )
 def test_odd_times(text: Any) -> None:
-    value = moment(text)
+    value = parse_timestamp(text)
     assert value is None or value < 0

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT, pending_count
+from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT_SIGNER, count_pending_csrs
 from tests.views import NOW, api
 
 
@@ -24,6 +24,6 @@ def test_young_request_counts_only_if_it_may_be_of_the_control_plane(age, reques
     created = f"{datetime.fromtimestamp(NOW - age, UTC):%Y-%m-%dT%H:%M:%SZ}"
     request = {
         "metadata": {"creationTimestamp": created},
-        "spec": {"signerName": CLIENT, "username": requestor},
+        "spec": {"signerName": CLIENT_SIGNER, "username": requestor},
     }
-    assert pending_count(lambda path: [request], api(replicas=replicas).value, NOW) == count
+    assert count_pending_csrs(lambda path: [request], api(replicas=replicas).value, NOW) == count

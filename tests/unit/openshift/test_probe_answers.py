@@ -12,14 +12,18 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd.log_signatures import recognise, spoken
-from etcdtui.model.cluster.probe import ContainerSeen, Port, Startup
-from etcdtui.model.problems import Fault
-from etcdtui.openshift.host.etcd_startup import startup
-from etcdtui.openshift.host.host_clock import Asked
+from etcdtui.etcd.log_signatures import extract_message, find_signatures
+from etcdtui.model.cluster.probe import ContainerInfo, Port, StartupPhase
+from etcdtui.model.sources.problems import Fault
+from etcdtui.openshift.host.etcd_startup import parse_startup_phase
+from etcdtui.openshift.host.host_clock import RequestTimes
 from etcdtui.openshift.host.host_output import HostAccess
-from etcdtui.openshift.host.probe_output import parse_machine, parse_member, parse_try
-from etcdtui.openshift.host.probe_scripts import member_script, try_script
+from etcdtui.openshift.host.probe_output import (
+    parse_connection_attempts,
+    parse_machine_of_node,
+    parse_member_probe,
+)
+from etcdtui.openshift.host.probe_scripts import build_connect_script, build_member_script
 from etcdtui.openshift.paths import Layout
 from tests.waiting import GIVE_UP
 
@@ -55,8 +59,8 @@ end
 
 
 def test_a_try_that_got_through() -> None:
-    client, peer = parse_try(GOOD.encode(), "masternode1", NAMED, 3)
-    assert client.connected and client.trusted and client.problem is None
+    client, peer = parse_connection_attempts(GOOD.encode(), "masternode1", NAMED, 3)
+    assert client.connected and client.is_trusted and client.problem is None
     assert client.health is not None and (client.health.status, client.health.body) == (
         200, '{"health":"true","reason":""}',
     )  # fmt: skip
@@ -66,7 +70,7 @@ def test_a_try_that_got_through() -> None:
     assert shown is not None and shown.names == ("localhost", "10.0.0.3", "masternode3")
     assert shown.not_after is not None and shown.not_before is not None
     assert shown.not_after - shown.not_before == 1096 * 86400
-    assert (peer.verified, peer.verdict, peer.trusted) == (10, "certificate has expired", False)
+    assert (peer.verify_code, peer.verify_message, peer.is_trusted) == (10, "certificate has expired", False)
     assert peer.problem is not None and peer.problem.fault is Fault.TLS
 
 
@@ -81,11 +85,11 @@ def test_a_try_that_got_through() -> None:
         ("client code 1\nclient tcp\nclient line error:0A000412:SSL routines::sslv3 alert bad certificate",
          Fault.TLS, "does not accept our client certificate"),
         ("client code 0\nclient tcp\nclient cert subject=CN = it", Fault.DROPPED, "closes the connection"),
-        ("", Fault.NOT_ASKED, "not tried"),
+        ("", Fault.NOT_QUERIED, "not tried"),
     ],
 )  # fmt: skip
 def test_where_it_stopped(lines: str, fault: Fault, words: str) -> None:
-    client = parse_try(f"etcdtui try\n{lines}\nend\n".encode(), "masternode1", NAMED, 3)[0]
+    client = parse_connection_attempts(f"etcdtui try\n{lines}\nend\n".encode(), "masternode1", NAMED, 3)[0]
     assert client.problem is not None and client.problem.fault is fault and words in client.problem.message
 
 
@@ -120,18 +124,23 @@ end
 
 
 def test_the_members_own_host() -> None:
-    asked = Asked(1795515820.804551411, 1795515823.904551411)
-    seen = parse_member(MEMBER.encode(), "masternode3", Layout(), asked)
-    assert seen.hostname == "masternode3" and seen.manifest and seen.runtime and seen.kubelet == "active"
+    asked = RequestTimes(1795515820.804551411, 1795515823.904551411)
+    seen = parse_member_probe(MEMBER.encode(), "masternode3", Layout(), asked)
+    assert (
+        seen.hostname == "masternode3"
+        and seen.has_manifest
+        and seen.runtime_responded
+        and seen.kubelet == "active"
+    )
     assert seen.clock_offset == pytest.approx(5.0)
-    assert seen.data is not None and (seen.data.database, seen.data.wal_files) == (1089536, 2)
+    assert seen.data is not None and (seen.data.database_size, seen.data.wal_files) == (1089536, 2)
     assert seen.disk is not None and seen.disk.path == "/var" and seen.disk.inodes_free == 16288387
     newest, older = seen.containers
     assert (newest.state, newest.attempt, newest.exit_code, newest.reason) == ("exited", 7, 2, "Error")
     assert newest.started == 1795515503.123456
     assert [s.name for s in newest.signatures] == ["wiped"] and older.exit_code == 0
     assert "\\x1b[31m" in newest.last_lines[-1] and "\x1b" not in newest.last_lines[-1]
-    assert parse_member(MEMBER.encode(), "m", Layout()).clock_offset is None
+    assert parse_member_probe(MEMBER.encode(), "m", Layout()).clock_offset is None
 
 
 @pytest.mark.parametrize(("since", "counts"), [(5, True), (300, False)])
@@ -146,7 +155,7 @@ inspect     "state": "CONTAINER_EXITED",
 log panic: crc mismatch
 end
 """
-    seen = parse_member(running.encode(), "m", Layout())
+    seen = parse_member_probe(running.encode(), "m", Layout())
     assert bool(seen.signatures) is counts
 
 
@@ -174,33 +183,38 @@ inspect "state": "CONTAINER_EXITED"
 log panic: crc mismatch
 end
 """
-    seen = parse_member(said.encode(), "m", Layout())
+    seen = parse_member_probe(said.encode(), "m", Layout())
     assert any(signature.name == "damaged" for signature in seen.signatures) is counts
 
 
 def test_a_host_with_nothing_on_it() -> None:
-    seen = parse_member(b"etcdtui member\nmanifest no\nend\n", "masternode3", Layout())
-    assert seen.manifest is False and not seen.runtime and seen.container is None and seen.kubelet == ""
+    seen = parse_member_probe(b"etcdtui member\nmanifest no\nend\n", "masternode3", Layout())
+    assert (
+        seen.has_manifest is False
+        and not seen.runtime_responded
+        and seen.latest_container is None
+        and seen.kubelet == ""
+    )
     assert seen.data is not None and not seen.data.present and seen.disk is None
 
 
 @given(st.binary(max_size=400))
 def test_garbage_is_an_error_or_nothing(garbage: bytes) -> None:
     with pytest.raises(UnexpectedOutput):
-        parse_try(b"x" + garbage, "m", NAMED, 3)
+        parse_connection_attempts(b"x" + garbage, "m", NAMED, 3)
     for first, parse in (
-        (b"etcdtui try\n", lambda data: parse_try(data, "m", NAMED, 3)),
-        (b"etcdtui member\n", lambda data: parse_member(data, "m", Layout(), Asked(0.0, 0.0))),
+        (b"etcdtui try\n", lambda data: parse_connection_attempts(data, "m", NAMED, 3)),
+        (b"etcdtui member\n", lambda data: parse_member_probe(data, "m", Layout(), RequestTimes(0.0, 0.0))),
     ):
         parse(first + garbage)
 
 
 @given(st.lists(st.text(max_size=80), max_size=10), st.booleans())
 def test_whatever_a_log_says_is_text(lines: list[str], running: bool) -> None:
-    for signature in recognise(lines, running=running, now=0.0):
+    for signature in find_signatures(lines, running=running, now=0.0):
         assert not any(ord(c) < 32 for c in signature.line)
     for line in lines:
-        assert isinstance(spoken(line), str)
+        assert isinstance(extract_message(line), str)
 
 
 def zap(seconds: int, message: str) -> str:
@@ -209,21 +223,24 @@ def zap(seconds: int, message: str) -> str:
 
 def test_only_the_last_words_of_a_process_count() -> None:
     old, new = zap(1, "walpb: crc mismatch"), zap(50, "slow fdatasync")
-    assert [s.name for s in recognise([old, new], running=False)] == ["slow-flush"]
-    assert [s.name for s in recognise([zap(45, "walpb: crc mismatch"), new], running=False)] == [
+    assert [s.name for s in find_signatures([old, new], running=False)] == ["slow-flush"]
+    assert [s.name for s in find_signatures([zap(45, "walpb: crc mismatch"), new], running=False)] == [
         "wal", "slow-flush",
     ]  # fmt: skip
-    moment = recognise([new], running=False)[0].at
+    moment = find_signatures([new], running=False)[0].at
     assert moment is not None
-    assert recognise([new], running=True, now=moment + 5)
-    assert recognise([new], running=True, now=moment + 500) == ()
-    many = recognise([zap(49, "slow fdatasync"), new], running=False)
+    assert find_signatures([new], running=True, now=moment + 5)
+    assert find_signatures([new], running=True, now=moment + 500) == ()
+    many = find_signatures([zap(49, "slow fdatasync"), new], running=False)
     assert many[0].count == 2
 
 
 def test_a_line_that_was_cut_off_still_says_its_message() -> None:
-    assert spoken('{"level":"info","msg":"starting an etcd server","etcd-ver') == "starting an etcd server"
-    assert spoken("panic: it") == "panic: it"
+    assert (
+        extract_message('{"level":"info","msg":"starting an etcd server","etcd-ver')
+        == "starting an etcd server"
+    )
+    assert extract_message("panic: it") == "panic: it"
 
 
 def make_machine(
@@ -261,14 +278,14 @@ def make_machine(
 def test_machine_state_is_read_by_its_provider(
     kind: str, status: dict[str, str], annotation: str, expected: str
 ) -> None:
-    machine = parse_machine([make_machine(kind, status, annotation)], "master3")
-    assert (machine.away, machine.stopped) == (expected == "gone", expected == "stopped")
+    machine = parse_machine_of_node([make_machine(kind, status, annotation)], "master3")
+    assert (machine.is_gone, machine.is_stopped) == (expected == "gone", expected == "stopped")
 
 
 def test_master_is_not_gone_when_only_workers_have_machines() -> None:
     worker = make_machine("VSphereMachineProviderSpec", {"instanceState": "poweredOn"}, role="worker")
-    machine = parse_machine([worker], "master3")
-    assert (machine.name, machine.away) == ("", False)
+    machine = parse_machine_of_node([worker], "master3")
+    assert (machine.name, machine.is_gone) == ("", False)
 
 
 def test_whose_machine_it_is() -> None:
@@ -286,28 +303,32 @@ def test_whose_machine_it_is() -> None:
         }
 
     both = [machine("a-0", "masternode1", "running"), machine("a-2", "masternode3", "terminated")]
-    seen = parse_machine(both, "masternode3")
-    assert (seen.name, seen.state, seen.away, seen.bare_metal) == ("a-2", "terminated", True, False)
-    assert not parse_machine(both, "masternode1").away
-    assert not parse_machine(both, "masternode9").away, "it may have been added by hand"
+    seen = parse_machine_of_node(both, "masternode3")
+    assert (seen.name, seen.state, seen.is_gone, seen.bare_metal) == ("a-2", "terminated", True, False)
+    assert not parse_machine_of_node(both, "masternode1").is_gone
+    assert not parse_machine_of_node(both, "masternode9").is_gone, "it may have been added by hand"
     arbiter = machine("a-arbiter-0", "arbiter1", "stopped", role="arbiter")
-    assert parse_machine([*both, arbiter], "arbiter1").name == "a-arbiter-0"
-    assert not parse_machine([*both, arbiter], "arbiter1").away, "it is switched off, and can be started"
-    assert parse_machine([], "masternode3").bare_metal, "no machines at all: hosts are built by people"
+    assert parse_machine_of_node([*both, arbiter], "arbiter1").name == "a-arbiter-0"
+    assert not parse_machine_of_node([*both, arbiter], "arbiter1").is_gone, (
+        "it is switched off, and can be started"
+    )
+    assert parse_machine_of_node([], "masternode3").bare_metal, (
+        "no machines at all: hosts are built by people"
+    )
     metal = machine("m", "masternode3", "", "BareMetalMachineProviderSpec")
-    assert parse_machine([metal], "masternode3").bare_metal
-    assert parse_machine([{"metadata": None, "status": 3}], "x").name == ""
+    assert parse_machine_of_node([metal], "masternode3").bare_metal
+    assert parse_machine_of_node([{"metadata": None, "status": 3}], "x").name == ""
 
 
 def test_values_are_arguments_and_the_key_is_only_named() -> None:
     others = ((Port.CLIENT, "[fd00::3]", 2379), (Port.CLIENT, "etcd.x", 2379))
-    argv = try_script(Layout(), ACCESS, (*TARGETS, *others), 3)
+    argv = build_connect_script(Layout(), ACCESS, (*TARGETS, *others), 3)
     assert argv[:4] == ("sudo", "-n", "sh", "-c") and "10.0.0.3" not in argv[4] and "/it.key" not in argv[4]
     words = argv[11:]
     assert words[:4] == ("client", "10.0.0.3:2379", "-verify_ip", "10.0.0.3")
     assert words[8:12] == ("client", "[fd00::3]:2379", "-verify_ip", "fd00::3")
     assert words[12:] == ("client", "etcd.x:2379", "-verify_hostname", "etcd.x")
-    assert member_script(Layout(root="/lab"), 3)[6:] == (
+    assert build_member_script(Layout(root="/lab"), 3)[6:] == (
         "3", "/lab/etc/kubernetes/manifests/etcd-pod.yaml", "/lab/var/lib/etcd", "50", "20000",
     )  # fmt: skip
 
@@ -335,17 +356,17 @@ def test_the_secrets_of_a_session_do_not_go_out(tmp_path: Path) -> None:
         # Written past its buffer, an answer can stand in the midst of a line.
         "printf '    0010 - bd HTTP/1.1 200 OK\\n\\n{}\\nd1 c2\\n'; echo 'Verify return code: 0 (ok)'\n",
     )
-    out = _run(try_script(Layout(sudo=()), ACCESS, (TARGETS[0],), 3), tmp_path)
+    out = _run(build_connect_script(Layout(sudo=()), ACCESS, (TARGETS[0],), 3), tmp_path)
     assert b"Master-Key" not in out and b"C858" not in out and b"bd c1" not in out and b"c2" not in out
-    client = parse_try(out, "m", {Port.CLIENT: "10.0.0.3:2379"}, 3)[0]
+    client = parse_connection_attempts(out, "m", {Port.CLIENT: "10.0.0.3:2379"}, 3)[0]
     assert client.connected and client.health is not None and client.health.body == '{"health":"true"}'
 
 
 def test_the_own_host_is_told_though_its_container_runtime_hangs(tmp_path: Path) -> None:
     _tool(tmp_path, "crictl", "exec sleep 60")
-    argv = member_script(Layout(root=str(tmp_path), sudo=()), 3)
-    seen = parse_member(_run(argv, tmp_path), "m", Layout())
-    assert seen.manifest is False and not seen.runtime and seen.disk is not None
+    argv = build_member_script(Layout(root=str(tmp_path), sudo=()), 3)
+    seen = parse_member_probe(_run(argv, tmp_path), "m", Layout())
+    assert seen.has_manifest is False and not seen.runtime_responded and seen.disk is not None
 
 
 def test_noise_in_a_log_does_not_push_out_what_counts(tmp_path: Path) -> None:
@@ -362,14 +383,14 @@ def test_noise_in_a_log_does_not_push_out_what_counts(tmp_path: Path) -> None:
         "case $1 in ps) echo c0ffee12;; inspect) echo '    \"exitCode\": 2,';;\n"
         f'logs) tail -n "$3" {tmp_path}/log;; esac',
     )
-    argv = member_script(Layout(root=str(tmp_path), sudo=()), 3)
-    seen = parse_member(_run(argv, tmp_path), "m", Layout())
-    assert seen.container is not None
-    assert seen.container.last_lines == ("panic: freepages: failed to get all reachable pages",)
+    argv = build_member_script(Layout(root=str(tmp_path), sudo=()), 3)
+    seen = parse_member_probe(_run(argv, tmp_path), "m", Layout())
+    assert seen.latest_container is not None
+    assert seen.latest_container.last_lines == ("panic: freepages: failed to get all reachable pages",)
     assert [s.name for s in seen.signatures] == ["damaged"]
 
 
-def _container_of(tmp_path: Path, logs: str) -> ContainerSeen:
+def _container_of(tmp_path: Path, logs: str) -> ContainerInfo:
     """A container that runs and whose ``crictl logs`` does this."""
     _tool(
         tmp_path,
@@ -377,9 +398,11 @@ def _container_of(tmp_path: Path, logs: str) -> ContainerSeen:
         'case $1 in ps) echo c0ffee12;; inspect) echo \'    "state": "CONTAINER_RUNNING",\';;\n'
         f"logs) {logs};; esac",
     )
-    seen = parse_member(_run(member_script(Layout(root=str(tmp_path), sudo=()), 1), tmp_path), "m", Layout())
-    assert seen.container is not None
-    return seen.container
+    seen = parse_member_probe(
+        _run(build_member_script(Layout(root=str(tmp_path), sudo=()), 1), tmp_path), "m", Layout()
+    )
+    assert seen.latest_container is not None
+    return seen.latest_container
 
 
 def test_a_wait_that_has_not_ended_its_line_is_seen(tmp_path: Path) -> None:
@@ -387,7 +410,7 @@ def test_a_wait_that_has_not_ended_its_line_is_seen(tmp_path: Path) -> None:
         tmp_path,
         "printf 'dataDir is present on m\\n#### attempt 0\\nWaiting for ports 2379, 2380 to be released...'",
     )
-    assert seen.startup is Startup.PORTS
+    assert seen.startup is StartupPhase.WAITING_FOR_PORTS
     assert seen.last_lines[-1] == "Waiting for ports 2379, 2380 to be released..."
 
 
@@ -396,8 +419,11 @@ def test_an_etcd_that_waits_for_its_database_is_seen_until_it_has_it() -> None:
         "+ exec etcd --name=m",
         '{"level":"info","msg":"db file is flocked by another process, or taking too long","took":"10s"}',
     )
-    assert startup(waits) is Startup.DATABASE
-    assert startup((*waits, '{"level":"info","msg":"opened backend db","took":"12s"}')) is Startup.OVER
+    assert parse_startup_phase(waits) is StartupPhase.OPENING_DATABASE
+    assert (
+        parse_startup_phase((*waits, '{"level":"info","msg":"opened backend db","took":"12s"}'))
+        is StartupPhase.FINISHED
+    )
 
 
 @pytest.mark.parametrize("message", ["rejected connection", "rejected connection on peer endpoint"])
@@ -407,7 +433,7 @@ def test_wait_for_database_is_seen_after_rejected_connections(tmp_path, message,
     waits = '{"level":"info","msg":"db file is flocked by another process, or taking too long"}'
     rejects = f'{{"level":"warn","msg":"{message}","remote-addr":"10.0.0.1:42806","error":"{error}"}}'
     seen = _container_of(tmp_path, f"echo '{waits}'; yes '{rejects}' | head -n {times}")
-    assert seen.startup is Startup.DATABASE
+    assert seen.startup is StartupPhase.OPENING_DATABASE
 
 
 def test_a_log_that_was_not_read_to_its_end_says_nothing(tmp_path: Path) -> None:

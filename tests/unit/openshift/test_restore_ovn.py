@@ -9,13 +9,11 @@ import pytest
 
 from etcdtui.errors import Cancelled, NotFound, Unreachable
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.openshift import ovn
-from etcdtui.openshift import releases as eras
+from etcdtui.openshift import ovn, releases
 from etcdtui.procedures.engine.procedure import LocalWork, ManualTask, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
-from etcdtui.procedures.restore.steps import restart_ovn as restore_ovn
-from etcdtui.procedures.restore.steps.restart_ovn import ovn_steps
+from etcdtui.procedures.restore.steps import check_etcd, restart_ovn
+from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
 from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
 from tests.support.records import rebuild_from_record
@@ -28,7 +26,7 @@ BEFORE, AFTER = "2026-09-01T00:00:00Z", "2026-12-01T00:00:00Z"
 
 
 def decided(**changes: object) -> RestoreDecision:
-    told = plan(looked(placed())).decided
+    told = plan(looked(placed())).decision
     base = replace(told, ovn="4.14 to 4.17", api=True, backup=replace(told.backup, taken=TAKEN))
     return replace(base, **changes)  # type: ignore[arg-type]
 
@@ -38,8 +36,8 @@ class Cluster:
 
     def __init__(self, *workers: str, network: str = "OVNKubernetes") -> None:
         self.masters, self.workers, self.network = ("masternode1", "masternode2"), workers, network
-        self.pods = {name: self.pod(ovn.NODE, name, BEFORE) for name in (*self.masters, *workers)}
-        self.pods["control"] = self.pod(ovn.CONTROL, "masternode1", BEFORE)
+        self.pods = {name: self.pod(ovn.NODE_APP, name, BEFORE) for name in (*self.masters, *workers)}
+        self.pods["control"] = self.pod(ovn.CONTROL_PLANE_APP, "masternode1", BEFORE)
         self.deleted: list[str] = []
 
     def pod(self, app: str, node: str, created: str) -> dict[str, Any]:
@@ -52,11 +50,11 @@ class Cluster:
         }
 
     def get(self, path: str) -> dict[str, Any]:
-        assert path == ovn.NETWORK
+        assert path == ovn.NETWORK_PATH
         return {"status": {"networkType": self.network}}
 
     def get_list(self, path: str) -> list[dict[str, Any]]:
-        if path == ovn.PODS:
+        if path == ovn.PODS_PATH:
             return list(self.pods.values())
         label = {"node-role.kubernetes.io/master": ""}
         nodes = [(name, label) for name in self.masters] + [(name, {}) for name in self.workers]
@@ -67,44 +65,44 @@ class Cluster:
         assert body["preconditions"]["uid"] == old["metadata"]["uid"]
         self.deleted.append(key)
         app, node = old["metadata"]["labels"]["app"], old["spec"]["nodeName"]
-        self.pods[key] = self.pod(app, node if app == ovn.NODE else self.masters[0], AFTER)
+        self.pods[key] = self.pod(app, node if app == ovn.NODE_APP else self.masters[0], AFTER)
         raise NotFound("It is gone already.")
 
 
 def world(cluster: Cluster | None, runner: FakeRunner | None = None) -> StepContext:
     made = FakeWorld(healthy(), *((runner,) if runner else ()))
     if cluster is not None:
-        made.objects = lambda: cluster  # type: ignore[method-assign, assignment, return-value]
+        made.get_api_client = lambda: cluster  # type: ignore[method-assign, assignment, return-value]
     return cast(StepContext, made)
 
 
 def step(told: RestoreDecision, key: str) -> Step:
-    return next(one for one in ovn_steps(told) if one.key == key)
+    return next(one for one in make_ovn_restart_steps(told) if one.key == key)
 
 
 @pytest.mark.parametrize(
     ("version", "way", "expected"),
     [
-        ("4.10.67", eras.RestoreScriptVariant.ALL_CHECKED, None),
-        ("4.12.45", eras.RestoreScriptVariant.ETCD_FIRST, eras.Ovn.BY_DOCUMENT),
-        ("", eras.RestoreScriptVariant.ETCD_FIRST, eras.Ovn.BY_DOCUMENT),
-        ("4.14.1", eras.RestoreScriptVariant.ETCD_FIRST, eras.Ovn.PER_NODE),
-        ("4.17.9", eras.RestoreScriptVariant.ETCD_FIRST, eras.Ovn.PER_NODE),
-        ("4.18.0", eras.RestoreScriptVariant.ETCD_ONLY, None),
+        ("4.10.67", releases.RestoreScriptVariant.ALL_CHECKED, None),
+        ("4.12.45", releases.RestoreScriptVariant.ETCD_FIRST, releases.OvnCleanup.MANUAL),
+        ("", releases.RestoreScriptVariant.ETCD_FIRST, releases.OvnCleanup.MANUAL),
+        ("4.14.1", releases.RestoreScriptVariant.ETCD_FIRST, releases.OvnCleanup.PER_NODE),
+        ("4.17.9", releases.RestoreScriptVariant.ETCD_FIRST, releases.OvnCleanup.PER_NODE),
+        ("4.18.0", releases.RestoreScriptVariant.ETCD_ONLY, None),
     ],
 )
 def test_the_release_tells_what_the_documents_ask_for(
-    version: str, way: eras.RestoreScriptVariant, expected: eras.Ovn | None
+    version: str, way: releases.RestoreScriptVariant, expected: releases.OvnCleanup | None
 ) -> None:
-    assert eras.ovn(version, way) == expected
+    assert releases.choose_ovn_cleanup(version, way) == expected
 
 
 def test_it_comes_once_the_single_etcd_runs_and_before_others_join() -> None:
     made = plan(looked(placed()))
-    assert made.decided.ovn == eras.Ovn.PER_NODE
+    assert made.decision.ovn == releases.OvnCleanup.PER_NODE
     keys = [one.key for one in made.steps]
     ovn_keys = [key for key in keys if key.startswith("ovn")]
-    recovery, *others = (made.decided.recovery, *made.decided.reached)
+    recovery, *others = (made.decision.recovery, *made.decision.reachable_others)
     assert ovn_keys == ["ovn", *(f"ovn {m.host}" for m in (recovery, *others)), "ovn workers"]
     assert keys.index("etcd") < keys.index("ovn") and keys.index("ovn workers") < keys.index("redeploy etcd")
 
@@ -163,7 +161,7 @@ def test_pods_of_the_control_plane_come_back_elsewhere_than_on_hosts_that_are_of
     cluster, told = Cluster(), decided(others=())
     del cluster.pods["control"]
     for node in ("masternode2", "masternode3"):
-        cluster.pods[f"control {node}"] = cluster.pod(ovn.CONTROL, node, BEFORE)
+        cluster.pods[f"control {node}"] = cluster.pod(ovn.CONTROL_PLANE_APP, node, BEFORE)
     work = step(told, "ovn").action.run
     assert work is not None
     found = work(world(cluster), cast(Reporter, Quiet()))
@@ -173,19 +171,19 @@ def test_pods_of_the_control_plane_come_back_elsewhere_than_on_hosts_that_are_of
 
 def test_other_nodes_are_for_people_and_looked_at() -> None:
     cluster, workers = Cluster("worker-0", "worker-1"), step(decided(), "ovn workers")
-    assert isinstance(workers.action, ManualTask) and workers.verify is not None
+    assert isinstance(workers.action, ManualTask) and workers.goal is not None
     assert "for n in $(oc get nodes" in workers.argv[-1] and "ssh core@$n" in workers.argv[-1]
-    found = workers.verify.check(world(cluster))
+    found = workers.goal.check(world(cluster))
     assert not found.allowed and "worker-0 and worker-1" in found.reason
-    cluster.pods["worker-0"] = cluster.pod(ovn.NODE, "worker-0", AFTER)
-    assert "not restarted yet on worker-1." in workers.verify.check(world(cluster)).reason
-    cluster.pods["worker-1"] = cluster.pod(ovn.NODE, "worker-1", AFTER)
-    assert workers.verify.check(world(cluster)).allowed
-    assert workers.verify.check(world(Cluster())).reason == "There is no other node."
+    cluster.pods["worker-0"] = cluster.pod(ovn.NODE_APP, "worker-0", AFTER)
+    assert "not restarted yet on worker-1." in workers.goal.check(world(cluster)).reason
+    cluster.pods["worker-1"] = cluster.pod(ovn.NODE_APP, "worker-1", AFTER)
+    assert workers.goal.check(world(cluster)).allowed
+    assert workers.goal.check(world(Cluster())).reason == "There is no other node."
 
 
 def test_another_network_is_left_alone() -> None:
-    for one in ovn_steps(decided()):
+    for one in make_ovn_restart_steps(decided()):
         assert one.already_done is not None
         found = one.already_done(world(Cluster("worker-0", network="OpenShiftSDN")))
         assert found.allowed and found.reason == "The network is OpenShiftSDN: nothing has to be restarted."
@@ -193,10 +191,10 @@ def test_another_network_is_left_alone() -> None:
 
 
 def test_without_an_api_the_restored_etcd_tells_the_network(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(restore_etcd, "access_of", lambda decided, world: ClientAccess())
-    monkeypatch.setattr(restore_ovn, "access_of", lambda decided, world: ClientAccess())
+    monkeypatch.setattr(check_etcd, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
+    monkeypatch.setattr(restart_ovn, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
     told = decided(api=False)
-    (by_hand,) = ovn_steps(told)
+    (by_hand,) = make_ovn_restart_steps(told)
     assert by_hand.already_done is not None and "rm -f /var/lib/ovn-ic/etc/*.db" in by_hand.argv[-1]
     runner = FakeRunner(told.recovery.host)
     runner.on("get", ovn.NETWORK_KEY, out='{"spec":{"networkType":"OpenShiftSDN"}}\n')
@@ -209,6 +207,6 @@ def test_without_an_api_the_restored_etcd_tells_the_network(monkeypatch: pytest.
 
 
 def test_where_the_steps_are_not_known_the_document_is_named() -> None:
-    (by_hand,) = ovn_steps(decided(ovn="4.11 to 4.13"))
-    assert "“Restoring to a previous cluster state”" in by_hand.why and not by_hand.argv
+    (by_hand,) = make_ovn_restart_steps(decided(ovn="4.11 to 4.13"))
+    assert "“Restoring to a previous cluster state”" in by_hand.explanation and not by_hand.argv
     assert by_hand.gate.kind is GateKind.CONFIRM

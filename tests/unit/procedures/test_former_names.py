@@ -7,21 +7,21 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdtui.cli import main as cli
-from etcdtui.cli.cluster import cluster_of
+from etcdtui.cli import main
+from etcdtui.cli.cluster import make_cluster
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.config.user import state_directory
+from etcdtui.config.user import get_state_directory
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.members import MemberList
-from etcdtui.model.readings import Reading
-from etcdtui.monitoring.saved_inventory import Inventory, path_of, remember
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, save_inventory
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.reports.run_text import lines
+from etcdtui.procedures.reports.run_text import format_journal
 from etcdtui.procedures.service import Operations
-from etcdtui.refusals import Refusal
-from etcdtui.remote import jobs
-from etcdtui.remote.jobs import Job
+from etcdtui.remote import background_jobs
+from etcdtui.remote.background_jobs import Job
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations
 from tests.support.records import read_released_headers
@@ -71,9 +71,9 @@ def find_header(kind):
 
 
 def assert_refused(operations, run_id):
-    assert not operations.runs() and not operations.interrupted()
+    assert not operations.list_runs() and not operations.list_interrupted_runs()
     with pytest.raises(NotAllowed) as refusal:
-        operations.interruption(run_id)
+        operations.get_interruption(run_id)
     assert refusal.value.code is Refusal.OTHER_CLUSTER
 
 
@@ -83,7 +83,7 @@ def test_run_that_names_members_is_offered_only_on_their_cluster(kind, tmp_path)
     assert_refused(open_cluster(tmp_path, "prod", None), run_id)
     assert_refused(open_cluster(tmp_path, "prod", OWN, former_names=()), run_id)
     assert_refused(open_cluster(tmp_path, "test", move_members(ids=True, addresses=True)), run_id)
-    assert [run.id for run in open_cluster(tmp_path, "prod", OWN).interrupted()] == [run_id]
+    assert [run.id for run in open_cluster(tmp_path, "prod", OWN).list_interrupted_runs()] == [run_id]
     assert_refused(open_cluster(tmp_path, "test", move_members(ids=True, addresses=True)), run_id)
 
 
@@ -94,8 +94,8 @@ def test_backup_is_known_by_its_job_on_a_host(tmp_path):
     with closing(LocalRunner("masternode2")) as runner:
         operations = open_cluster(tmp_path, "prod", OWN, runner=runner)
         assert_refused(operations, run_id)
-        jobs.start(runner, job, GIVE_UP)
-        assert [run.id for run in operations.interrupted()] == [run_id]
+        background_jobs.start_job(runner, job, GIVE_UP)
+        assert [run.id for run in operations.list_interrupted_runs()] == [run_id]
 
 
 def test_equal_addresses_do_not_outweigh_other_member_ids(tmp_path):
@@ -107,21 +107,21 @@ def test_run_that_names_other_members_cannot_be_adopted(tmp_path):
     run_id = write_run(tmp_path, find_header("restore"))
     other = open_cluster(tmp_path, "test", move_members(ids=True, addresses=True))
     other.adopt(run_id)
-    assert not other.unattributed()
+    assert not other.list_unattributed_runs()
     assert_refused(other, run_id)
 
 
 def test_run_that_names_no_member_waits_until_it_is_adopted(tmp_path):
     run_id = write_run(tmp_path, find_header("prune"))
     prod, test = open_cluster(tmp_path, "prod", OWN), open_cluster(tmp_path, "test", OWN)
-    assert [run.id for run in prod.unattributed()] == [run_id]
+    assert [run.id for run in prod.list_unattributed_runs()] == [run_id]
     assert_refused(prod, run_id)
     prod.adopt(run_id)
-    assert [run.id for run in prod.interrupted()] == [run_id]
-    assert not test.unattributed()
+    assert [run.id for run in prod.list_interrupted_runs()] == [run_id]
+    assert not test.list_unattributed_runs()
     assert_refused(test, run_id)
     for name in ("prod", "cluster"):
-        assert list(lines(Journal(tmp_path / "journal"), None, cluster=name, as_json=True))
+        assert list(format_journal(Journal(tmp_path / "journal"), None, cluster=name, as_json=True))
 
 
 @pytest.mark.parametrize("header", HEADERS, ids=lambda header: header["procedure"])
@@ -129,7 +129,7 @@ def test_released_run_resumes_with_its_steps_under_the_present_name(header, tmp_
     run_id = write_run(tmp_path, header)
     operations = open_cluster(tmp_path, "prod.invalid", None)
     operations.adopt(run_id)
-    procedure = operations.resume(operations.interruption(run_id))
+    procedure = operations.resume(operations.get_interruption(run_id))
     recorded = [step["key"] for step in header["steps"]]
     assert [
         step.key for step in procedure.steps if step.key in recorded or not step.added_on_resume
@@ -153,7 +153,7 @@ def test_equal_addresses_alone_leave_a_run_unclear(kind, tmp_path):
     run_id = write_run(tmp_path, find_header(kind), ended)
     twin = open_cluster(tmp_path, "twin", move_members(ids=True, addresses=False))
     assert_refused(twin, run_id)
-    assert [run.id for run in twin.unattributed()] == [run_id]
+    assert [run.id for run in twin.list_unattributed_runs()] == [run_id]
 
 
 def test_equal_addresses_leave_a_run_unclear_while_no_member_id_is_known(tmp_path):
@@ -166,12 +166,12 @@ def test_finished_restore_can_be_undone_once_it_is_adopted(tmp_path):
     run_id = write_finished_run(tmp_path, find_header("restore"))
     prod = open_cluster(tmp_path, "prod", OWN)
     with pytest.raises(NotAllowed) as refusal:
-        prod.to_put_back()
+        prod.find_restore_to_undo()
     assert refusal.value.code is Refusal.OTHER_CLUSTER
     assert f"--cluster prod resume {run_id} --adopt" in refusal.value.hint
     assert prod.adopt(run_id)
-    assert prod.to_put_back().id == run_id
-    assert open_cluster(tmp_path, "twin", OWN).to_put_back() is None
+    assert prod.find_restore_to_undo().id == run_id
+    assert open_cluster(tmp_path, "twin", OWN).find_restore_to_undo() is None
 
 
 def test_restore_is_adopted_with_its_undo(tmp_path):
@@ -179,41 +179,42 @@ def test_restore_is_adopted_with_its_undo(tmp_path):
     write_finished_run(tmp_path, find_header("restore-undone"))
     prod = open_cluster(tmp_path, "prod", OWN)
     prod.adopt(run_id)
-    assert len(prod.runs()) == 2 and prod.to_put_back() is None
+    assert len(prod.list_runs()) == 2 and prod.find_restore_to_undo() is None
 
 
 def test_run_known_by_member_ids_stays_when_the_ids_change(tmp_path):
     run_id = write_run(tmp_path, find_header("replace"))
     for name in ("prod", "alias"):
-        assert open_cluster(tmp_path, name, OWN).runs()
+        assert open_cluster(tmp_path, name, OWN).list_runs()
     for name in ("prod", "alias"):
         restored = open_cluster(tmp_path, name, move_members(ids=True, addresses=False))
-        assert [run.id for run in restored.interrupted()] == [run_id]
-        assert list(lines(Journal(tmp_path / "journal"), None, cluster=name, as_json=True))
+        assert [run.id for run in restored.list_interrupted_runs()] == [run_id]
+        assert list(format_journal(Journal(tmp_path / "journal"), None, cluster=name, as_json=True))
 
 
 def test_cluster_that_still_has_the_recorded_name_keeps_a_run_unless_it_names_others(tmp_path):
     write_run(tmp_path, find_header("replace"))
-    assert open_cluster(tmp_path, "prod", OWN).runs()
-    assert open_cluster(tmp_path, "cluster", None, former_names=()).runs()
-    assert not open_cluster(tmp_path, "cluster", move_members(ids=True, addresses=True), ()).runs()
+    assert open_cluster(tmp_path, "prod", OWN).list_runs()
+    assert open_cluster(tmp_path, "cluster", None, former_names=()).list_runs()
+    assert not open_cluster(tmp_path, "cluster", move_members(ids=True, addresses=True), ()).list_runs()
 
 
 def test_lock_on_a_host_attributes_its_run(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    run_id = write_run(state_directory(), find_header("restore"))
-    cluster = cluster_of(ClusterConfig("prod", former_names=("cluster",)))
-    cluster._watched._explain_lock(Lock(run_id, "kim@laptop", "Restore", "cluster", 1.0, 1.0))
-    assert [run.id for run in Journal().runs("prod")] == [run_id]
+    run_id = write_run(get_state_directory(), find_header("restore"))
+    cluster = make_cluster(ClusterConfig("prod", former_names=("cluster",)))
+    cluster._watchers._explain_lock(Lock(run_id, "kim@laptop", "Restore", "cluster", 1.0, 1.0))
+    assert [run.id for run in Journal().list_runs("prod")] == [run_id]
 
 
 def test_journal_command_attributes_runs_by_the_saved_members(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    run_id = write_run(state_directory(), find_header("replace"))
+    run_id = write_run(get_state_directory(), find_header("replace"))
     (tmp_path / "clusters.toml").write_text("[clusters.prod]")
-    remember(path_of(state_directory(), "prod"), Inventory(members=OWN))
+    save_inventory(get_inventory_path(get_state_directory(), "prod"), Inventory(members=OWN))
     assert (
-        cli.main(["journal", "--json", "--config", str(tmp_path / "clusters.toml"), "--cluster", "prod"]) == 0
+        main.main(["journal", "--json", "--config", str(tmp_path / "clusters.toml"), "--cluster", "prod"])
+        == 0
     )
     assert run_id in capsys.readouterr().out
 
@@ -224,5 +225,5 @@ def test_rule_recorded_under_a_former_name_does_not_prune_the_present_directory(
     run_id = write_run(tmp_path, header | {"parameters": {"rules": rules}})
     prod = open_cluster(tmp_path, "prod", OWN)
     prod.adopt(run_id)
-    recorded = prod.resume(prod.interruption(run_id)).decided.rules
-    assert recorded.here.count == 2 and recorded.apply(BackupLocations("prod", tmp_path)).rule.empty
+    recorded = prod.resume(prod.get_interruption(run_id)).decision.rules
+    assert recorded.here.count == 2 and recorded.apply_to(BackupLocations("prod", tmp_path)).rule.is_empty

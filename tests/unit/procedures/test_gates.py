@@ -8,20 +8,19 @@ from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualTask
 from etcdtui.procedures.kinds import KINDS
-from etcdtui.procedures.states import Choice, GateKind, StepState
-from etcdtui.text import command_line
-from etcdtui.ui.procedure.details import details
-from etcdtui.ui.procedure.facts import facts
+from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.text import format_shell_command
+from etcdtui.ui.procedure.details import render_phase_details
+from etcdtui.ui.procedure.facts import render_facts
 from tests.procedures import command_step, procedure
 from tests.replacing import Situation, one_down
 from tests.support.prechecks import recovery, restore
 from tests.support.shown_runs import join_lines, replay
 from tests.unit.model.advice.test_maintenance import place, placed
 from tests.unit.procedures.restore.test_restore_past import GONE, Asked
-from tests.unit.procedures.restore.test_restore_plan import looked
+from tests.unit.procedures.restore.test_restore_plan import looked, plan
 from tests.unit.procedures.restore.test_restore_plan import placed as placed_backup
-from tests.unit.procedures.restore.test_restore_plan import plan as plan_restore
-from tests.unit.procedures.test_prechecks import PLANS as SCENES
+from tests.unit.procedures.test_prechecks import PLANS
 from tests.unit.procedures.test_released_records import HEADERS, read
 from tests.views import NOW
 
@@ -33,20 +32,20 @@ WIDTH, HEIGHT = 78, 12  # what is left for the facts at 80x24 below a long quest
 def plans(tmp_path_factory):
     """Those of released records have every kind but recover; the scenes have today's variants."""
     directory = tmp_path_factory.mktemp("journal")
-    recorded = [registry.rebuild(read(header, directory)) for header in HEADERS]
+    recorded = [registry.rebuild_procedure(read(header, directory)) for header in HEADERS]
     current = [
         replace(procedure(*scene.steps), kind="recover" if make is recovery.Recovery else make.__name__)
-        for make, scene in SCENES.items()
+        for make, scene in PLANS.items()
     ]
     return [*recorded, *current]
 
 
 def wait_at(plan, step, gate):
-    return replay(plan, [StepChanged(step.key, StepState.WAITING, gate.prompt, (Choice.GO,), gate)])
+    return replay(plan, [StepChanged(step.key, StepState.WAITING, gate.prompt, (UserChoice.PROCEED,), gate)])
 
 
 def render_gate(run):
-    return join_lines(facts(run, WIDTH, HEIGHT))
+    return join_lines(render_facts(run, WIDTH, HEIGHT))
 
 
 def find_first_effect(plan, step):
@@ -60,20 +59,20 @@ def find_first_effect(plan, step):
 
 
 def test_every_gate_of_every_kind_shows_the_command_that_it_starts(plans):
-    assert {plan.kind for plan in plans} >= set(KINDS)
+    assert {procedure.kind for procedure in plans} >= set(KINDS)
     without_command = set()
-    for plan in plans:
-        for step in plan.steps:
-            gate = step.gate if step.ask is None or step.gate.prompt else Gate(GateKind.CONFIRM)
+    for procedure in plans:
+        for step in procedure.steps:
+            gate = step.gate if step.make_gate is None or step.gate.prompt else Gate(GateKind.CONFIRM)
             if gate.kind is GateKind.NONE:
                 continue
-            effect = find_first_effect(plan, step)
+            effect = find_first_effect(procedure, step)
             if effect is None:
                 expected = "starts no command"
             elif gate.command or effect.argv:
-                expected = f"$ {gate.command or command_line(effect.argv)}"[:60]
+                expected = f"$ {gate.command or format_shell_command(effect.argv)}"[:60]
             elif isinstance(effect.action, ManualTask):
-                expected = effect.why
+                expected = effect.explanation
             else:
                 assert isinstance(effect.action, LocalWork)
                 expected = effect.title
@@ -87,29 +86,31 @@ def test_every_gate_of_every_kind_shows_the_command_that_it_starts(plans):
     "make", [restore.Restore, restore.EtcdOnlyRestore, restore.QuorumRestore, restore.Undo]
 )
 def test_gate_that_stops_the_control_plane_has_every_stop_in_its_details(make):
-    plan = procedure(*SCENES[make].steps)
-    step = plan.step("begin")
+    plan = procedure(*PLANS[make].steps)
+    step = plan.get_step("begin")
     run = wait_at(plan, step, step.gate)
     assert "$ " in render_gate(run) and f"Type {step.gate.phrase} and" in render_gate(run)
-    text = join_lines(part.line for part in details(run, run.phase(step)))
+    text = join_lines(part.line for part in render_phase_details(run, run.find_phase(step)))
     stops = [later for later in plan.steps if later.key.startswith("stop ")]
-    assert stops and all(f"starts {stop.host}: {command_line(stop.argv)[:20]}" in text for stop in stops)
+    assert stops and all(
+        f"starts {stop.host}: {format_shell_command(stop.argv)[:20]}" in text for stop in stops
+    )
 
 
 def test_command_stays_on_screen_below_more_facts_than_fit():
     gate = Gate(GateKind.PHRASE, "prod", "Sure?", facts=tuple((f"csr-{n}", "a node") for n in range(30)))
     step = command_step(gate=gate)
-    lines = facts(wait_at(procedure(step), step, gate), WIDTH, HEIGHT)
+    lines = render_facts(wait_at(procedure(step), step, gate), WIDTH, HEIGHT)
     assert len(lines) == HEIGHT
     assert join_lines(lines).endswith("$ short-thing on masternode2 Type prod and press enter:")
 
 
 def test_restore_gate_shows_the_age_of_the_backup_at_each_moment():
-    restore_plan = plan_restore(looked(placed_backup()))
-    step, context = restore_plan.step("restore"), Asked([GONE], etcd=803)
-    taken = restore_plan.decided.backup.taken
+    restore_plan = plan(looked(placed_backup()))
+    step, context = restore_plan.get_step("restore"), Asked([GONE], etcd=803)
+    taken = restore_plan.decision.backup.taken
     context.now = lambda: taken + 240
-    gate = step.ask(context)
+    gate = step.make_gate(context)
     run = wait_at(restore_plan, step, gate)
     assert "4 min old" in render_gate(run) and " ago" not in gate.prompt
     context.now = lambda: taken + 600
@@ -117,10 +118,10 @@ def test_restore_gate_shows_the_age_of_the_backup_at_each_moment():
 
 
 def test_removal_gate_shows_the_age_of_the_backup_at_each_moment():
-    cluster = Situation(replace(one_down(), places=(place(placed(hours=0.05)),)))
+    cluster = Situation(replace(one_down(), locations=(place(placed(hours=0.05)),)))
     replacement = cluster.plan()
-    step = replacement.step("remove")
-    run = wait_at(replacement, step, step.ask(cluster))
+    step = replacement.get_step("remove")
+    run = wait_at(replacement, step, step.make_gate(cluster))
     assert "3 min old" in render_gate(run)
     cluster.now = lambda: NOW + 420
     assert "10 min old" in render_gate(run)

@@ -5,11 +5,11 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from etcdtui.procedures.move_aside import move
+from etcdtui.procedures.move_aside import build_move_command
 
 
 def moved(source: Path, target: Path) -> int:
-    return subprocess.run(move((), str(source), str(target)), capture_output=True).returncode
+    return subprocess.run(build_move_command((), str(source), str(target)), capture_output=True).returncode
 
 
 def test_it_may_be_run_again_and_is_never_over_anything(tmp_path: Path) -> None:

@@ -15,27 +15,27 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.maintenance import may_take_down
-from etcdtui.model.advice.next_step import advise_member
-from etcdtui.model.advice.restore import Advice, AlternativeKind, Need, advise
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.advice.node_maintenance import check_take_down
+from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreAdvice, RestoreNeed, advise_restore
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import get_diagnosis
-from etcdtui.model.findings.all_rules import find
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.repair.member_plan import RepairRequest
-from etcdtui.procedures.replace.plan import ReplaceRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore import survey_data
-from etcdtui.refusals import Refusal
-from etcdtui.way_on import WayKind, WayOn
 from tests.procedures import plan_of
 from tests.support.troubles import ALARMS, LEARNER, TROUBLES, UPDATES, Situation, TroubledWorld
 
 SEED = 25
-REACHES = (Reach.SSH, Reach.API)
+REACHES = (AccessMethod.SSH, AccessMethod.API)
 PASSING = {Cause.STARTING, Cause.DEFRAGMENTING}
 
 
@@ -56,67 +56,75 @@ class Commands:
     """What each command says in one situation. Each probes for itself, as in a process of its own."""
 
     def __init__(self, situation: Situation, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.situation, self.world = situation, TroubledWorld(situation)
-        monkeypatch.setattr(survey_data, "read_position", self.world.read_position)
-        self.view = diagnose_members(self.world)
-        self.health = judge(self.view)
-        self.findings = find(self.view, self.health)
-        self.failed = [row for row in self.health.members if not row.well]
+        self.situation, self.context = situation, TroubledWorld(situation)
+        monkeypatch.setattr(survey_data, "read_database_position", self.context.read_position)
+        self.view = diagnose_members(self.context)
+        self.health = assess_cluster_health(self.view)
+        self.findings = collect_findings(self.view, self.health)
+        self.failed = [row for row in self.health.members if not row.is_healthy]
         self._plans: dict[object, Procedure | NotAllowed] = {}
 
     @cached_property
-    def restore(self) -> Advice:
-        return advise(*survey_data.gather(self.world), ())
+    def restore(self) -> RestoreAdvice:
+        return advise_restore(*survey_data.find_survivors(self.context), ())
 
-    def plan(self, kind: WayKind, member_id: int) -> Procedure | NotAllowed:
+    def plan(self, kind: NextStepKind, member_id: int) -> Procedure | NotAllowed:
         request = (
-            RepairRequest(member_id) if kind is WayKind.REPAIR else ReplaceRequest(member_id, (member_id,))
+            RepairRequest(member_id)
+            if kind is NextStepKind.REPAIR
+            else ReplaceRequest(member_id, (member_id,))
         )
         if request not in self._plans:
             try:
-                self._plans[request] = plan_of(request, self.world)
+                self._plans[request] = plan_of(request, self.context)
             except NotAllowed as refusal:
                 self._plans[request] = refusal
         return self._plans[request]
 
-    def diagnose(self, member_id: int) -> WayOn:
-        row = self.health.member(member_id)
+    def diagnose(self, member_id: int) -> NextStep:
+        row = self.health.find_member(member_id)
         assert row is not None
-        return advise_member(self.view, self.health, row)
+        return choose_next_step(self.view, self.health, row)
 
     def find_cause(self, member_id: int | None) -> Cause | None:
         seen = get_diagnosis(self.view, member_id or 0)
         return seen.cause if seen else None
 
-    def list_advice(self) -> list[WayOn]:
+    def list_advice(self) -> list[NextStep]:
         """Where a user may begin."""
-        ways = [finding.way for finding in self.findings]
-        ways += [reason.way for reason in may_take_down(self.view, 0xA1).reasons]
+        ways = [finding.action for finding in self.findings]
+        ways += [reason.next_step for reason in check_take_down(self.view, 0xA1).reasons]
         ways += [
-            WayOn(kind, "", row.member.id)
+            NextStep(kind, "", row.member.id)
             for row in self.failed
-            for kind in (WayKind.DIAGNOSE, WayKind.REPAIR)
+            for kind in (NextStepKind.DIAGNOSE, NextStepKind.REPAIR)
         ]
-        kinds = {AlternativeKind.START: WayKind.DIAGNOSE, AlternativeKind.REPLACE: WayKind.REPLACE}
-        ways += [WayOn(kinds[one.kind], "", one.member_id) for one in self.restore.ways if one.kind in kinds]
+        kinds = {AlternativeKind.START: NextStepKind.DIAGNOSE, AlternativeKind.REPLACE: NextStepKind.REPLACE}
+        ways += [
+            NextStep(kinds[one.kind], "", one.member_id)
+            for one in self.restore.alternatives
+            if one.kind in kinds
+        ]
         return [way for way in ways if way is not None]
 
-    def take(self, way: WayOn) -> WayOn | None:
+    def take(self, way: NextStep) -> NextStep | None:
         """Do as advised; returns the next advice, or None at an action or a task."""
-        if way.kind is WayKind.BY_HAND:
-            assert way.sentence
-        elif way.kind is WayKind.WAIT:
+        if way.kind is NextStepKind.MANUAL:
+            assert way.message
+        elif way.kind is NextStepKind.WAIT:
             assert self.find_cause(way.member_id) in PASSING, "it waits for what may never end"
-        elif way.kind is WayKind.RESTORE:
-            assert self.restore.need is Need.YES, "it sends to a restore that is advised against"
+        elif way.kind is NextStepKind.RESTORE:
+            assert self.restore.need is RestoreNeed.YES, "it sends to a restore that is advised against"
         else:
             assert way.member_id is not None
-            if way.kind is WayKind.DIAGNOSE:
+            if way.kind is NextStepKind.DIAGNOSE:
                 return self.diagnose(way.member_id)
             made = self.plan(way.kind, way.member_id)
             if isinstance(made, NotAllowed):
-                assert made.way is not None and made.code is not Refusal.UNSPECIFIED, f"dead end: {made}"
-                return made.way
+                assert made.next_step is not None and made.code is not Refusal.UNSPECIFIED, (
+                    f"dead end: {made}"
+                )
+                return made.next_step
             self._check_start(made, way.member_id)
         return None
 
@@ -128,45 +136,49 @@ class Commands:
                 "it writes to the API"
             )
         if made.kind != "replace":  # its checks ask the hosts much more, and have tests of their own
-            world: Any = self.world
-            if self.world.reach is Reach.API:  # its first step makes a debug pod
-                world = TroubledWorld(replace(self.situation, reach=Reach.SSH))
+            context: Any = self.context
+            if self.context.reach is AccessMethod.API:  # its first step makes a debug pod
+                context = TroubledWorld(replace(self.situation, reach=AccessMethod.SSH))
             checks = [step.prechecks for step in made.steps if step.prechecks and "backup" not in step.key]
             for check in checks[0] if checks else ():
-                result = check(world)
+                result = check(context)
                 assert result.allowed, f"its plan cannot begin: {result.reason}"
 
 
 def check_agreement(commands: Commands) -> None:
     situation = commands.situation
-    assert Code.INTERNAL_ERROR not in [finding.code for finding in commands.findings]
-    reasons = may_take_down(commands.view, 0xA1).reasons
+    assert FindingCode.INTERNAL_ERROR not in [finding.code for finding in commands.findings]
+    reasons = check_take_down(commands.view, 0xA1).reasons
     for row in commands.failed:
         member_id, way = row.member.id, commands.diagnose(row.member.id)
         for finding in commands.findings:
-            if finding.code is Code.MEMBER_FAILED and finding.member_id == member_id:
-                assert (finding.cause, finding.way) == (commands.find_cause(member_id), way)
-        assert member_id == 0xA1 or way in [reason.way for reason in reasons], "maintenance says otherwise"
-        repair, replacement = (commands.plan(kind, member_id) for kind in (WayKind.REPAIR, WayKind.REPLACE))
+            if finding.code is FindingCode.MEMBER_FAILED and finding.member_id == member_id:
+                assert (finding.cause, finding.action) == (commands.find_cause(member_id), way)
+        assert member_id == 0xA1 or way in [reason.next_step for reason in reasons], (
+            "maintenance says otherwise"
+        )
+        repair, replacement = (
+            commands.plan(kind, member_id) for kind in (NextStepKind.REPAIR, NextStepKind.REPLACE)
+        )
         advised = way.kind if way.member_id == member_id else None
         if isinstance(repair, NotAllowed):
-            assert advised is not WayKind.REPAIR, f"fix refuses what is advised: {repair}"
-            assert repair.way == way, f"fix advises otherwise: {repair}"
+            assert advised is not NextStepKind.REPAIR, f"fix refuses what is advised: {repair}"
+            assert repair.next_step == way, f"fix advises otherwise: {repair}"
         else:
-            assert advised is WayKind.REPAIR, "fix plans what is not advised"
+            assert advised is NextStepKind.REPAIR, "fix plans what is not advised"
         recommended = isinstance(replacement, Procedure) and not replacement.warning
-        assert recommended == (advised is WayKind.REPLACE), (
+        assert recommended == (advised is NextStepKind.REPLACE), (
             f"replace says otherwise: {str(replacement)[:300]}"
         )
     returns = [one.returns for one in situation.troubles.values()]
     if situation.quorum or returns.count(True) >= 2:
-        assert commands.restore.need is Need.NO
+        assert commands.restore.need is RestoreNeed.NO
     elif returns.count(False) == 2:
-        assert commands.restore.need is Need.YES
-        assert commands.findings[0].way and commands.findings[0].way.kind is WayKind.RESTORE
+        assert commands.restore.need is RestoreNeed.YES
+        assert commands.findings[0].action and commands.findings[0].action.kind is NextStepKind.RESTORE
     else:
-        assert commands.restore.need is not Need.NO, "it promises a quorum that may not return"
-    for one in commands.restore.ways:
+        assert commands.restore.need is not RestoreNeed.NO, "it promises a quorum that may not return"
+    for one in commands.restore.alternatives:
         if one.kind is AlternativeKind.START:
             assert (
                 situation.quorum or situation.troubles[cast(int, one.member_id) - 0xA0].returns is not False
@@ -175,8 +187,8 @@ def check_agreement(commands: Commands) -> None:
 
 def check_advice_ends(commands: Commands) -> None:
     for first in commands.list_advice():
-        way: WayOn | None = first
-        taken: list[tuple[WayKind, int | None]] = []
+        way: NextStep | None = first
+        taken: list[tuple[NextStepKind, int | None]] = []
         while way is not None:
             assert (way.kind, way.member_id) not in taken, f"circle: {taken}"
             taken.append((way.kind, way.member_id))
@@ -200,14 +212,14 @@ def test_commands_agree_and_their_advice_ends_in_an_action_or_a_task(
 @pytest.mark.parametrize("name", [name for name, trouble in TROUBLES.items() if trouble.fault])
 def test_finding_of_a_failed_member_names_its_cause(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     findings = Commands(Situation(third=name), monkeypatch).findings
-    assert [one.cause for one in findings if one.code is Code.MEMBER_FAILED] == [TROUBLES[name].cause]
+    assert [one.cause for one in findings if one.code is FindingCode.MEMBER_FAILED] == [TROUBLES[name].cause]
 
 
 @pytest.mark.parametrize(
     ("situation", "heir"),
     [
         (Situation(slow=(1,)), 0xA2),
-        (Situation(slow=(1,), reach=Reach.API), 0xA2),
+        (Situation(slow=(1,), reach=AccessMethod.API), 0xA2),
         (Situation(slow=(1, 2)), 0xA3),
         (Situation(slow=(1,), second="stopped"), 0xA3),
         (Situation(slow=(1, 2), third="stopped"), None),
@@ -219,19 +231,23 @@ def test_slow_leader_hands_over_only_to_a_quick_member(
     situation: Situation, heir: int | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     commands, slow = Commands(situation, monkeypatch), 0xA0 + situation.slow[0]
-    offered = [one.way.kind for one in commands.findings if one.member_id == slow and one.way]
-    made = commands.plan(WayKind.REPAIR, slow)
+    offered = [one.action.kind for one in commands.findings if one.member_id == slow and one.action]
+    made = commands.plan(NextStepKind.REPAIR, slow)
     if heir is None:
-        assert isinstance(made, NotAllowed) and made.way and WayKind.REPAIR not in (made.way.kind, *offered)
+        assert (
+            isinstance(made, NotAllowed)
+            and made.next_step
+            and NextStepKind.REPAIR not in (made.next_step.kind, *offered)
+        )
     else:
-        assert isinstance(made, Procedure) and (made.kind, made.decided.move.to) == ("leadership", heir)
-        assert offered == [WayKind.REPAIR]
+        assert isinstance(made, Procedure) and (made.kind, made.decision.move.to) == ("leadership", heir)
+        assert offered == [NextStepKind.REPAIR]
 
 
 def test_nospace_is_repaired_during_any_update(monkeypatch: pytest.MonkeyPatch) -> None:
     for update, reach in product(UPDATES, REACHES):
         made = Commands(Situation(alarm="NOSPACE", update=update, reach=reach), monkeypatch).plan(
-            WayKind.REPAIR, 0xA1
+            NextStepKind.REPAIR, 0xA1
         )
         assert isinstance(made, Procedure) and made.kind == "nospace"
 
@@ -242,18 +258,20 @@ def test_learner_that_never_started_is_one_finding_and_not_waited_for(
 ) -> None:
     commands = Commands(Situation(third=third, learner=True), monkeypatch)
     (finding,) = (one for one in commands.findings if one.member_id == LEARNER.id)
-    assert "does not vote" in finding.sentence and "never started" in finding.sentence
-    assert finding.way and finding.way.kind is (WayKind.REPLACE if third == "none" else WayKind.BY_HAND)
-    assert not {Code.LEARNER, Code.NODES_DIFFER} & {one.code for one in commands.findings}
+    assert "does not vote" in finding.summary and "never started" in finding.summary
+    assert finding.action and finding.action.kind is (
+        NextStepKind.REPLACE if third == "none" else NextStepKind.MANUAL
+    )
+    assert not {FindingCode.LEARNER, FindingCode.NODES_DIFFER} & {one.code for one in commands.findings}
     refusals = [
-        reason for reason in may_take_down(commands.view, 0xA1).reasons if LEARNER.label in reason.sentence
+        reason for reason in check_take_down(commands.view, 0xA1).reasons if LEARNER.label in reason.message
     ]
-    assert [reason.way for reason in refusals] == [finding.way]
+    assert [reason.next_step for reason in refusals] == [finding.action]
 
 
 def test_member_named_by_the_alarm_corrupt_is_not_started_again():
-    stopped = next(name for name, trouble in TROUBLES.items() if trouble.cause is Cause.PROCESS_ENDED)
+    stopped = next(name for name, trouble in TROUBLES.items() if trouble.cause is Cause.PROCESS_EXITED)
     with pytest.raises(NotAllowed) as refusal:
         plan_of(RepairRequest(0xA2), TroubledWorld(Situation(second=stopped, alarm="CORRUPT")))
-    assert refusal.value.way.kind is WayKind.BY_HAND
+    assert refusal.value.next_step.kind is NextStepKind.MANUAL
     assert plan_of(RepairRequest(0xA2), TroubledWorld(Situation(second=stopped))).kind == "repair"

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.member.leadership import LeadershipRequest
@@ -27,7 +27,7 @@ def done(folder: Path, number: int, cluster: str) -> None:
     made = Procedure(
         "maintenance", f"maintenance-{number}", cluster, f"Look at {cluster}", Decision(), (step,)
     )
-    run(made, Journal(folder / "journal"), world=FakeWorld(healthy()))
+    run(made, Journal(folder / "journal"), context=FakeWorld(healthy()))
 
 
 def test_runs_of_this_cluster_alone_are_told_and_written_down(tmp_path: Path) -> None:
@@ -35,8 +35,8 @@ def test_runs_of_this_cluster_alone_are_told_and_written_down(tmp_path: Path) ->
     done(tmp_path, 2, "test")
     view = healthy()
     operations = Operations(cast(Any, Opened(view)), tmp_path)
-    assert [told.cluster for told in operations.runs()] == ["prod"]
-    path = operations.keep_incident(Incident(view, judge(view), (), (), (), NOW))
+    assert [told.cluster for told in operations.list_runs()] == ["prod"]
+    path = operations.save_incident(Incident(view, assess_cluster_health(view), (), (), (), NOW))
     text = path.read_text()
     assert path.parent == tmp_path / "incidents"
     assert stat.S_IMODE(path.stat().st_mode) == 0o600

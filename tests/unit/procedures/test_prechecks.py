@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from etcdtui import procedures
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Step
 from etcdtui.procedures.states import Ending
-from etcdtui.refusals import Refusal
 from tests.support.prechecks import recovery, repair, replacement, restore, routine
 
 SCENES = (*restore.SCENES, *replacement.SCENES, *repair.SCENES, *routine.SCENES, *recovery.SCENES)
@@ -39,15 +39,15 @@ def test_step_is_refused_after_a_fault(make, key, fault, tmp_path):
     fault(scene)
     finished, started = scene.run_step(tmp_path)
     assert not started
-    assert finished.ending is Ending.REFUSED, finished.sentence
-    assert finished.code not in (None, Refusal.UNSPECIFIED), finished.sentence
+    assert finished.ending is Ending.REFUSED, finished.message
+    assert finished.code not in (None, Refusal.UNSPECIFIED), finished.message
 
 
 @pytest.mark.parametrize(("make", "key"), STEPS)
 def test_step_runs_without_a_fault(make, key, tmp_path):
     scene = make().advance_to(key)
     finished, started = scene.run_step(tmp_path)
-    assert finished.ending is Ending.DONE, finished.sentence
+    assert finished.ending is Ending.DONE, finished.message
     assert started == isinstance(scene.step.action, ACTIONS)
 
 

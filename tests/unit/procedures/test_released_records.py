@@ -8,13 +8,13 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd import commands
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures import registry
-from etcdtui.procedures.journal.reader import SCHEMA
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.member import leadership
-from etcdtui.procedures.reports.run_text import in_full, lines
-from etcdtui.refusals import Refusal
+from etcdtui.procedures.reports.run_text import format_journal, format_run_details
 from tests.support.records import read_released_headers, record_plan
 
 HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
@@ -26,16 +26,16 @@ each_header = pytest.mark.parametrize(
 
 def read(header, folder):
     (folder / f"{header['id']}.jsonl").write_text(json.dumps(header) + "\n", "utf-8")
-    return Journal(folder).read(header["id"])
+    return Journal(folder).read_run(header["id"])
 
 
 def list_planned_steps(run):
-    return [step for step in registry.resume(run).steps if not step.added_on_resume]
+    return [step for step in registry.rebuild_for_resume(run).steps if not step.added_on_resume]
 
 
 def assert_unreadable(run):
     with pytest.raises(NotAllowed) as refusal:
-        registry.resume(run)
+        registry.rebuild_for_resume(run)
     assert refusal.value.code is Refusal.UNREADABLE_RECORD
 
 
@@ -51,16 +51,21 @@ def test_released_records_cover_every_released_kind():
 @each_header
 def test_released_run_resumes_as_planned(header, tmp_path):
     run = read(header, tmp_path)
-    assert (run.kind, run.title, run.schema, run.resumable) == (header["procedure"], header["title"], 1, True)
+    assert (run.kind, run.title, run.schema, run.is_resumable) == (
+        header["procedure"],
+        header["title"],
+        1,
+        True,
+    )
     steps = list_planned_steps(run)
     assert [(step.key, step.host) for step in steps] == [(s["key"], s["host"]) for s in header["steps"]]
 
 
 @each_header
 def test_migrated_decision_is_the_same_after_being_recorded(header, tmp_path):
-    migrated = registry.resume(read(header, tmp_path))
-    again = registry.resume(record_plan(migrated))
-    assert (again.decided, again.debug_pods) == (migrated.decided, migrated.debug_pods)
+    migrated = registry.rebuild_for_resume(read(header, tmp_path))
+    again = registry.rebuild_for_resume(record_plan(migrated))
+    assert (again.decision, again.debug_pods) == (migrated.decision, migrated.debug_pods)
 
 
 @each_header
@@ -73,17 +78,19 @@ def test_run_resumes_after_its_scripts_have_changed(header, tmp_path):
 
 
 @pytest.mark.parametrize("junk", ["", "7", "null", "[]", "{}", '{"decided": 1}'])
-@pytest.mark.parametrize("schema", [1, SCHEMA])
+@pytest.mark.parametrize("schema", [1, SCHEMA_VERSION])
 @each_header
 def test_damaged_record_raises_nothing_but_a_refusal(header, schema, junk, tmp_path):
     """Every start reads the records of interrupted runs, and must not end over one."""
     run = read(header | {"parameters": dict.fromkeys(header["parameters"], junk), "schema": schema}, tmp_path)
     with suppress(NotAllowed):
-        registry.resume(run)
-    assert in_full(run)
+        registry.rebuild_for_resume(run)
+    assert format_run_details(run)
 
 
-@pytest.mark.parametrize("change", [{"kind": "unheard-of"}, {"schema": SCHEMA + 1}, {"parameters": {}}])
+@pytest.mark.parametrize(
+    "change", [{"kind": "unheard-of"}, {"schema": SCHEMA_VERSION + 1}, {"parameters": {}}]
+)
 def test_record_of_a_newer_version_or_without_decision_is_refused(restore, change):
     assert_unreadable(replace(restore, **change))
 
@@ -100,14 +107,14 @@ def test_resume_is_refused_if_the_record_lacks_a_step(restore):
 
 
 def test_step_added_later_is_left_out_of_an_older_run(restore):
-    later = {step.key for step in registry.rebuild(restore).steps if step.added_later}
+    later = {step.key for step in registry.rebuild_procedure(restore).steps if step.added_later}
     older = replace(restore, steps=tuple(step for step in restore.steps if step.key not in later))
-    assert later and later.isdisjoint(step.key for step in registry.resume(older).steps)
+    assert later and later.isdisjoint(step.key for step in registry.rebuild_for_resume(older).steps)
 
 
 def test_released_quorum_restore_gets_the_steps_for_the_guard_around_its_redeployment(tmp_path):
     header = next(h for h in HEADERS if h["procedure"] == "quorum-restore" and len(h["steps"]) == 24)
-    keys = [step.key for step in registry.resume(read(header, tmp_path)).steps]
+    keys = [step.key for step in registry.rebuild_for_resume(read(header, tmp_path)).steps]
     assert "guard off" not in {step["key"] for step in header["steps"]}
     assert keys[keys.index("guard off") :][:5] == [
         "guard off",
@@ -124,11 +131,15 @@ def test_recorded_etcdctl_command_resumes_without_the_script_that_finds_other_po
         '"io.kubernetes.container.name=$name" | head -n 1); [ -z "$id" ] || exec "$0" exec "$id" "$@"; done; '
         'echo "no container of etcd runs here" >&2; exit 1'
     )
-    argv = commands.move_leader(commands.ClientAccess(container="4f2a").lasting, 2, "https://m1:2379")
+    argv = commands.make_move_leader_command(
+        commands.ClientAccess(container="4f2a").with_container_lookup, 2, "https://m1:2379"
+    )
     released_argv = (*argv[:4], released_script, *argv[5:])
-    decision = leadership.LeadershipDecision(1, "m1", leadership.Move(2, "m2", "m1", released_argv))
+    decision = leadership.LeadershipDecision(
+        1, "m1", leadership.LeadershipTransfer(2, "m2", "m1", released_argv)
+    )
     plan = leadership.build("leader-1", "prod", decision)
-    assert [step.argv for step in registry.resume(record_plan(plan)).steps] == [argv]
+    assert [step.argv for step in registry.rebuild_for_resume(record_plan(plan)).steps] == [argv]
 
 
 def assert_contains(present, former, path):
@@ -148,11 +159,11 @@ def assert_contains(present, former, path):
 
 @each_header
 def test_json_of_a_new_run_has_every_parameter_that_was_released(header, tmp_path):
-    procedure = registry.resume(read(header, tmp_path))
+    procedure = registry.rebuild_for_resume(read(header, tmp_path))
     journal = Journal(tmp_path / "new")
-    record, run = journal.begin(procedure, 1.0)
+    record, run = journal.open_run(procedure, 1.0)
     record.close()
-    (line,) = lines(journal, run.id, as_json=True)
+    (line,) = format_journal(journal, run.id, as_json=True)
     printed = json.loads(line)["parameters"]
     assert_contains(printed, run.parameters, "stored")
     for name, former in header["parameters"].items():
@@ -167,7 +178,7 @@ def test_json_of_a_new_run_has_every_parameter_that_was_released(header, tmp_pat
 @pytest.mark.parametrize("junk", [None, 7, [], {}, "x"])
 @each_header
 def test_json_of_a_damaged_run_has_its_parameters_as_stored(header, junk, tmp_path):
-    stored = dict.fromkeys(registry.resume(read(header, tmp_path)).header().parameters, junk)
-    read(header | {"parameters": stored, "schema": SCHEMA}, tmp_path)
-    (line,) = lines(Journal(tmp_path), header["id"], as_json=True)
+    stored = dict.fromkeys(registry.rebuild_for_resume(read(header, tmp_path)).make_header().parameters, junk)
+    read(header | {"parameters": stored, "schema": SCHEMA_VERSION}, tmp_path)
+    (line,) = format_journal(Journal(tmp_path), header["id"], as_json=True)
     assert json.loads(line)["parameters"].items() >= stored.items()

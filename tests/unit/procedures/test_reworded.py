@@ -14,22 +14,21 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.problems import Problem
+from etcdtui.model.sources.problems import Problem
 from etcdtui.procedures.engine.procedure import Failure, Gate, JobStatus, Step, StepContext
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.replace import guard_debt
+from etcdtui.procedures.replace import guard_reminder
 from etcdtui.procedures.restore import undo_plan
-from etcdtui.procedures.restore.change_report import changes
-from etcdtui.procedures.restore.steps.final_checks import end_steps
-from etcdtui.procedures.restore.steps.safety_backup import fresh_steps
-from etcdtui.procedures.states import Choice, Ending, GateKind
-from tests import procedures as fakes
+from etcdtui.procedures.restore.change_report import list_changes
+from etcdtui.procedures.restore.steps.final_checks import make_final_check_steps
+from etcdtui.procedures.restore.steps.safety_backup import make_fresh_backup_steps
+from etcdtui.procedures.states import Ending, GateKind, UserChoice
+from tests import procedures
 from tests.procedures import Human, UserAnswer, check_step, procedure, run
 from tests.replacing import Situation, one_down, willing
-from tests.restoring import Restoring, Typist
-from tests.restoring import decided as restore_decided
-from tests.unit.procedures.backup import test_backup_plan as backups
+from tests.restoring import Restoring, Typist, decided
+from tests.unit.procedures.backup import test_backup_plan
 from tests.unit.procedures.restore.test_restore_crashes import digest
 
 __all__ = ["digest"]
@@ -55,14 +54,14 @@ def other_words() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         for kind, names in WORDED.items():
             patch.setattr(kind, "__init__", _reworded(kind.__init__, names))  # type: ignore[misc]
-        change = RunSession.change
+        change = RunSession.set_step_state
 
         def recorded(
             session: RunSession, step: Step, state: Any, sentence: str = "", *more: Any, **named: Any
         ) -> None:
             change(session, step, state, OTHER if sentence else "", *more, **named)
 
-        patch.setattr(RunSession, "change", recorded)
+        patch.setattr(RunSession, "set_step_state", recorded)
         yield
 
 
@@ -85,9 +84,9 @@ def same(decide: Callable[[Path], object], folder: Path) -> object:
     return plain
 
 
-def told(human: Human) -> list[tuple[str, str, tuple[Choice, ...]]]:
+def told(human: Human) -> list[tuple[str, str, tuple[UserChoice, ...]]]:
     """Every state of every step, and what could be answered."""
-    return [(e.step, e.state.value, e.choices) for e in human.events if isinstance(e, fakes.StepChanged)]
+    return [(e.step, e.state.value, e.choices) for e in human.events if isinstance(e, procedures.StepChanged)]
 
 
 HALFWAY = ("manifests", "data")
@@ -103,12 +102,14 @@ def test_a_restore_and_its_undoing(tmp_path: Path, fail: str) -> None:
         if fail in HALFWAY:
             human.stuck = ["", "", "", ""]  # a failure is not tried again
         finished, _ = hosts.run(made, human=human)
-        run_ = hosts.journal.read(made.id)
-        changed = [(c.host, c.undo, c.kept, c.sure, c.turn) for c in changes(run_)]
+        run_ = hosts.journal.read_run(made.id)
+        changed = [(c.host, c.undo, c.moved_to, c.is_certain, c.undo_order) for c in list_changes(run_)]
         restored = dict(hosts.one.paths), dict(hosts.two.paths)
         if finished.ending is not Ending.DONE:
             hosts.journal.abandon(made.id, "So.", 1.0)
-        back = undo_plan.plan(hosts.journal.read(made.id), procedure_id="undo-1", stamp="20260921-160000")
+        back = undo_plan.plan_undo(
+            hosts.journal.read_run(made.id), procedure_id="undo-1", stamp="20260921-160000"
+        )
         back = replace(back, steps=tuple(s for s in back.steps if s.key != "quorum"), lockless=True)
         undone, again = hosts.run(back)
         return (
@@ -124,26 +125,26 @@ def test_a_restore_and_its_undoing(tmp_path: Path, fail: str) -> None:
 @pytest.mark.parametrize("crashing", [False, True])
 def test_a_replacement(tmp_path: Path, crashing: bool) -> None:
     def decide(folder: Path) -> object:
-        world, journal, human = Situation(one_down(crashing=crashing)), Journal(folder), willing()
-        made = world.plan()
-        finished, _ = run(made, journal, world=world, human=human)
+        context, journal, human = Situation(one_down(crashing=crashing)), Journal(folder), willing()
+        made = context.plan()
+        finished, _ = run(made, journal, context=context, human=human)
         steps = [(s.key, s.host, s.argv, s.gate.kind, s.gate.phrase) for s in made.steps]
-        owed = len(guard_debt.owed(journal.runs("prod")))
-        return finished.ending, steps, told(human), world.ran, world.api_.wrote, owed
+        owed = len(guard_reminder.find_guard_reminders(journal.list_runs("prod")))
+        return finished.ending, steps, told(human), context.ran, context.api_.wrote, owed
 
     found = cast(tuple[Any, ...], same(decide, tmp_path))
     assert found[0] is Ending.DONE and found[3]
 
 
-@pytest.mark.parametrize("files", [(*backups.OLD, *backups.GOOD), backups.OLD])
+@pytest.mark.parametrize("files", [(*test_backup_plan.OLD, *test_backup_plan.GOOD), test_backup_plan.OLD])
 def test_a_backup(tmp_path: Path, files: tuple[str, ...]) -> None:
     def decide(folder: Path) -> object:
-        runner = backups.runner_with(backups.listing(*files))
-        ending, _, human = backups.taken(folder, runner, UserAnswer(Choice.STOP))
+        runner = test_backup_plan.runner_with(test_backup_plan.listing(*files))
+        ending, _, human = test_backup_plan.taken(folder, runner, UserAnswer(UserChoice.STOP))
         return ending, told(human), list(dict.fromkeys(runner.ran))  # a check is repeated as time allows
 
     found = cast(tuple[Any, ...], same(decide, tmp_path))
-    assert found[0] is (Ending.DONE if files != backups.OLD else Ending.FAILED)
+    assert found[0] is (Ending.DONE if files != test_backup_plan.OLD else Ending.FAILED)
 
 
 def test_what_a_restore_asks_for_what_it_found_before(tmp_path: Path) -> None:
@@ -152,29 +153,31 @@ def test_what_a_restore_asks_for_what_it_found_before(tmp_path: Path) -> None:
     def decide(folder: Path) -> object:
         asked = []
         for revision in (6, 1_000_000_006):
-            world = fakes.FakeWorld()
+            world = procedures.FakeWorld()
             world.ended = {
                 "etcd": CheckResult(True, "It answers at revision 7.", {"revision": revision}),
                 "safe": CheckResult(True, "It is kept.", {"revision": 900}),
                 "past": CheckResult(True, "A watch was answered with 410 Gone.", {"answer": "GONE"}),
                 "fresh": CheckResult(True, "Passed over: no room.", {"not_needed": True}),
             }
-            steps = (*end_steps(restore_decided()), *fresh_steps(restore_decided()))
+            steps = (*make_final_check_steps(decided()), *make_fresh_backup_steps(decided()))
             context = cast(StepContext, world)
-            asked += [(s.key, s.ask(context).kind) for s in steps if s.key == "watchers" and s.ask]
+            asked += [
+                (s.key, s.make_gate(context).kind) for s in steps if s.key == "watchers" and s.make_gate
+            ]
         return asked
 
     assert same(decide, tmp_path) == [("watchers", GateKind.CONFIRM), ("watchers", GateKind.NONE)]
 
 
 def test_a_step_that_reads_a_sentence_is_noticed(tmp_path: Path) -> None:
-    def reads(world: StepContext) -> CheckResult:
-        return CheckResult("revision 5" in world.sentence_of("first"), "It was read.")
+    def reads(context: StepContext) -> CheckResult:
+        return CheckResult("revision 5" in context.get_step_message("first"), "It was read.")
 
     def decide(folder: Path) -> object:
-        first = check_step(key="first", prechecks=(fakes.yes("It is at revision 5."),))
+        first = check_step(key="first", prechecks=(procedures.yes("It is at revision 5."),))
         made = procedure(first, check_step(key="second", prechecks=(reads,)))
-        finished, human = run(made, Journal(folder), UserAnswer(Choice.STOP))
+        finished, human = run(made, Journal(folder), UserAnswer(UserChoice.STOP))
         return finished.ending, told(human)
 
     with pytest.raises(AssertionError):

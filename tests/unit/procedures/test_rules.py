@@ -10,13 +10,13 @@ import pytest
 
 import etcdtui
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.risks import list_disturbances
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.risks import list_restart_risks
 from etcdtui.model.cluster.platform import NodeUpdate
-from etcdtui.procedures.accept_steps import ask_to_accept
+from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.states import Ending
-from etcdtui.refusals import Refusal
 from tests.procedures import FakeJobs, FakeWorld, check_step, command_step, job_step, plan_of, procedure, run
 from tests.views import api, healthy
 
@@ -53,16 +53,16 @@ def test_request_is_refused_before_planning_when_read_only(kind):
 @pytest.mark.parametrize("step", [command_step(), job_step()])
 @pytest.mark.parametrize("kind", [*KINDS, "forgotten"])
 def test_engine_runs_no_command_when_read_only(kind, step, tmp_path):
-    world, jobs = FakeWorld(healthy(read_only=True)), FakeJobs()
-    finished, _ = run(replace(procedure(step), kind=kind), Journal(tmp_path), world=world, jobs=jobs)
+    context, jobs = FakeWorld(healthy(read_only=True)), FakeJobs()
+    finished, _ = run(replace(procedure(step), kind=kind), Journal(tmp_path), context=context, jobs=jobs)
     assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.READ_ONLY)
-    assert not jobs.begun and not world.runner("masternode2").ran
+    assert not jobs.begun and not context.runner("masternode2").ran
 
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_engine_runs_only_reading_kinds_when_read_only(kind, tmp_path):
     made = replace(procedure(check_step()), kind=kind)
-    finished, _ = run(made, Journal(tmp_path), world=FakeWorld(healthy(read_only=True)))
+    finished, _ = run(made, Journal(tmp_path), context=FakeWorld(healthy(read_only=True)))
     assert (finished.ending is Ending.DONE) is (kind in READING)
 
 
@@ -92,5 +92,5 @@ def test_plan_is_not_made_with_two_steps_of_one_key():
 def test_each_stuck_node_is_accepted_by_a_step_of_its_own():
     facts = healthy().api.value
     nodes = tuple(replace(node, update=NodeUpdate.FAILED) for node in facts.nodes)
-    risks = list_disturbances(healthy(api=api(nodes=nodes)))
-    assert len(procedure(*map(ask_to_accept, risks)).steps) == 3
+    risks = list_restart_risks(healthy(api=api(nodes=nodes)))
+    assert len(procedure(*map(make_accept_risk_step, risks)).steps) == 3

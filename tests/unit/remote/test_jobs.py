@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from etcdtui.errors import ConfigError
-from etcdtui.openshift.etcd_pod import exec_words
-from etcdtui.remote.jobs import Job
+from etcdtui.openshift.etcd_pod import build_exec_prefix
+from etcdtui.remote.background_jobs import Job
 
 
 @pytest.mark.parametrize("id", ["", "A", "a b", "../x", "-a", "a/b", "a\n", "ü", "a" * 101])
@@ -28,4 +28,4 @@ def test_a_job_needs_a_command():
 
 def test_a_command_for_the_etcd_pod_is_refused_as_a_job():
     with pytest.raises(ConfigError, match="for etcd's pod"):
-        Job("a", "/var/jobs", (*exec_words("etcd-m1"), "etcdctl", "defrag"))
+        Job("a", "/var/jobs", (*build_exec_prefix("etcd-m1"), "etcdctl", "defrag"))

@@ -7,16 +7,16 @@ import time
 
 import pytest
 
-from etcdtui.children.processes import wait_gone
+from etcdtui.child_processes.processes import wait_for_exit
 from etcdtui.errors import TimedOut
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.local_process import Process
+from etcdtui.remote.local_process import LocalProcess
 from tests.waiting import GIVE_UP, until
 
 
 def lives(pid: str) -> bool:
     """Whether a process is there and no mere zombie."""
-    return not wait_gone([int(pid)], 0)
+    return not wait_for_exit([int(pid)], 0)
 
 
 @pytest.fixture
@@ -57,12 +57,12 @@ def test_a_child_in_the_background_keeps_the_outputs_open(runner):
 
 def test_a_result_that_waited_for_this_process_counts(runner, monkeypatch):
     """After Ctrl-Z the deadline is over, and the output is still to be read."""
-    wait = Process.wait
+    wait = LocalProcess.wait_for_io
 
     def late(process, deadline, writing=False):
         ready = wait(process, GIVE_UP + time.monotonic(), writing)
         until(lambda: time.monotonic() > deadline)
         return ready
 
-    monkeypatch.setattr(Process, "wait", late)
-    assert runner.run(("echo", "done"), timeout=0.2).out() == "done\n"
+    monkeypatch.setattr(LocalProcess, "wait_for_io", late)
+    assert runner.run(("echo", "done"), timeout=0.2).stdout_text() == "done\n"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from etcdtui.etcd.stderr_causes import explain, last_words
-from etcdtui.model.problems import Fault
+from etcdtui.etcd.stderr_causes import find_cause, find_last_error_line
+from etcdtui.model.sources.problems import Fault
 from etcdtui.procedures.backup import script_errors
-from etcdtui.remote import jobs
-from etcdtui.remote.command_wrapping import Frames
+from etcdtui.remote import background_jobs
+from etcdtui.remote.command_wrapping import CommandOutputFilter
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.runner import CommandResult
 from tests.waiting import GIVE_UP, until
 
 UNRESOLVED = "sudo: unable to resolve host m1: Name or service not known"
@@ -28,15 +28,15 @@ DEADLINE = "Error: context deadline exceeded"
 @pytest.mark.parametrize("warning", WARNINGS)
 def test_warning_is_neither_cause_nor_quote(warning):
     output = f"{warning}\n{DEADLINE}\n{warning}\n"
-    assert explain(output).fault is Fault.NO_QUORUM_READ
-    assert last_words(output) == DEADLINE
-    backup = script_errors.explain("m1", "/backup", "cluster-backup.sh")
+    assert find_cause(output).fault is Fault.NO_QUORUM_READ
+    assert find_last_error_line(output) == DEADLINE
+    backup = script_errors.make_error_explainer("m1", "/backup", "cluster-backup.sh")
     assert backup(1, output) == backup(1, DEADLINE)
-    assert Completed((), 3, b"", warning.encode()).reason == "exit code 3"
+    assert CommandResult((), 3, b"", warning.encode()).reason == "exit code 3"
 
 
 def test_name_that_the_command_cannot_resolve_is_still_a_cause():
-    assert explain(f"{UNRESOLVED}\ndial tcp: lookup m2: no such host").fault is Fault.UNREACHABLE
+    assert find_cause(f"{UNRESOLVED}\ndial tcp: lookup m2: no such host").fault is Fault.UNREACHABLE
 
 
 def test_job_output_has_no_words_of_sudo(tmp_path):
@@ -44,18 +44,18 @@ def test_job_output_has_no_words_of_sudo(tmp_path):
     sudo.write_text(f"#!/bin/sh\necho '{UNRESOLVED}' >&2; echo Audited; shift; VIA=sudo exec \"$@\"\n")
     sudo.chmod(0o755)
     script = f"echo $VIA; echo {DEADLINE} >&2; exit 5"
-    job = jobs.Job("take", str(tmp_path / "jobs"), (str(sudo), "-n", "sh", "-c", script))
+    job = background_jobs.Job("take", str(tmp_path / "jobs"), (str(sudo), "-n", "sh", "-c", script))
     runner = LocalRunner("m1")
-    jobs.start(runner, job, GIVE_UP)
-    until(lambda: jobs.look(runner, job).state == "ended")
-    ended = jobs.look(runner, job)
+    background_jobs.start_job(runner, job, GIVE_UP)
+    until(lambda: background_jobs.poll_job(runner, job).state == "ended")
+    ended = background_jobs.poll_job(runner, job)
     assert (ended.status, ended.stdout, ended.stderr) == (5, b"sudo\n", f"{DEADLINE}\n".encode())
 
 
 def test_refusal_of_sudo_is_quoted_instead_of_a_banner():
     refusal, banner = "sudo: a password is required", b"Authorised use only. " * 20 + b"\n"
-    assert Completed((), 1, b"", banner + refusal.encode()).reason == refusal
-    stream = Frames()
+    assert CommandResult((), 1, b"", banner + refusal.encode()).reason == refusal
+    stream = CommandOutputFilter()
     stream.feed(banner, refusal.encode())
-    assert stream.end() == b""
-    assert last_words(stream.stderr().decode()) == refusal
+    assert stream.flush() == b""
+    assert find_last_error_line(stream.stderr().decode()) == refusal

@@ -16,8 +16,8 @@ import pytest
 
 from etcdtui.errors import (
     CommandFailed,
+    ConnectionDropped,
     ConnectionRefused,
-    Dropped,
     EtcdTuiError,
     SudoRefused,
     TimedOut,
@@ -25,15 +25,15 @@ from etcdtui.errors import (
     UnexpectedOutput,
     Unreachable,
 )
-from etcdtui.etcd import gateway_api as gateway
-from etcdtui.etcd.commands import openssl_pipe
+from etcdtui.etcd import gateway_api
+from etcdtui.etcd.commands import make_openssl_pipe_command
 from etcdtui.etcd.gateway_api import GatewayError
-from etcdtui.etcd.http1 import NoGateway, Request, ResponseParser
-from etcdtui.remote.command_wrapping import ending_with_stdin
+from etcdtui.etcd.http1 import HttpRequest, NoGateway, ResponseParser
+from etcdtui.remote.command_wrapping import wrap_to_exit_on_eof
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.runner import Completed, Stream
-from etcdtui.remote.ssh.runner import SshRunner
+from etcdtui.remote.runner import CommandResult, Stream
+from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.data.record import Authority, Trio, found_binaries, trio
 from tests.live.reach_sshd import SSHD, Sshd
 from tests.recorded import recorded
@@ -42,7 +42,7 @@ from tests.waiting import GIVE_UP, HANGS, soon, until
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
 SHAKEN = b"depth=0 CN = server\nverify return:1\n"
-ASK = [gateway.status(), gateway.version()]
+ASK = [gateway_api.make_status_request(), gateway_api.make_version_request()]
 
 
 class Script:
@@ -59,7 +59,7 @@ class Script:
     def host(self) -> str:
         return "masternode1"
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         raise AssertionError("a pipe runs nothing")
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
@@ -103,28 +103,28 @@ def pipe_of(script: Script) -> GatewayPipe:
 def test_answers_are_yielded_as_they_come() -> None:
     script = Script(OK[:7], 0.05, OK[7:], 0.1, OK)
     pipe = pipe_of(script)
-    answers = pipe.ask(ASK, 1.0)
+    answers = pipe.send_requests(ASK, 1.0)
     assert script.sent.count(b"Host: 10.0.0.1:2379\r\n") == 2  # sent before the first answer is asked for
     first = next(answers)
-    assert (first.index, pipe.outstanding, pipe.usable) == (0, 1, False)
+    assert (first.index, pipe.pending_count, pipe.is_usable) == (0, 1, False)
     second = next(answers)
-    assert list(answers) == [] and pipe.usable and pipe.warm
+    assert list(answers) == [] and pipe.is_usable and pipe.is_warm
     assert first.seconds == pytest.approx(0.052) and second.seconds == pytest.approx(0.153)
 
 
 def test_a_late_answer_is_slow_not_lost() -> None:
     script = Script(OK, 2.5, OK)
     pipe = pipe_of(script)
-    answers = pipe.ask(ASK, 1.0)
+    answers = pipe.send_requests(ASK, 1.0)
     assert next(answers).index == 0
     with pytest.raises(TimedOut, match="no answer for 1 s"):
         next(answers)
-    assert script.closed == 0 and pipe.outstanding == 1
+    assert script.closed == 0 and pipe.pending_count == 1
     with pytest.raises(TimedOut):
-        next(pipe.more(1.0))
-    (late,) = pipe.more(1.0)
-    assert late.index == 1 and late.seconds > 2.5 and pipe.usable
-    assert list(pipe.more(1.0)) == []
+        next(pipe.receive_responses(1.0))
+    (late,) = pipe.receive_responses(1.0)
+    assert late.index == 1 and late.seconds > 2.5 and pipe.is_usable
+    assert list(pipe.receive_responses(1.0)) == []
 
 
 def test_an_answer_that_comes_as_the_pipe_is_closed_is_an_error_and_no_silence() -> None:
@@ -139,42 +139,42 @@ def test_an_answer_that_comes_as_the_pipe_is_closed_is_an_error_and_no_silence()
             return number
 
     pipe._waiting = Closing()
-    with pytest.raises(Dropped, match="let go of the connection"):
-        list(pipe.ask(ASK[:1], 1.0))
+    with pytest.raises(ConnectionDropped, match="let go of the connection"):
+        list(pipe.send_requests(ASK[:1], 1.0))
 
 
 def test_nothing_new_is_asked_while_answers_are_due() -> None:
     pipe = pipe_of(Script())
-    answers = pipe.ask(ASK, 1.0)
+    answers = pipe.send_requests(ASK, 1.0)
     with pytest.raises(TimedOut):
         next(answers)
     with pytest.raises(ValueError, match="outstanding"):
-        pipe.ask(ASK, 1.0)
+        pipe.send_requests(ASK, 1.0)
 
 
 def test_silence_tells_whether_there_was_a_handshake() -> None:
     for stderr, words in ((SHAKEN, "1 s, after the TLS"), (b"", "1 s, not even to the TLS handshake")):
         with pytest.raises(TimedOut, match=words):
-            next(pipe_of(Script(stderr=stderr)).ask(ASK, 1.0))
+            next(pipe_of(Script(stderr=stderr)).send_requests(ASK, 1.0))
 
 
 def test_looking_without_patience_keeps_the_pipe() -> None:
     script = Script(OK[:10], 5.0, OK[10:], OK)
     pipe = pipe_of(script)
     with pytest.raises(TimedOut):
-        next(pipe.ask(ASK, 1.0))
+        next(pipe.send_requests(ASK, 1.0))
     for _ in range(3):
         with pytest.raises(TimedOut):
-            next(pipe.more(0.0))
+            next(pipe.receive_responses(0.0))
     assert script.closed == 0
-    assert len(list(pipe.more(10.0))) == 2
+    assert len(list(pipe.receive_responses(10.0))) == 2
 
 
 def test_an_answer_that_dribbles_for_ever_ends() -> None:
     head = b"HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n"
     dribble: list[bytes | float] = [head, *([0.9, b"x"] * 100)]
     with pytest.raises(TimedOut, match="does not end"):
-        next(pipe_of(Script(*dribble)).ask(ASK, 1.0))
+        next(pipe_of(Script(*dribble)).send_requests(ASK, 1.0))
 
 
 @pytest.mark.parametrize(
@@ -192,7 +192,7 @@ def test_an_answer_that_dribbles_for_ever_ends() -> None:
 def test_the_end_is_explained(case: str, kind: type[EtcdTuiError], words: str) -> None:
     script = Script(b"", stderr=recorded("openssl", "3.5.1", case).stderr.encode(), status=1)
     with pytest.raises(kind, match=words) as caught:
-        next(pipe_of(script).ask(ASK, 1.0))
+        next(pipe_of(script).send_requests(ASK, 1.0))
     assert script.closed and "masternode1" in caught.value.message
 
 
@@ -204,69 +204,69 @@ def test_the_end_is_explained(case: str, kind: type[EtcdTuiError], words: str) -
         (b"", 127, CommandFailed),
         (b"connect:errno=113\n", 1, Unreachable),
         (b"connect:errno=110\n", 1, TimedOut),
-        (b"", 1, Dropped),
+        (b"", 1, ConnectionDropped),
         (b"\xff\xfe strange words", 3, Unreachable),
         (SHAKEN, 0, NoGateway),
     ],
 )
 def test_other_ends(stderr: bytes, status: int, kind: type[EtcdTuiError]) -> None:
     with pytest.raises(kind):
-        next(pipe_of(Script(b"", stderr=stderr, status=status)).ask(ASK, 1.0))
+        next(pipe_of(Script(b"", stderr=stderr, status=status)).send_requests(ASK, 1.0))
 
 
 def test_a_warm_pipe_that_ends_is_no_missing_gateway() -> None:
     script = Script(OK, b"", stderr=SHAKEN, status=0)
-    answers = pipe_of(script).ask(ASK, 1.0)
+    answers = pipe_of(script).send_requests(ASK, 1.0)
     assert next(answers).index == 0
-    with pytest.raises(Dropped, match="closed the connection"):
+    with pytest.raises(ConnectionDropped, match="closed the connection"):
         next(answers)
 
 
 def test_an_end_within_an_answer_is_the_ends_fault() -> None:
     script = Script(OK[:-1], b"", stderr=SHAKEN + b"read:errno=104\n", status=1)
-    with pytest.raises(Dropped, match="cut"):
-        next(pipe_of(script).ask(ASK, 1.0))
+    with pytest.raises(ConnectionDropped, match="cut"):
+        next(pipe_of(script).send_requests(ASK, 1.0))
 
 
 def test_http2_means_no_gateway() -> None:
     script = Script(b"\x00\x00\x06\x04\x00\x00\x00\x00\x00", stderr=SHAKEN)
     with pytest.raises(NoGateway):
-        next(pipe_of(script).ask(ASK, 1.0))
+        next(pipe_of(script).send_requests(ASK, 1.0))
     assert script.closed
 
 
 def test_more_answers_than_questions() -> None:
     script = Script(OK + OK + OK)
     with pytest.raises(UnexpectedOutput, match="more often"):
-        list(pipe_of(script).ask(ASK, 1.0))
+        list(pipe_of(script).send_requests(ASK, 1.0))
 
 
 def test_a_closed_pipe_says_so() -> None:
     pipe = pipe_of(Script(OK))
     pipe.close()
     pipe.close()
-    with pytest.raises(Dropped, match="let go of"):
-        pipe.ask(ASK, 1.0)
+    with pytest.raises(ConnectionDropped, match="let go of"):
+        pipe.send_requests(ASK, 1.0)
 
 
 def test_closing_forgets_what_was_asked() -> None:
     pipe = pipe_of(Script(OK + OK))
-    answers = pipe.ask(ASK, 1.0)
+    answers = pipe.send_requests(ASK, 1.0)
     next(answers)
-    assert pipe.outstanding == 1
+    assert pipe.pending_count == 1
     pipe.close()
-    assert (pipe.outstanding, pipe.usable) == (0, False)
-    with pytest.raises(Dropped, match="let go of"):
+    assert (pipe.pending_count, pipe.is_usable) == (0, False)
+    with pytest.raises(ConnectionDropped, match="let go of"):
         list(answers)
 
 
 def test_after_a_silence_closing_is_not_the_cause() -> None:
     pipe = pipe_of(Script(stderr=SHAKEN))
     with pytest.raises(TimedOut):
-        next(pipe.ask(ASK, 1.0))
+        next(pipe.send_requests(ASK, 1.0))
     pipe.close()
-    assert (pipe.outstanding, pipe.usable) == (0, False)
-    for again in (lambda: pipe.ask(ASK, 1.0), lambda: list(pipe.more(1.0))):
+    assert (pipe.pending_count, pipe.is_usable) == (0, False)
+    for again in (lambda: pipe.send_requests(ASK, 1.0), lambda: list(pipe.receive_responses(1.0))):
         with pytest.raises(TimedOut, match="gave no answer for 1 s"):
             again()
 
@@ -278,8 +278,8 @@ def test_closing_from_another_thread_while_waiting_is_not_the_cause() -> None:
             raise Unreachable("The stream from masternode1 was closed.")
 
     pipe = pipe_of(Closed())
-    with pytest.raises(Dropped, match="let go of"):
-        list(pipe.ask(ASK, 1.0))
+    with pytest.raises(ConnectionDropped, match="let go of"):
+        list(pipe.send_requests(ASK, 1.0))
 
 
 def test_the_command_is_tied_to_its_input() -> None:
@@ -291,7 +291,7 @@ def test_the_command_is_tied_to_its_input() -> None:
             return self
 
     GatewayPipe(Noted(), ["sudo", "-n", "openssl", "s_client"], "https://10.0.0.1:2379")
-    assert commands == [ending_with_stdin(["sudo", "-n", "openssl", "s_client"])]
+    assert commands == [wrap_to_exit_on_eof(["sudo", "-n", "openssl", "s_client"])]
 
 
 # with a real etcd
@@ -314,7 +314,7 @@ def runner() -> Iterator[LocalRunner]:
 def argv_of(cluster: Trio, port: int | None = None, **changes: str) -> tuple[str, ...]:
     certificate, key = cluster.client
     paths = {"certificate": str(certificate), "key": str(key), "ca": str(cluster.authority.ca)} | changes
-    return openssl_pipe("127.0.0.1", port or cluster.clients["m1"], **paths, sudo=())
+    return make_openssl_pipe_command("127.0.0.1", port or cluster.clients["m1"], **paths, sudo=())
 
 
 def openssl_processes(needle: str) -> list[int]:
@@ -331,22 +331,22 @@ def ended(needle: str) -> None:
 def test_real_requests_share_one_way(cluster: Trio, runner: LocalRunner) -> None:
     pipe = GatewayPipe(runner, argv_of(cluster), cluster.endpoints[0])
     requests = [
-        gateway.serializable_read(),
-        gateway.status(),
-        gateway.member_list(),
-        gateway.linearizable_read(),
-        gateway.metrics(),
+        gateway_api.make_serializable_read_request(),
+        gateway_api.make_status_request(),
+        gateway_api.make_member_list_request(),
+        gateway_api.make_linearizable_read_request(),
+        gateway_api.make_metrics_request(),
     ]
     for _ in range(3):
-        answers: list[PipeResponse] = list(pipe.ask(requests, GIVE_UP))
+        answers: list[PipeResponse] = list(pipe.send_requests(requests, GIVE_UP))
         assert [a.index for a in answers] == [0, 1, 2, 3, 4]
         assert [a.seconds for a in answers] == sorted(a.seconds for a in answers)
-        gateway.check_read(answers[0].response)
-        assert gateway.parse_status(answers[1].response).is_leader
-        assert [m.name for m in gateway.parse_member_list(answers[2].response).members] == ["m1"]
-        gateway.check_read(answers[3].response)
-        assert len(gateway.parse_metrics(answers[4].response)) > 10_000
-    assert pipe.usable
+        gateway_api.check_read_response(answers[0].response)
+        assert gateway_api.parse_status(answers[1].response).is_leader
+        assert [m.name for m in gateway_api.parse_member_list(answers[2].response).members] == ["m1"]
+        gateway_api.check_read_response(answers[3].response)
+        assert len(gateway_api.parse_metrics(answers[4].response)) > 10_000
+    assert pipe.is_usable
     assert openssl_processes(str(cluster.folder))
     pipe.close()
     ended(str(cluster.folder))
@@ -401,7 +401,7 @@ def test_real_failures(cluster: Trio, runner: LocalRunner, tmp_path: Path) -> No
     for argv, kind in cases:
         pipe = GatewayPipe(runner, argv, cluster.endpoints[0])
         with pytest.raises(kind):
-            list(pipe.ask([gateway.version()], GIVE_UP))
+            list(pipe.send_requests([gateway_api.make_version_request()], GIVE_UP))
     ended(str(cluster.folder))
 
 
@@ -410,23 +410,27 @@ def test_the_reason_of_one_that_ended_before_it_was_asked(runner: LocalRunner) -
     pipe = GatewayPipe(runner, words, "https://10.0.0.1:2379")
     until(lambda: pipe._stream.status() is not None)
     with pytest.raises(SudoRefused):
-        list(pipe.ask(ASK, GIVE_UP))
+        list(pipe.send_requests(ASK, GIVE_UP))
 
 
 @pytest.mark.live
 def test_a_frozen_member_is_slow_not_lost(cluster: Trio, runner: LocalRunner) -> None:
     pipe = GatewayPipe(runner, argv_of(cluster), cluster.endpoints[0])
-    list(pipe.ask([gateway.version()], GIVE_UP))
+    list(pipe.send_requests([gateway_api.make_version_request()], GIVE_UP))
     process = cluster.processes["m1"]
     process.send_signal(signal.SIGSTOP)
     os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WNOWAIT)  # a signal takes its time to arrive
     try:
         with pytest.raises(TimedOut):
-            list(pipe.ask([gateway.status(), gateway.version()], 0.4))
-        assert pipe.outstanding == 2
+            list(
+                pipe.send_requests(
+                    [gateway_api.make_status_request(), gateway_api.make_version_request()], 0.4
+                )
+            )
+        assert pipe.pending_count == 2
     finally:
         process.send_signal(signal.SIGCONT)
-    answers = list(pipe.more(GIVE_UP))
+    answers = list(pipe.receive_responses(GIVE_UP))
     assert [a.index for a in answers] == [0, 1] and answers[0].seconds > 0.4
     pipe.close()
 
@@ -434,13 +438,13 @@ def test_a_frozen_member_is_slow_not_lost(cluster: Trio, runner: LocalRunner) ->
 def test_whoever_closes_a_pipe_that_ended_does_not_wait_for_its_last_words(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("etcdtui.remote.etcd_pipe.LAST_WORDS", HANGS)
+    monkeypatch.setattr("etcdtui.remote.etcd_pipe.STDERR_TIMEOUT", HANGS)
     script = Script(b"")
     pipe = GatewayPipe(script, ["openssl"], "https://10.0.0.1:2379")
     closing = threading.Timer(0.1, pipe.close)
     closing.start()
-    with soon(), pytest.raises(Dropped, match="let go of the connection"):
-        next(pipe.ask(ASK, GIVE_UP))
+    with soon(), pytest.raises(ConnectionDropped, match="let go of the connection"):
+        next(pipe.send_requests(ASK, GIVE_UP))
     closing.join()
 
 
@@ -461,7 +465,7 @@ def test_nothing_is_left_of_a_handshake_that_hangs(cluster: Trio, way: str, tmp_
         stack.callback(process.send_signal, signal.SIGCONT)
         pipe = GatewayPipe(runner, argv_of(cluster), cluster.endpoints[0])
         with pytest.raises(TimedOut, match="not even to the TLS handshake"):
-            list(pipe.ask([gateway.version()], 0.5))
+            list(pipe.send_requests([gateway_api.make_version_request()], 0.5))
         assert openssl_processes(str(cluster.folder))
         pipe.close()
         ended(str(cluster.folder))
@@ -470,7 +474,7 @@ def test_nothing_is_left_of_a_handshake_that_hangs(cluster: Trio, way: str, tmp_
 @pytest.mark.live
 def test_a_wrong_path_is_an_error_of_etcds(cluster: Trio, runner: LocalRunner) -> None:
     pipe = GatewayPipe(runner, argv_of(cluster), cluster.endpoints[0])
-    (answer,) = pipe.ask([Request("POST", "/v3/kv/range", b"{}")], GIVE_UP)
+    (answer,) = pipe.send_requests([HttpRequest("POST", "/v3/kv/range", b"{}")], GIVE_UP)
     with pytest.raises(GatewayError, match="key is not provided"):
-        gateway.check_read(answer.response)
+        gateway_api.check_read_response(answer.response)
     pipe.close()

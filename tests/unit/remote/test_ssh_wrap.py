@@ -9,15 +9,15 @@ import subprocess
 import pytest
 
 from etcdtui.remote.command_wrapping import (
-    BEGIN,
-    END,
-    Frame,
-    Frames,
-    bounded,
-    ending_with_stdin,
-    framed,
-    split_sudo,
-    unframed,
+    END_MARKER,
+    START_MARKER,
+    CommandOutputFilter,
+    MarkerFilter,
+    split_sudo_prefix,
+    strip_markers,
+    wrap_to_exit_on_eof,
+    wrap_with_markers,
+    wrap_with_timeout,
 )
 from tests.support.proc import has_ended
 from tests.waiting import GIVE_UP, HANGS, until
@@ -35,21 +35,21 @@ from tests.waiting import GIVE_UP, HANGS, until
     ],
 )
 def test_sudo_is_found(argv, sudo, command):
-    assert split_sudo(argv.split()) == (tuple(sudo.split()), tuple(command.split()))
+    assert split_sudo_prefix(argv.split()) == (tuple(sudo.split()), tuple(command.split()))
 
 
 def test_the_limit_goes_inside_sudo():
-    assert bounded(("sudo", "-n", "ls", "-l"), 2.3, True) == (
+    assert wrap_with_timeout(("sudo", "-n", "ls", "-l"), 2.3, True) == (
         *("sudo", "-n"),
         *("timeout", "-k", "2", "3"),
         *("ls", "-l"),
     )
-    assert bounded(("ls",), 0.2, True) == ("timeout", "-k", "2", "1", "ls")
-    assert bounded(("sudo", "-n"), 1, True) == ("sudo", "-n")
+    assert wrap_with_timeout(("ls",), 0.2, True) == ("timeout", "-k", "2", "1", "ls")
+    assert wrap_with_timeout(("sudo", "-n"), 1, True) == ("sudo", "-n")
 
 
 def test_without_timeout_a_shell_watches():
-    argv = bounded(("sh", "-c", "cat; echo err >&2; exit 7"), HANGS, False)
+    argv = wrap_with_timeout(("sh", "-c", "cat; echo err >&2; exit 7"), HANGS, False)
     # The shell that watches ends with the command, long before the limit.
     done = subprocess.run(argv, input=b"in", capture_output=True, timeout=GIVE_UP)
     assert (done.returncode, done.stdout, done.stderr) == (7, b"in", b"err\n")
@@ -61,14 +61,14 @@ def test_all_that_was_started_ends_in_time(has_timeout, trap, tmp_path):
     mark = tmp_path / "child"
     script = f'{trap}sleep 60 & echo $! >"$1"; cat "$2"'  # as df does on a server that went away
     os.mkfifo(tmp_path / "dead")
-    argv = bounded(("sh", "-c", script, "look", str(mark), str(tmp_path / "dead")), 1, has_timeout)
+    argv = wrap_with_timeout(("sh", "-c", script, "look", str(mark), str(tmp_path / "dead")), 1, has_timeout)
     done = subprocess.run(argv, capture_output=True, timeout=GIVE_UP, start_new_session=True)
     assert done.returncode != 0
     until(lambda: has_ended(int(mark.read_text())), "the child lives on")
 
 
 def test_a_tethered_command_has_no_other_meaning():
-    argv = ending_with_stdin(("sudo", "-n", "cat", "a b"))
+    argv = wrap_to_exit_on_eof(("sudo", "-n", "cat", "a b"))
     assert argv[:3] == ("sudo", "-n", "sh")
     assert argv[-2:] == ("cat", "a b")
 
@@ -84,34 +84,34 @@ def noisy(argv):
 @pytest.mark.parametrize("script", ["printf 'a\\nb'; printf err >&2; exit 3", "true", "echo; echo >&2"])
 def test_what_a_host_prints_around_a_command_is_left_out(script):
     argv = ("sh", "-c", script)
-    bare, done = subprocess.run(argv, capture_output=True), noisy(framed(argv))
+    bare, done = subprocess.run(argv, capture_output=True), noisy(wrap_with_markers(argv))
     assert done.stdout.startswith(b"Authorised")
     assert done.stdout.endswith(b"logged\n")
-    assert (unframed(done.stdout), unframed(done.stderr)) == (bare.stdout, bare.stderr)
+    assert (strip_markers(done.stdout), strip_markers(done.stderr)) == (bare.stdout, bare.stderr)
     assert done.returncode == bare.returncode
 
 
 def test_of_a_command_that_never_began_all_words_count():
-    assert unframed(b"sudo: a password is required\n") == b"sudo: a password is required\n"
-    assert framed(("sudo", "-n", "ls"))[:3] == ("sudo", "-n", "sh")
+    assert strip_markers(b"sudo: a password is required\n") == b"sudo: a password is required\n"
+    assert wrap_with_markers(("sudo", "-n", "ls"))[:3] == ("sudo", "-n", "sh")
 
 
 def test_a_stream_is_what_stands_between_its_marks_however_it_is_cut():
-    told = noisy(framed(("printf", "a\\nb--e"))).stdout
+    told = noisy(wrap_with_markers(("printf", "a\\nb--e"))).stdout
     for at in range(len(told)):
-        frame = Frame()
-        got = frame.feed(told[:at]) + frame.feed(told[at:]) + frame.rest()
+        frame = MarkerFilter()
+        got = frame.feed(told[:at]) + frame.feed(told[at:]) + frame.flush()
         assert got == b"a\nb--e"
 
 
 def test_what_looks_like_the_last_mark_is_held_back_for_a_moment():
-    frame = Frame()
-    assert frame.feed(BEGIN + b"data" + END[:5]) == b"data"
-    assert frame.feed(b"more") == END[:5] + b"more"
-    assert frame.feed(END + b"bye") == b"" == frame.feed(b"bye") == frame.rest()
+    frame = MarkerFilter()
+    assert frame.feed(START_MARKER + b"data" + END_MARKER[:5]) == b"data"
+    assert frame.feed(b"more") == END_MARKER[:5] + b"more"
+    assert frame.feed(END_MARKER + b"bye") == b"" == frame.feed(b"bye") == frame.flush()
 
 
 def test_a_stream_that_never_began_says_why():
-    frames = Frames()
-    assert frames.feed(b"This account is not available.\n" + BEGIN[:5], b"") == b"" == frames.end()
+    frames = CommandOutputFilter()
+    assert frames.feed(b"This account is not available.\n" + START_MARKER[:5], b"") == b"" == frames.flush()
     assert frames.stderr().startswith(b"This account")

@@ -27,7 +27,7 @@ def summed(content: bytes, cuts: list[int], start: int = 0) -> RunningDigest:
 def test_a_seal_is_seen_however_the_file_is_cut(body, cuts, resumed):
     content = sealed(body)
     sums = summed(content, cuts, min(resumed, len(body)))
-    assert sums.sealed
+    assert sums.has_valid_trailer
     assert sums.hexdigest() == hashlib.sha256(content).hexdigest()
 
 
@@ -36,17 +36,17 @@ def test_one_changed_byte_anywhere_breaks_it(body, cuts, data):
     content = bytearray(sealed(body))
     content[data.draw(st.integers(0, len(content) - 1))] ^= 1
     sums = summed(bytes(content), cuts)
-    assert not sums.sealed
+    assert not sums.has_valid_trailer
     assert sums.hexdigest() == hashlib.sha256(content).hexdigest()
 
 
 @given(st.binary(max_size=100), st.lists(st.integers(0, 300), max_size=6))
 def test_an_ordinary_file_has_none(content, cuts):
     sums = summed(content, cuts)
-    assert not sums.sealed
+    assert not sums.has_valid_trailer
     assert sums.hexdigest() == hashlib.sha256(content).hexdigest()
 
 
 def test_what_was_taken_up_inside_the_seal_counts_as_not_seen():
     content = sealed(b"etcd")
-    assert not summed(content, [], start=len(content) - 3).sealed
+    assert not summed(content, [], start=len(content) - 3).has_valid_trailer

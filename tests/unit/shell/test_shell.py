@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import etcdtui.shell
-from etcdtui.shell import script
+from etcdtui.shell import load_script
 
 FOLDER = Path(etcdtui.shell.__file__).parent
 FILES = sorted(FOLDER.rglob("*.sh"))
@@ -26,7 +26,7 @@ def test_a_shell_takes_it(shell):
     if not shutil.which(words[0]):
         pytest.skip(f"no {words[0]} on this machine")
     for file in WHOLE:
-        text = script(str(file.relative_to(FOLDER).with_suffix("")))
+        text = load_script(str(file.relative_to(FOLDER).with_suffix("")))
         assert text.strip() and not re.search(r"^\. \.", text, re.MULTILINE), "all of it is in one text"
         told = subprocess.run([*words, "-n"], input=text, text=True, capture_output=True)
         assert (told.returncode, told.stderr) == (0, ""), file

@@ -13,15 +13,21 @@ import threading
 import pytest
 
 from etcdtui.errors import Cancelled, ConfigError, NotAllowed
-from etcdtui.lab.hosts.certificates import ssh_key
-from etcdtui.local_files import BLOCK, Landing, LocalFault, Moved
-from etcdtui.stores.base import Item, upload
+from etcdtui.lab.hosts.certificates import generate_ssh_key
+from etcdtui.local_files import BLOCK_BYTES, LocalFileError, PartialFile, TransferProgress
+from etcdtui.stores.base import UploadItem, upload_and_verify
 from etcdtui.stores.directory import DirectoryStore
-from etcdtui.stores.encryption import CannotDecrypt, decrypt, encrypt, recipients_of, seal
+from etcdtui.stores.encryption import (
+    CannotDecrypt,
+    decrypt_file,
+    encrypt_file,
+    encrypt_for_upload,
+    load_recipients,
+)
 
 pyrage = pytest.importorskip("pyrage", reason="pyrage is not installed")
 
-DATA = os.urandom(3 * BLOCK + 5)
+DATA = os.urandom(3 * BLOCK_BYTES + 5)
 SUM = hashlib.sha256(DATA).hexdigest()
 MINE, OTHER = pyrage.x25519.Identity.generate(), pyrage.x25519.Identity.generate()
 KEY = str(MINE.to_public())
@@ -42,8 +48,8 @@ def identity(tmp_path):
 
 
 def test_there_and_back(plain, identity, tmp_path):
-    told: list[Moved] = []
-    made = encrypt(plain, tmp_path / "snapshot.db.age", recipients_of("nas", [KEY]), told.append)
+    told: list[TransferProgress] = []
+    made = encrypt_file(plain, tmp_path / "snapshot.db.age", load_recipients("nas", [KEY]), told.append)
     sealed = tmp_path / made.name
     assert (made.size, made.sha256) == (
         sealed.stat().st_size,
@@ -51,8 +57,10 @@ def test_there_and_back(plain, identity, tmp_path):
     )
     assert stat.S_IMODE(sealed.stat().st_mode) == 0o600
     assert sealed.read_bytes().startswith(b"age-encryption.org/v1\n") and DATA[:64] not in sealed.read_bytes()
-    assert told[-1] == Moved("Encrypting snapshot.db", len(DATA), len(DATA), told[-1].rate, told[-1].left)
-    back = decrypt(sealed, tmp_path / "back", identity)
+    assert told[-1] == TransferProgress(
+        "Encrypting snapshot.db", len(DATA), len(DATA), told[-1].rate, told[-1].seconds_left
+    )
+    back = decrypt_file(sealed, tmp_path / "back", identity)
     assert (back.name, back.size, back.sha256) == ("back", len(DATA), SUM)
     assert (tmp_path / "back").read_bytes() == DATA
     assert stat.S_IMODE((tmp_path / "back").stat().st_mode) == 0o600
@@ -60,77 +68,77 @@ def test_there_and_back(plain, identity, tmp_path):
 
 def test_every_recipient_can_open_it(plain, tmp_path):
     (tmp_path / "team").write_text(f"# the team\n\n  {OTHER.to_public()}\n")
-    encrypt(plain, tmp_path / "x", recipients_of("nas", [KEY], str(tmp_path / "team")))
+    encrypt_file(plain, tmp_path / "x", load_recipients("nas", [KEY], str(tmp_path / "team")))
     for number, who in enumerate((MINE, OTHER)):
         (tmp_path / "who").write_text(str(who))
-        assert decrypt(tmp_path / "x", tmp_path / f"back{number}", tmp_path / "who").sha256 == SUM
+        assert decrypt_file(tmp_path / "x", tmp_path / f"back{number}", tmp_path / "who").sha256 == SUM
 
 
 def test_an_ssh_key(plain, tmp_path):
     key = tmp_path / "id"
-    private, public = ssh_key("me")
+    private, public = generate_ssh_key("me")
     key.write_bytes(private)
-    encrypt(plain, tmp_path / "x", recipients_of("nas", [f"{public}\n"]))
-    assert decrypt(tmp_path / "x", tmp_path / "back", key).sha256 == SUM
+    encrypt_file(plain, tmp_path / "x", load_recipients("nas", [f"{public}\n"]))
+    assert decrypt_file(tmp_path / "x", tmp_path / "back", key).sha256 == SUM
 
 
 @pytest.mark.parametrize("entry", ["age1xyz", "", "ssh-ed25519 AAAA", "me@example.com", "age1\x1b[2J"])
 def test_a_recipient_that_is_none(entry, tmp_path):
     with pytest.raises(ConfigError, match=r"^nas: age_recipients: .* is no recipient of age") as wrong:
-        recipients_of("nas", [KEY, entry])
+        load_recipients("nas", [KEY, entry])
     assert "\x1b" not in str(wrong.value)
     (tmp_path / "team").write_text(f"{KEY}\nnonsense\n")
     with pytest.raises(ConfigError, match=r"^nas: .*team, line 2: 'nonsense' is no recipient"):
-        recipients_of("nas", [], str(tmp_path / "team"))
+        load_recipients("nas", [], str(tmp_path / "team"))
 
 
 def test_a_secret_key_among_recipients_is_not_shown():
     with pytest.raises(ConfigError, match="there is a secret key of age where a public one belongs") as wrong:
-        recipients_of("nas", [str(MINE)])
+        load_recipients("nas", [str(MINE)])
     assert str(MINE)[:20] not in str(wrong.value)
 
 
 def test_no_recipients(tmp_path):
     with pytest.raises(ConfigError, match="age_recipients names no recipient"):
-        recipients_of("nas", [])
+        load_recipients("nas", [])
     (tmp_path / "team").write_text("# nobody\n")
     with pytest.raises(ConfigError, match="team names no recipient"):
-        recipients_of("nas", [], str(tmp_path / "team"))
+        load_recipients("nas", [], str(tmp_path / "team"))
     with pytest.raises(ConfigError, match=r"nas: the recipients in .*none cannot be read: No such file"):
-        recipients_of("nas", [], str(tmp_path / "none"))
+        load_recipients("nas", [], str(tmp_path / "none"))
 
 
 def test_without_pyrage_the_command_is_named(monkeypatch, plain, identity, tmp_path):
-    recipients = recipients_of("nas", [KEY])
+    recipients = load_recipients("nas", [KEY])
     monkeypatch.setitem(sys.modules, "pyrage", None)
     for call in (
-        lambda: recipients_of("nas", [KEY]),
-        lambda: encrypt(plain, tmp_path / "x", recipients),
-        lambda: decrypt(plain, tmp_path / "x", identity),
+        lambda: load_recipients("nas", [KEY]),
+        lambda: encrypt_file(plain, tmp_path / "x", recipients),
+        lambda: decrypt_file(plain, tmp_path / "x", identity),
     ):
         with pytest.raises(ConfigError, match=r"pyrage is not installed\. .* extra \[age\]"):
             call()
 
 
 def test_an_identity_that_does_not_fit_or_is_none(plain, tmp_path):
-    encrypt(plain, tmp_path / "x", recipients_of("nas", [KEY]))
+    encrypt_file(plain, tmp_path / "x", load_recipients("nas", [KEY]))
     (tmp_path / "other").write_text(str(OTHER))
     with pytest.raises(CannotDecrypt, match=r"x is not encrypted to the identity in .*other"):
-        decrypt(tmp_path / "x", tmp_path / "back", tmp_path / "other")
+        decrypt_file(tmp_path / "x", tmp_path / "back", tmp_path / "other")
     (tmp_path / "bad").write_text(str(OTHER)[:-3])
     for content in (str(OTHER)[:-3], "", "# nothing", KEY, "-----BEGIN OPENSSH PRIVATE KEY-----\nx"):
         (tmp_path / "bad").write_text(content)
         with pytest.raises(ConfigError, match="bad holds no identity of age") as wrong:
-            decrypt(tmp_path / "x", tmp_path / "back", tmp_path / "bad")
+            decrypt_file(tmp_path / "x", tmp_path / "back", tmp_path / "bad")
         assert str(OTHER)[:30] not in str(wrong.value)
     with pytest.raises(ConfigError, match=r"identity file .*none cannot be read: No such file"):
-        decrypt(tmp_path / "x", tmp_path / "back", tmp_path / "none")
+        decrypt_file(tmp_path / "x", tmp_path / "back", tmp_path / "none")
     assert not list(tmp_path.glob("back*"))
 
 
 @pytest.mark.parametrize("damage", ["cut", "flipped", "header", "empty"])
 def test_what_is_damaged_gives_nothing(plain, identity, tmp_path, damage):
-    encrypt(plain, tmp_path / "x", recipients_of("nas", [KEY]))
+    encrypt_file(plain, tmp_path / "x", load_recipients("nas", [KEY]))
     content = bytearray((tmp_path / "x").read_bytes())
     match damage:
         case "cut":
@@ -143,36 +151,36 @@ def test_what_is_damaged_gives_nothing(plain, identity, tmp_path, damage):
             content.clear()
     (tmp_path / "x").write_bytes(content)
     with pytest.raises(CannotDecrypt):
-        decrypt(tmp_path / "x", tmp_path / "back", identity)
+        decrypt_file(tmp_path / "x", tmp_path / "back", identity)
     assert not list(tmp_path.glob("back*"))
 
 
 def test_a_stop_and_a_full_disk_leave_nothing(plain, identity, tmp_path, monkeypatch):
-    stop, recipients = threading.Event(), recipients_of("nas", [KEY])
+    stop, recipients = threading.Event(), load_recipients("nas", [KEY])
     with pytest.raises(Cancelled, match=r"Encrypting snapshot\.db: this was stopped"):
-        encrypt(plain, tmp_path / "x", recipients, lambda _: stop.set(), stop)
-    encrypt(plain, tmp_path / "whole", recipients)
+        encrypt_file(plain, tmp_path / "x", recipients, lambda _: stop.set(), stop)
+    encrypt_file(plain, tmp_path / "whole", recipients)
     with pytest.raises(Cancelled, match="Decrypting whole: this was stopped"):
-        decrypt(tmp_path / "whole", tmp_path / "x", identity, None, stop)
+        decrypt_file(tmp_path / "whole", tmp_path / "x", identity, None, stop)
 
     def full(*_):
-        raise LocalFault("no room", full=True)
+        raise LocalFileError("no room", disk_full=True)
 
-    monkeypatch.setattr(Landing, "write", full)
-    with pytest.raises(LocalFault, match="no room"):
-        encrypt(plain, tmp_path / "x", recipients)
-    with pytest.raises(LocalFault, match="no room"):
-        decrypt(tmp_path / "whole", tmp_path / "x", identity)
+    monkeypatch.setattr(PartialFile, "write", full)
+    with pytest.raises(LocalFileError, match="no room"):
+        encrypt_file(plain, tmp_path / "x", recipients)
+    with pytest.raises(LocalFileError, match="no room"):
+        decrypt_file(tmp_path / "whole", tmp_path / "x", identity)
     assert not list(tmp_path.glob("x*"))
 
 
 def test_nothing_is_overwritten_and_a_missing_file_is_said(plain, tmp_path):
     (tmp_path / "x").write_bytes(b"mine")
     with pytest.raises(NotAllowed, match="not overwritten"):
-        encrypt(plain, tmp_path / "x", recipients_of("nas", [KEY]))
+        encrypt_file(plain, tmp_path / "x", load_recipients("nas", [KEY]))
     assert (tmp_path / "x").read_bytes() == b"mine"
-    with pytest.raises(LocalFault, match="none cannot be read"):
-        encrypt(tmp_path / "none", tmp_path / "y", recipients_of("nas", [KEY]))
+    with pytest.raises(LocalFileError, match="none cannot be read"):
+        encrypt_file(tmp_path / "none", tmp_path / "y", load_recipients("nas", [KEY]))
 
 
 def test_sealed_on_the_way_to_a_store(plain, identity, tmp_path):
@@ -181,26 +189,29 @@ def test_sealed_on_the_way_to_a_store(plain, identity, tmp_path):
     manifest = tmp_path / "snapshot.manifest.json"
     manifest.write_bytes(b"{}")
     items = [
-        Item(plain, "a/snapshot.db", SUM),
-        Item(manifest, "a/snapshot.manifest.json", hashlib.sha256(b"{}").hexdigest()),
+        UploadItem(plain, "a/snapshot.db", SUM),
+        UploadItem(manifest, "a/snapshot.manifest.json", hashlib.sha256(b"{}").hexdigest()),
     ]
     before = sorted(tmp_path.iterdir())
-    with seal(recipients_of("nas", [KEY]), items, tmp_path) as sealed:
-        done = upload(store, sealed)
+    with encrypt_for_upload(load_recipients("nas", [KEY]), items, tmp_path) as sealed:
+        done = upload_and_verify(store, sealed)
     assert [s.name for s in done] == ["a/snapshot.db.age", "a/snapshot.manifest.json"]
     assert sorted(tmp_path.iterdir()) == before
     assert (tmp_path / "share/a/snapshot.manifest.json").read_bytes() == b"{}"
-    assert decrypt(tmp_path / "share/a/snapshot.db.age", tmp_path / "back", identity).sha256 == SUM
+    assert decrypt_file(tmp_path / "share/a/snapshot.db.age", tmp_path / "back", identity).sha256 == SUM
 
 
 def test_a_second_attempt_sends_the_same_bytes(plain, tmp_path):
     (tmp_path / "share").mkdir()
-    store, items = DirectoryStore("nas", tmp_path / "share"), [Item(plain, "x", SUM)]
-    with contextlib.suppress(ZeroDivisionError), seal(recipients_of("nas", [KEY]), items, tmp_path) as sealed:
-        (first,) = upload(store, sealed)
+    store, items = DirectoryStore("nas", tmp_path / "share"), [UploadItem(plain, "x", SUM)]
+    with (
+        contextlib.suppress(ZeroDivisionError),
+        encrypt_for_upload(load_recipients("nas", [KEY]), items, tmp_path) as sealed,
+    ):
+        (first,) = upload_and_verify(store, sealed)
         raise ZeroDivisionError  # the line went down before the rest was there
-    with seal(recipients_of("nas", [KEY]), items, tmp_path) as sealed:
-        assert upload(store, sealed) == (first,)
+    with encrypt_for_upload(load_recipients("nas", [KEY]), items, tmp_path) as sealed:
+        assert upload_and_verify(store, sealed) == (first,)
     assert not list(tmp_path.glob(".*"))
 
 
@@ -209,7 +220,9 @@ def test_other_recipients_are_another_file(plain, tmp_path):
     for key in (KEY, str(OTHER.to_public())):
         with (
             contextlib.suppress(ZeroDivisionError),
-            seal(recipients_of("nas", [key]), [Item(plain, "x", SUM)], tmp_path) as sealed,
+            encrypt_for_upload(
+                load_recipients("nas", [key]), [UploadItem(plain, "x", SUM)], tmp_path
+            ) as sealed,
         ):
             seen.append(sealed[0].path)
             raise ZeroDivisionError
@@ -232,7 +245,7 @@ print(peaks[1] - peaks[0])
     (tmp_path / "identity").write_text(str(MINE))
     for name, blocks in (("small", 4), ("large", 64)):
         with (tmp_path / name).open("wb") as file:
-            file.truncate(blocks * BLOCK)
+            file.truncate(blocks * BLOCK_BYTES)
     done = subprocess.run(
         [sys.executable, "-c", code, tmp_path, KEY], check=True, capture_output=True, text=True
     )

@@ -12,22 +12,22 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import Cancelled, ConfigError, NotAllowed, NotFound
-from etcdtui.local_files import BLOCK, LocalFault, Moved
+from etcdtui.local_files import BLOCK_BYTES, LocalFileError, TransferProgress
 from etcdtui.stores import base, directory
 from etcdtui.stores.base import (
-    Item,
+    DigestMismatch,
     StoreFault,
     StoreFull,
-    Uploaded,
-    WrongDigest,
-    check_name,
-    digest_of,
-    secret,
-    upload,
+    UploadedFile,
+    UploadItem,
+    check_object_name,
+    compute_object_digest,
+    read_secret_variable,
+    upload_and_verify,
 )
 from etcdtui.stores.directory import DirectoryStore
 
-DATA = os.urandom(3 * BLOCK + 5)
+DATA = os.urandom(3 * BLOCK_BYTES + 5)
 SUM = hashlib.sha256(DATA).hexdigest()
 
 
@@ -51,16 +51,18 @@ def store(folder):
 
 
 def test_a_file_is_shelved_and_found_again(store, folder, local):
-    told: list[Moved] = []
-    items = [Item(local, "prod/a/snapshot.db", SUM)]
-    assert upload(store, items, told.append) == (Uploaded("prod/a/snapshot.db", len(DATA), SUM, "read back"),)
+    told: list[TransferProgress] = []
+    items = [UploadItem(local, "prod/a/snapshot.db", SUM)]
+    assert upload_and_verify(store, items, told.append) == (
+        UploadedFile("prod/a/snapshot.db", len(DATA), SUM, "read back"),
+    )
     path = folder / "prod/a/snapshot.db"
     assert path.read_bytes() == DATA
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
     assert stat.S_IMODE((folder / "prod").stat().st_mode) == 0o700
     assert [(s.name, s.size) for s in store.list()] == [("prod/a/snapshot.db", len(DATA))]
     assert told[-1].done == len(DATA)
-    assert upload(store, items)[0].sha256 == SUM  # again, and nothing is sent
+    assert upload_and_verify(store, items)[0].sha256 == SUM  # again, and nothing is sent
     store.delete("prod/a/snapshot.db")
     store.delete("prod/a/snapshot.db")
     assert store.stat("prod/a/snapshot.db") is None and store.list() == []
@@ -69,7 +71,7 @@ def test_a_file_is_shelved_and_found_again(store, folder, local):
 def test_nothing_is_overwritten(store, folder, local):
     (folder / "x").write_bytes(DATA[::-1])
     with pytest.raises(NotAllowed, match="nas has another object called x; it is not overwritten"):
-        upload(store, [Item(local, "x", SUM)])
+        upload_and_verify(store, [UploadItem(local, "x", SUM)])
     with pytest.raises(NotAllowed, match="not overwritten"):
         store.put(local, "x", SUM)
     assert (folder / "x").read_bytes() == DATA[::-1]
@@ -77,8 +79,8 @@ def test_nothing_is_overwritten(store, folder, local):
 
 def test_a_local_file_that_rotted_is_not_sent(store, local):
     with pytest.raises(NotAllowed, match="is not what was verified"):
-        upload(store, [Item(local, "x", "0" * 64)])
-    with pytest.raises(WrongDigest, match="was not read as it was verified"):
+        upload_and_verify(store, [UploadItem(local, "x", "0" * 64)])
+    with pytest.raises(DigestMismatch, match="was not read as it was verified"):
         store.put(local, "x", "0" * 64)
     assert store.list() == []
 
@@ -90,40 +92,40 @@ def test_a_share_that_is_not_mounted(tmp_path, local, folder):
             call()
     assert not (tmp_path / "away").exists()
     with pytest.raises(StoreFault, match="nothing is mounted at"):
-        DirectoryStore("nas", folder, mounted=folder).list()
+        DirectoryStore("nas", folder, mount_point=folder).list()
 
 
 def test_only_what_is_mounted_where_it_should_be_counts(tmp_path, folder, monkeypatch):
     monkeypatch.setattr(Path, "is_mount", lambda self: self in (Path("/"), tmp_path))
-    assert DirectoryStore("nas", folder, mounted=tmp_path).list() == []
+    assert DirectoryStore("nas", folder, mount_point=tmp_path).list() == []
     (tmp_path / "link").symlink_to(tmp_path)
-    assert DirectoryStore("nas", tmp_path / "link" / folder.name, mounted=tmp_path).list() == []
+    assert DirectoryStore("nas", tmp_path / "link" / folder.name, mount_point=tmp_path).list() == []
     for point in (folder, folder.parent.parent, Path("/"), tmp_path / "none"):
         with pytest.raises(StoreFault, match="nothing is mounted at") as said:
-            DirectoryStore("nas", folder, mounted=point).list()
+            DirectoryStore("nas", folder, mount_point=point).list()
         assert "name that folder" in said.value.hint
     with pytest.raises(StoreFault, match="is not on what is mounted at"):
-        DirectoryStore("nas", Path("/"), mounted=tmp_path).list()
+        DirectoryStore("nas", Path("/"), mount_point=tmp_path).list()
 
 
 def test_a_full_share(store, local, monkeypatch):
     def full(*_):
-        raise LocalFault("/share has 1M free, and 3M are needed.", full=True)
+        raise LocalFileError("/share has 1M free, and 3M are needed.", disk_full=True)
 
-    monkeypatch.setattr(directory, "room_for", full)
+    monkeypatch.setattr(directory, "require_free_space", full)
     with pytest.raises(StoreFull, match=r"nas: /share has 1M free, and 3M are needed\. The local copy stays"):
-        upload(store, [Item(local, "x", SUM)])
+        upload_and_verify(store, [UploadItem(local, "x", SUM)])
 
 
 @pytest.mark.parametrize("there", [(), ("prod",), ("prod", "prod/a")])
 def test_what_fails_leaves_no_empty_folder_that_was_made_for_it(store, folder, local, monkeypatch, there):
     def full(*_):
-        raise LocalFault("/share has 1M free, and 3M are needed.", full=True)
+        raise LocalFileError("/share has 1M free, and 3M are needed.", disk_full=True)
 
     for each in there:
         (folder / each).mkdir()
     with monkeypatch.context() as patch, pytest.raises(StoreFull):
-        patch.setattr(directory, "room_for", full)
+        patch.setattr(directory, "require_free_space", full)
         store.put(local, "prod/a/x", SUM)
     stop = threading.Event()
     with pytest.raises(Cancelled):
@@ -134,9 +136,9 @@ def test_what_fails_leaves_no_empty_folder_that_was_made_for_it(store, folder, l
 def test_a_folder_in_which_something_lies_by_now_stays(store, folder, local, monkeypatch):
     def full(there, _):
         (there / "theirs").touch()
-        raise LocalFault("/share has 1M free, and 3M are needed.", full=True)
+        raise LocalFileError("/share has 1M free, and 3M are needed.", disk_full=True)
 
-    monkeypatch.setattr(directory, "room_for", full)
+    monkeypatch.setattr(directory, "require_free_space", full)
     with pytest.raises(StoreFull, match="1M free"):
         store.put(local, "prod/a/x", SUM)
     assert os.listdir(folder / "prod" / "a") == ["theirs"]
@@ -164,9 +166,9 @@ def test_a_cancel_leaves_nothing(store, folder, local):
 
 
 def test_what_a_crash_left_is_written_anew_and_not_listed(store, folder, local):
-    (folder / "x.part").write_bytes(b"old" * 5 * BLOCK)
+    (folder / "x.part").write_bytes(b"old" * 5 * BLOCK_BYTES)
     assert store.list() == []
-    upload(store, [Item(local, "x", SUM)])
+    upload_and_verify(store, [UploadItem(local, "x", SUM)])
     assert os.listdir(folder) == ["x"]
 
 
@@ -189,7 +191,7 @@ class Liar(DirectoryStore):
 
     def put(self, file, name, digest, progress=None, cancelled=None):
         super().put(file, name, digest, progress, cancelled)
-        path = self._path(name)
+        path = self._get_object_path(name)
         path.write_bytes(self.keep(path.read_bytes()))
 
 
@@ -203,8 +205,8 @@ class Liar(DirectoryStore):
 def test_a_store_that_keeps_something_else(folder, local, keep, says):
     store = Liar("nas", folder)
     store.keep = keep
-    with pytest.raises(WrongDigest, match=says) as said:
-        upload(store, [Item(local, "x", SUM)])
+    with pytest.raises(DigestMismatch, match=says) as said:
+        upload_and_verify(store, [UploadItem(local, "x", SUM)])
     assert store.list() == [] and said.value.hint.startswith("It was taken away there again; the local copy")
 
 
@@ -216,8 +218,8 @@ def test_what_is_wrong_and_cannot_be_taken_away_is_named(folder, local, monkeypa
         raise StoreFault(f"nas: {name} cannot be deleted: Permission denied.")
 
     monkeypatch.setattr(store, "delete", delete)
-    with pytest.raises(WrongDigest, match="bytes in nas") as said:
-        upload(store, [Item(local, "prod/x", SUM)])
+    with pytest.raises(DigestMismatch, match="bytes in nas") as said:
+        upload_and_verify(store, [UploadItem(local, "prod/x", SUM)])
     assert said.value.hint == (
         "A wrong object prod/x is still there (nas: prod/x cannot be deleted: Permission denied): take it "
         "away; the local copy stays. If this repeats, do not rely on nas."
@@ -228,7 +230,7 @@ def test_a_store_that_forgets(folder, local, monkeypatch):
     store = DirectoryStore("nas", folder)
     monkeypatch.setattr(store, "put", lambda *_: None)
     with pytest.raises(StoreFault, match="took x and has no such object now"):
-        upload(store, [Item(local, "x", SUM)])
+        upload_and_verify(store, [UploadItem(local, "x", SUM)])
 
 
 def test_what_another_keeps_beside_ours_need_not_be_readable(store, folder, local, monkeypatch):
@@ -249,7 +251,7 @@ def test_what_another_keeps_beside_ours_need_not_be_readable(store, folder, loca
 
 
 def test_reading_what_is_not_there(store):
-    with pytest.raises(NotFound, match="nas has no x"), store.read_back("x"):
+    with pytest.raises(NotFound, match="nas has no x"), store.open_object("x"):
         pass
 
 
@@ -258,13 +260,13 @@ def test_reading_back_can_be_stopped(store, local):
     stop = threading.Event()
     stop.set()
     with pytest.raises(Cancelled):
-        digest_of(store, "x", len(DATA), cancelled=stop)
+        compute_object_digest(store, "x", len(DATA), cancelled=stop)
 
 
 @pytest.mark.parametrize("name", ["", "/x", "../x", "a/../x", "a//b", "a/.b", "a b", "-x", "x\n", "a/", "ä"])
 def test_names_that_no_store_takes(name, store, local):
     with pytest.raises(ConfigError, match="cannot be the name of an object"):
-        check_name(name)
+        check_object_name(name)
     with pytest.raises(ConfigError):
         store.put(local, name, SUM)
 
@@ -273,22 +275,22 @@ def test_links_are_not_followed(store, folder, local, tmp_path):
     (tmp_path / "secret").write_bytes(b"secret")
     (folder / "x").symlink_to(tmp_path / "secret")
     assert store.list() == []
-    with pytest.raises(StoreFault, match="x cannot be read"), store.read_back("x"):
+    with pytest.raises(StoreFault, match="x cannot be read"), store.open_object("x"):
         pass
-    with contextlib.suppress(NotAllowed, WrongDigest):
-        upload(store, [Item(local, "x", SUM)])
+    with contextlib.suppress(NotAllowed, DigestMismatch):
+        upload_and_verify(store, [UploadItem(local, "x", SUM)])
     assert (tmp_path / "secret").read_bytes() == b"secret"
 
 
 def test_a_secret_that_is_not_set():
-    assert secret({}, None, "nexus") is None
-    assert secret({"P": "x"}, "P", "nexus") == "x"
+    assert read_secret_variable({}, None, "nexus") is None
+    assert read_secret_variable({"P": "x"}, "P", "nexus") == "x"
     with pytest.raises(ConfigError, match="variable P, which nexus logs in with, is not set"):
-        secret({}, "P", "nexus")
+        read_secret_variable({}, "P", "nexus")
 
 
 def test_a_folder_that_is_none_for_backups_is_not_listed_to_its_end(tmp_path, monkeypatch):
-    monkeypatch.setattr(base, "MOST", 5)
+    monkeypatch.setattr(base, "MAX_LISTED_FILES", 5)
     for number in range(4):
         (tmp_path / f"f{number}").mkdir()
         for name in ("a", "b"):

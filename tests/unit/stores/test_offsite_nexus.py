@@ -8,7 +8,7 @@ import types
 import pytest
 
 from etcdtui.errors import ConfigError
-from etcdtui.stores.http import fault, find_login
+from etcdtui.stores.http import find_login, make_status_error
 from etcdtui.stores.nexus import NexusStore
 
 URL = "https://nexus.example.com/repository/etcd"
@@ -88,7 +88,7 @@ def test_no_netrc(tmp_path):
 
 
 def test_what_a_server_says_is_cleaned():
-    said = fault("nexus", "x cannot be brought", 500, "Oh\x1b[2J no", "")
+    said = make_status_error("nexus", "x cannot be brought", 500, "Oh\x1b[2J no", "")
     assert "\x1b" not in str(said) and "Oh" in str(said)
 
 

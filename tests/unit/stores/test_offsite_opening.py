@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import ConfigError
-from etcdtui.model.backups.retention import Rule
-from etcdtui.stores.base import Item, upload
+from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.stores.base import UploadItem, upload_and_verify
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import (
     BackupsConfig,
@@ -30,14 +30,14 @@ URL = "https://nexus.example.com/repository/etcd"
 @pytest.fixture
 def local(tmp_path):
     (tmp_path / "x").write_bytes(b"x" * 1000)
-    return Item(tmp_path / "x", "x", hashlib.sha256(b"x" * 1000).hexdigest())
+    return UploadItem(tmp_path / "x", "x", hashlib.sha256(b"x" * 1000).hexdigest())
 
 
 def test_a_folder(tmp_path, local):
     (tmp_path / "nas").mkdir()
     config = StoreConfig("nas", DirectorySettings(tmp_path / "nas"))
     assert open_recipients(config) is None
-    upload(config.open(), [local])
+    upload_and_verify(config.open(), [local])
     assert (tmp_path / "nas/x").read_bytes() == b"x" * 1000
 
 
@@ -47,24 +47,24 @@ def test_all_that_a_cluster_keeps(tmp_path, local):
     key = str(pyrage.x25519.Identity.generate().to_public())
     place = DirectorySettings(tmp_path / "nas")
     stores = (
-        StoreConfig("nas", place, Rule(count=3), Encryption((key,))),
+        StoreConfig("nas", place, RetentionRule(count=3), Encryption((key,))),
         StoreConfig("plain", place),
         StoreConfig("bad", place, encryption=Encryption(("age1xyz",))),
     )
-    backups = BackupsConfig(tmp_path, Rule(count=7), Rule(days=2), max_age=1.5)
+    backups = BackupsConfig(tmp_path, RetentionRule(count=7), RetentionRule(days=2), max_age=1.5)
     locations = open_backup_locations("prod", backups, stores)
-    assert (locations.cluster, locations.folder, locations.max_age) == ("prod", tmp_path, 5400)
-    assert (locations.rule, locations.rule_on_hosts) == (Rule(count=7), Rule(days=2))
+    assert (locations.cluster, locations.directory, locations.max_age) == ("prod", tmp_path, 5400)
+    assert (locations.rule, locations.rule_on_hosts) == (RetentionRule(count=7), RetentionRule(days=2))
     nas, plain, bad = locations.stores
-    assert (nas.name, nas.rule, plain.seal) == ("nas", Rule(count=3), None)
-    assert nas.seal is not None and bad.seal is not None
+    assert (nas.name, nas.rule, plain.encrypt) == ("nas", RetentionRule(count=3), None)
+    assert nas.encrypt is not None and bad.encrypt is not None
     assert nas.identity is plain.identity is None
-    with nas.seal([local], tmp_path, None, None) as sealed:
-        upload(nas.open(), sealed)
+    with nas.encrypt([local], tmp_path, None, None) as sealed:
+        upload_and_verify(nas.open(), sealed)
     assert (tmp_path / "nas/x.age").read_bytes().startswith(b"age-encryption.org/v1\n")
     with (
         pytest.raises(ConfigError, match=r"^bad: age_recipients: 'age1xyz' is no recipient"),
-        bad.seal([local], tmp_path, None, None),
+        bad.encrypt([local], tmp_path, None, None),
     ):
         pass
 

@@ -86,8 +86,8 @@ class Handler(BaseHTTPRequestHandler):
 def put(tmp_path, monkeypatch):
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "a")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "b")
-    monkeypatch.setattr(s3, "PART_SIZE", 1000)
-    monkeypatch.setattr(s3, "_MOST_PARTS", 10)
+    monkeypatch.setattr(s3, "PART_BYTES", 1000)
+    monkeypatch.setattr(s3, "_MAX_PARTS", 10)
 
     def sent(rule, size):
         (tmp_path / "file").write_bytes(b"x" * size)

@@ -11,19 +11,19 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.local_files import Cancel, Progress
-from etcdtui.model.backups.host_files import FoundFile, join
+from etcdtui.local_files import CancelEvent, TransferCallback
+from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind
-from etcdtui.model.backups.manifest import SUFFIX
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.engine.events import Finished, UserAnswer
-from etcdtui.procedures.states import Choice, Ending
+from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
-from etcdtui.stores.base import Item, StoreFull
+from etcdtui.stores.base import StoreFull, UploadItem
 from etcdtui.stores.directory import DirectorySettings, DirectoryStore
-from etcdtui.stores.encryption import decrypt, recipients_of, seal
-from etcdtui.stores.factory import Encryption, StoreConfig, _sealing
-from tests.unit.model.backups.test_places import manifest as manifest_of_another
+from etcdtui.stores.encryption import decrypt_file, encrypt_for_upload, load_recipients
+from etcdtui.stores.factory import Encryption, StoreConfig, _make_encryptor
+from tests.unit.model.backups.test_places import manifest
 from tests.unit.procedures.backup.test_backup_copies import NAMES, STAMP, Ground, bring_again, digests
 from tests.unit.procedures.backup.test_backup_copies import ground as ground  # a fixture
 
@@ -35,58 +35,58 @@ DATA = b"a database" * 40_000
 
 
 @pytest.fixture
-def item(tmp_path: Path) -> Item:
+def item(tmp_path: Path) -> UploadItem:
     path = tmp_path / "snapshot.db"
     path.write_bytes(DATA)
-    return Item(path, "a/snapshot.db", hashlib.sha256(DATA).hexdigest())
+    return UploadItem(path, "a/snapshot.db", hashlib.sha256(DATA).hexdigest())
 
 
-def broken_off(item: Item) -> Path:
+def broken_off(item: UploadItem) -> Path:
     """What an upload that broke off leaves."""
     with (
         contextlib.suppress(ZeroDivisionError),
-        seal(recipients_of("nas", [KEY]), [item], item.path.parent) as sealed,
+        encrypt_for_upload(load_recipients("nas", [KEY]), [item], item.path.parent) as sealed,
     ):
         raise ZeroDivisionError
     return sealed[0].path
 
 
-def opened(item: Item) -> bytes:
+def opened(item: UploadItem) -> bytes:
     """What a store would hold of it."""
     (folder := item.path.parent / "opened").mkdir()
     (folder / "identity").write_text(str(IDENTITY))
-    with seal(recipients_of("nas", [KEY]), [item], item.path.parent) as (sealed,):
+    with encrypt_for_upload(load_recipients("nas", [KEY]), [item], item.path.parent) as (sealed,):
         assert hashlib.sha256(sealed.path.read_bytes()).hexdigest() == sealed.sha256
-        decrypt(sealed.path, folder / "back", folder / "identity")
+        decrypt_file(sealed.path, folder / "back", folder / "identity")
     return (folder / "back").read_bytes()
 
 
-def left(item: Item) -> list[Path]:
+def left(item: UploadItem) -> list[Path]:
     return list(item.path.parent.glob(".*"))
 
 
 @pytest.mark.parametrize("earlier", [False, True])
-def test_a_file_that_was_damaged_since_it_was_proven_is_not_sealed(item: Item, earlier: bool) -> None:
+def test_a_file_that_was_damaged_since_it_was_proven_is_not_sealed(item: UploadItem, earlier: bool) -> None:
     if earlier:
         broken_off(item)
     item.path.write_bytes(DATA[:-1] + b"?")
     with (
         pytest.raises(NotAllowed, match="is not what was verified: its SHA-256 is another"),
-        seal(recipients_of("nas", [KEY]), [item], item.path.parent),
+        encrypt_for_upload(load_recipients("nas", [KEY]), [item], item.path.parent),
     ):
         pytest.fail("it was sealed")
     assert earlier or not left(item)
 
 
 @pytest.mark.parametrize("damage", [lambda b: b[:-100], lambda b: b[:-1] + bytes([b[-1] ^ 1]), lambda b: b""])
-def test_what_was_left_over_and_is_damaged_is_sealed_anew(item: Item, damage) -> None:  # type: ignore[no-untyped-def]
+def test_what_was_left_over_and_is_damaged_is_sealed_anew(item: UploadItem, damage) -> None:  # type: ignore[no-untyped-def]
     path = broken_off(item)
     path.write_bytes(damage(path.read_bytes()))
     assert opened(item) == DATA
     assert not left(item)
 
 
-def test_what_was_not_named_yet_when_the_machine_went_down_is_sealed_anew(item: Item) -> None:
+def test_what_was_not_named_yet_when_the_machine_went_down_is_sealed_anew(item: UploadItem) -> None:
     path = broken_off(item)
     path.rename(path.with_name(path.name.rpartition("-")[0] + ".age"))
     assert opened(item) == DATA
@@ -99,8 +99,8 @@ class Full(DirectoryStore):
         file: Path,
         name: str,
         digest: str,
-        progress: Progress | None = None,
-        cancelled: Cancel | None = None,
+        progress: TransferCallback | None = None,
+        cancelled: CancelEvent | None = None,
     ) -> None:
         raise StoreFull("share is full.", "Make room there.")
 
@@ -113,8 +113,8 @@ class Sealed(Ground):
     @property
     def backup_locations(self) -> BackupLocations:
         wanted = Encryption((KEY,))
-        sealing = _sealing(StoreConfig("share", DirectorySettings(self.store), encryption=wanted))
-        shelf = ConfiguredStore("share", lambda: self.opened("share", self.store), seal=sealing)
+        sealing = _make_encryptor(StoreConfig("share", DirectorySettings(self.store), encryption=wanted))
+        shelf = ConfiguredStore("share", lambda: self.opened("share", self.store), encrypt=sealing)
         return replace(super().backup_locations, stores=(shelf,))
 
     def again(self, opened: Callable[[str, Path], DirectoryStore] = DirectoryStore) -> Finished:
@@ -127,7 +127,7 @@ class Sealed(Ground):
 
     @property
     def manifest(self) -> Path:
-        return self.stored / f"snapshot_{STAMP}{SUFFIX}"
+        return self.stored / f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
 
     def forget(self) -> None:
         """It is brought from a machine that never had it."""
@@ -140,8 +140,8 @@ class Sealed(Ground):
         return all(
             {f.name: (f.size, f.sha256) for c in manifest.copies for f in c.encrypted} == there
             for manifest in (
-                manifests.kept(self.kept)[1],
-                manifests.parsed(self.manifest.read_bytes(), "there"),
+                manifests.load_manifest(self.kept)[1],
+                manifests.decode_manifest(self.manifest.read_bytes(), "there"),
             )
         )
 
@@ -194,11 +194,11 @@ def test_only_what_is_damaged_there_is_sent_anew_and_then_told(
     assert digests(shelved.stored)[other.name] == before[other.name]
     assert shelved.told()
     (shelved.root / "identity").write_text(str(IDENTITY))
-    back = decrypt(path, shelved.root / "back", shelved.root / "identity")
+    back = decrypt_file(path, shelved.root / "back", shelved.root / "identity")
     assert back.sha256 == digests(shelved.kept)[NAMES[damaged]]
 
 
-@pytest.mark.parametrize("content", [b"{}", manifests.content(manifest_of_another())])
+@pytest.mark.parametrize("content", [b"{}", manifests.encode_manifest(manifest())])
 def test_what_lies_beside_another_manifest_never_gives_way(ground: Ground, content: bytes) -> None:
     (ground.root / "sealed").mkdir()
     made = Sealed(ground.root / "sealed")
@@ -206,8 +206,8 @@ def test_what_lies_beside_another_manifest_never_gives_way(ground: Ground, conte
     for path in (*made.sealed, made.manifest):
         path.write_bytes(content if path == made.manifest else b"another one")
     before = digests(made.stored)
-    finished, human = made.take(UserAnswer(Choice.STOP))
-    assert finished.ending is Ending.FAILED and "it is not overwritten" in human.questions[0].sentence
+    finished, human = made.take(UserAnswer(UserChoice.STOP))
+    assert finished.ending is Ending.FAILED and "it is not overwritten" in human.questions[0].message
     assert digests(made.stored) == before
 
 
@@ -232,12 +232,12 @@ def test_an_encrypted_copy_is_proven_at_the_sizes_it_was_put_there_with(
     if damage is not None:
         path = shelved.sealed[damaged]
         path.write_bytes(damage(path.read_bytes()))
-    told = manifests.parsed(shelved.manifest.read_bytes(), "there")
+    told = manifests.decode_manifest(shelved.manifest.read_bytes(), "there")
     found = [
-        FoundFile("share", "", p.name.removesuffix(".age"), p.stat().st_size, 1.0) for p in shelved.sealed
+        ListedFile("share", "", p.name.removesuffix(".age"), p.stat().st_size, 1.0) for p in shelved.sealed
     ]
-    (pair,) = join(found)
+    (pair,) = group_files_into_sets(found)
     copy = BackupCopy(Location(LocationKind.STORE, "share"), pair, told, encrypted=True)
-    assert copy.complete and copy.proven == (damage is None)
+    assert copy.is_complete and copy.is_verified == (damage is None)
     whole = replace(told, copies=())  # of a manifest that does not tell them
-    assert damage is not None or replace(copy, manifest=whole).proven
+    assert damage is not None or replace(copy, manifest=whole).is_verified

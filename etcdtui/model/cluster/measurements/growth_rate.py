@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 # A drop below this fraction of the previous size means that data was deleted. Growth is measured from there.
-SHRUNK = 0.9
+DELETION_SIZE_RATIO = 0.9
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,14 +18,14 @@ class GrowthRate:
     seconds: float = 0.0
 
 
-def growing(points: Sequence[tuple[float, int]]) -> GrowthRate:
+def compute_growth_rate(points: Sequence[tuple[float, int]]) -> GrowthRate:
     """Return the growth rate since the last deletion. ``points`` are (epoch seconds, bytes), oldest first."""
-    since = 0
-    for place, (before, after) in enumerate(pairwise(points), 1):
-        if after[1] < before[1] * SHRUNK:
-            since = place
-    if len(points) - since < 2:
+    start_index = 0
+    for index, (before, after) in enumerate(pairwise(points), 1):
+        if after[1] < before[1] * DELETION_SIZE_RATIO:
+            start_index = index
+    if len(points) - start_index < 2:
         return GrowthRate()
-    (began, first), (ended, last) = points[since], points[-1]
-    seconds = ended - began
-    return GrowthRate(max(0.0, (last - first) / seconds), seconds) if seconds > 0 else GrowthRate()
+    (start_time, start_size), (end_time, end_size) = points[start_index], points[-1]
+    seconds = end_time - start_time
+    return GrowthRate(max(0.0, (end_size - start_size) / seconds), seconds) if seconds > 0 else GrowthRate()

@@ -11,16 +11,16 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from math import inf
 
-KEPT = 3600.0
-MOST_EVENTS = 100
-MISSED = 3.5  # after this many steps without a point, the value is unknown
-LATE = 90.0  # Prometheus may date an election this much later than it happened.
-FAILED = inf  # the value of a read that got no response; worse than any other
+HISTORY_RETENTION_SECONDS = 3600.0
+MAX_EVENTS = 100
+MAX_MISSED_STEPS = 3.5  # after this many steps without a point, the value is unknown
+MAX_ELECTION_DELAY_SECONDS = 90.0  # Prometheus may date an election this much later than it happened.
+FAILED_READ = inf  # the value of a read that got no response; worse than any other
 
 Point = tuple[float, float]  # epoch seconds, value
 
 
-class Figure(StrEnum):
+class GraphMetric(StrEnum):
     """A metric that can be graphed.
 
     Latencies are in seconds, requests are per second, and the database size is in bytes.
@@ -41,93 +41,114 @@ class Series:
     step: float
     points: tuple[Point, ...] = ()
 
-    def since(self, at: float) -> Series:
-        return Series(self.step, self.points[bisect_left(self.points, (at,)) :])
+    def slice_from(self, timestamp: float) -> Series:
+        return Series(self.step, self.points[bisect_left(self.points, (timestamp,)) :])
 
-    def until(self, at: float) -> Series:
-        return Series(self.step, self.points[: bisect_left(self.points, (at, inf))])
+    def slice_until(self, timestamp: float) -> Series:
+        return Series(self.step, self.points[: bisect_left(self.points, (timestamp, inf))])
 
     def drop_covered(self, finer: Series | None) -> Series:
         """Return the series without the points for which ``finer`` has data."""
-        known = finer.points if finer else ()
-        if not known:
+        finer_points = finer.points if finer else ()
+        if not finer_points:
             return self
 
-        def is_covered(at: float) -> bool:
-            return bisect_left(known, (at - self.step,)) < bisect_left(known, (at, inf))
+        def is_covered(timestamp: float) -> bool:
+            return bisect_left(finer_points, (timestamp - self.step,)) < bisect_left(
+                finer_points, (timestamp, inf)
+            )
 
         return Series(self.step, tuple(point for point in self.points if not is_covered(point[0])))
 
-    def current(self, now: float) -> float | None:
+    def get_current_value(self, now: float) -> float | None:
         """Return the latest value, or None if it is outdated."""
-        if self.points and now - self.points[-1][0] <= MISSED * self.step:
+        if self.points and now - self.points[-1][0] <= MAX_MISSED_STEPS * self.step:
             return self.points[-1][1]
         return None
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Event:
+class TimelineEvent:
     """A leader election or the start of a procedure. ``subject`` is the winner's name or the procedure's
     title.
     """
 
     at: float
-    election: bool
+    is_election: bool
     subject: str
 
 
 @dataclass(frozen=True, slots=True)
-class History:
+class MetricHistory:
     """The recorded metrics and events of a cluster.
 
     ``series`` is keyed by metric and member label. ``terms`` maps each member label to the last raft term in
     which that member had a leader.
     """
 
-    series: Mapping[tuple[Figure, str], Series] = field(default_factory=dict)
-    events: tuple[Event, ...] = ()
+    series: Mapping[tuple[GraphMetric, str], Series] = field(default_factory=dict)
+    events: tuple[TimelineEvent, ...] = ()
     terms: Mapping[str, int] = field(default_factory=dict)
 
     @property
-    def began(self) -> float | None:
-        return min((one.points[0][0] for one in self.series.values()), default=None)
+    def start_time(self) -> float | None:
+        return min((series.points[0][0] for series in self.series.values()), default=None)
 
-    def select(self, figure: Figure, since: float) -> dict[str, Series]:
+    def select_series(self, metric: GraphMetric, since: float) -> dict[str, Series]:
         """Return the metric's series from ``since`` on, for each member that has points."""
-        found = {name: one.since(since) for (kind, name), one in self.series.items() if kind is figure}
-        return {name: one for name, one in sorted(found.items()) if one.points}
+        series_by_member = {
+            name: series.slice_from(since)
+            for (series_metric, name), series in self.series.items()
+            if series_metric is metric
+        }
+        return {name: series for name, series in sorted(series_by_member.items()) if series.points}
 
-    def add(self, figure: Figure, member: str, at: float, value: float) -> History:
+    def add_sample(self, metric: GraphMetric, member: str, timestamp: float, value: float) -> MetricHistory:
         """Return the history with a sample added.
 
         Within one step the worst value is kept, so that no peak is lost. For the database size the latest
         value is kept.
         """
-        known = self.series.get((figure, member), Series(2.0 if figure is Figure.READ else 10.0))
+        existing = self.series.get((metric, member), Series(2.0 if metric is GraphMetric.READ else 10.0))
         # Drop points in the future, which are left behind when the clock is set back.
-        points = known.points[bisect_left(known.points, (at - KEPT,)) : bisect_left(known.points, (at + 1,))]
-        if points and points[-1][0] // known.step >= at // known.step:
-            at, before = points[-1]
+        points = existing.points[
+            bisect_left(existing.points, (timestamp - HISTORY_RETENTION_SECONDS,)) : bisect_left(
+                existing.points, (timestamp + 1,)
+            )
+        ]
+        if points and points[-1][0] // existing.step >= timestamp // existing.step:
+            timestamp, previous_value = points[-1]
             points = points[:-1]
-            if figure is not Figure.DATABASE:
-                value = max(value, before)
-        living = {key: one for key, one in self.series.items() if one.points[-1][0] >= at - KEPT}
-        return replace(self, series={**living, (figure, member): Series(known.step, (*points, (at, value)))})
+            if metric is not GraphMetric.DATABASE:
+                value = max(value, previous_value)
+        active_series = {
+            key: series
+            for key, series in self.series.items()
+            if series.points[-1][0] >= timestamp - HISTORY_RETENTION_SECONDS
+        }
+        return replace(
+            self,
+            series={**active_series, (metric, member): Series(existing.step, (*points, (timestamp, value)))},
+        )
 
-    def add_events(self, events: Iterable[Event]) -> History:
-        return replace(self, events=tuple(sorted((*self.events, *events))[-MOST_EVENTS:]))
+    def add_events(self, events: Iterable[TimelineEvent]) -> MetricHistory:
+        return replace(self, events=tuple(sorted((*self.events, *events))[-MAX_EVENTS:]))
 
-    def join_events(self, recorded: History) -> tuple[Event, ...]:
+    def merge_events(self, recorded: MetricHistory) -> tuple[TimelineEvent, ...]:
         """Return the events together with the elections that only Prometheus recorded, oldest first."""
-        seen = [event for event in self.events if event.election]
-        unseen = (
+        observed_elections = [event for event in self.events if event.is_election]
+        missed_events = (
             event
             for event in recorded.events
-            if not any(one.subject == event.subject and abs(event.at - one.at) <= LATE for one in seen)
+            if not any(
+                observed.subject == event.subject
+                and abs(event.at - observed.at) <= MAX_ELECTION_DELAY_SECONDS
+                for observed in observed_elections
+            )
         )
-        return tuple(sorted((*self.events, *unseen)))
+        return tuple(sorted((*self.events, *missed_events)))
 
-    def add_term(self, member: str, at: float, term: int, leader: str) -> History:
+    def add_term(self, member: str, timestamp: float, term: int, leader: str) -> MetricHistory:
         """Record a member's raft term, and an election if the term is new to all members.
 
         The new term need not be higher, because a restore resets it.
@@ -135,8 +156,8 @@ class History:
         if self.terms.get(member) == term:
             return self
         elected = member in self.terms and term not in self.terms.values()
-        known = replace(self, terms={**self.terms, member: term})
-        return known.add_events([Event(at, True, leader)]) if elected else known
+        updated = replace(self, terms={**self.terms, member: term})
+        return updated.add_events([TimelineEvent(timestamp, True, leader)]) if elected else updated
 
 
 def find_peaks(points: Iterable[Point], seconds: float) -> list[Point]:

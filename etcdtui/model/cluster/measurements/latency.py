@@ -6,14 +6,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from math import ceil
 
-KEPT = 120  # two minutes at one sample per second
+MAX_LATENCY_SAMPLES = 120  # two minutes at one sample per second
 
-FSYNC_ADVICE, FSYNC_ALERT = 0.010, 0.5
-COMMIT_ADVICE, COMMIT_ALERT = 0.025, 0.5
+FSYNC_RECOMMENDED_SECONDS, FSYNC_ALERT_SECONDS = 0.010, 0.5
+COMMIT_RECOMMENDED_SECONDS, COMMIT_ALERT_SECONDS = 0.025, 0.5
 """Disk latency limits for etcd (p99): its hardware recommendation, and OpenShift's alerts (4.16 on)."""
 # A median this high equals the leader's heartbeat interval, and is ten times the p99 that etcd recommends.
-SLOW_FLUSH = 0.1
-RTT_ADVICE, RTT_ALERT = 0.05, 0.15  # round trip between members (p99)
+SLOW_FSYNC_SECONDS = 0.1
+RTT_RECOMMENDED_SECONDS, RTT_ALERT_SECONDS = 0.05, 0.15  # round trip between members (p99)
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +27,7 @@ class ReadTimes:
 
     linearizable: float | None
     serializable: float | None
-    way: float | None = None
+    round_trip: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,23 +36,23 @@ class LatencySeries:
 
     samples: tuple[float | None, ...] = ()
 
-    def then(self, sample: float | None) -> LatencySeries:
-        return LatencySeries((*self.samples, sample)[-KEPT:])
+    def with_sample(self, sample: float | None) -> LatencySeries:
+        return LatencySeries((*self.samples, sample)[-MAX_LATENCY_SAMPLES:])
 
     @property
     def last(self) -> float | None:
         return self.samples[-1] if self.samples else None
 
-    def percentile(self, share: float) -> float | None:
+    def percentile(self, fraction: float) -> float | None:
         """Return the nearest-rank percentile (``fraction`` is 0 to 1) of the successful reads, or None if
         there are none.
         """
-        return percentile((s for s in self.samples if s is not None), share)
+        return compute_percentile((sample for sample in self.samples if sample is not None), fraction)
 
 
-def percentile(samples: Iterable[float], share: float) -> float | None:
+def compute_percentile(samples: Iterable[float], fraction: float) -> float | None:
     """Return the nearest-rank percentile, or None if there are no samples."""
     ranked = sorted(samples)
     if not ranked:
         return None
-    return ranked[max(0, min(len(ranked), ceil(share * len(ranked))) - 1)]
+    return ranked[max(0, min(len(ranked), ceil(fraction * len(ranked))) - 1)]

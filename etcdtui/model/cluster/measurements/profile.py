@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from etcdtui.model.members import DiskMetrics
-from etcdtui.model.problems import Problem
+from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.model.sources.problems import Problem
 
-FRESH_PROFILE = 40.0  # a slow cluster is profiled more often than this
-PROFILE_SHARED = 2.0  # a profile that finished this recently counts as new
+PROFILE_MAX_AGE_SECONDS = 40.0  # a slow cluster is profiled more often than this
+PROFILE_REUSE_SECONDS = 2.0  # a profile that finished this recently counts as new
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +24,7 @@ class ProcessLoad:
     cpu: float = 0.0
     written: float = 0.0
     memory: int = 0
-    vital: bool = False
+    is_platform_process: bool = False
 
     @property
     def label(self) -> str:
@@ -73,17 +73,17 @@ class HostLoad:
     memory_free: float = 1.0
     device: DeviceLoad | None = None
     etcd: EtcdLoad | None = None
-    others: tuple[ProcessLoad, ...] = ()
+    other_processes: tuple[ProcessLoad, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class Resource:
+class ResourceScope:
     """A kind of Kubernetes object, in one namespace or in all namespaces."""
 
     kind: str
     namespace: str = ""
 
-    def covers(self, other: Resource) -> bool:
+    def covers(self, other: ResourceScope) -> bool:
         """Return whether this scope includes ``other``.
 
         For some requests in a single namespace, the API server lists all objects of that kind from etcd.
@@ -100,7 +100,7 @@ class SlowRange:
     response.
     """
 
-    resource: Resource
+    resource: ResourceScope
     count: int
     objects: int
     size: int
@@ -116,14 +116,14 @@ class MemberProfile:
 
     member_id: int
     metrics: DiskMetrics | None = None
-    lateness: float | None = None
+    response_delay: float | None = None
     host: HostLoad | None = None
-    ranges: tuple[SlowRange, ...] = ()
+    slow_ranges: tuple[SlowRange, ...] = ()
     problem: Problem | None = None
 
 
 @dataclass(frozen=True, slots=True)
-class Link:
+class PeerLink:
     """The shortest round trip from one member's host to another's peer port, in seconds."""
 
     source: int
@@ -139,7 +139,7 @@ class WriteSample:
     """
 
     count: int
-    resource: Resource
+    resource: ResourceScope
     resource_writes: int
     resource_bytes: int
     key: str
@@ -155,13 +155,13 @@ class AccountRequests:
 
     account: str
     verb: str
-    resource: Resource
+    resource: ResourceScope
     count: int
     seconds: float
 
 
 @dataclass(frozen=True, slots=True)
-class Audit:
+class AuditSample:
     """The most recent entries of the API servers' audit logs.
 
     ``span`` is the number of seconds that they cover. ``read_errors`` has a reason for each host whose log
@@ -171,7 +171,7 @@ class Audit:
     at: float
     span: float = 0.0
     requests: tuple[AccountRequests, ...] = ()
-    unread: tuple[str, ...] = ()
+    read_errors: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,8 +180,10 @@ class Profile:
 
     at: float
     members: tuple[MemberProfile, ...] = ()
-    links: tuple[Link, ...] = ()
+    links: tuple[PeerLink, ...] = ()
     writes: WriteSample | None = None
 
-    def member(self, member_id: int) -> MemberProfile | None:
-        return next((one for one in self.members if one.member_id == member_id), None)
+    def find_member(self, member_id: int) -> MemberProfile | None:
+        return next(
+            (member_profile for member_profile in self.members if member_profile.member_id == member_id), None
+        )

@@ -2,48 +2,48 @@
 
 from __future__ import annotations
 
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.openshift.api_objects import NODES
-from etcdtui.openshift.api_ready import parse_ready, ready_script
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.api_ready import build_ready_script, parse_ready
 from etcdtui.openshift.containers import ETCD_POD_FILTER
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Goal, LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import right_host, state_of
-from etcdtui.procedures.restore.steps.check_etcd import ASK, restored
-from etcdtui.procedures.restore.steps.check_keys import keys_step
-from etcdtui.procedures.restore.steps.missing_manifests import started_step, unstarted
-from etcdtui.procedures.restore.steps.nodes_ready import node_steps
-from etcdtui.text import clean
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.host_state import make_host_identity_check, read_restore_host_state
+from etcdtui.procedures.restore.steps.check_etcd import REQUEST_TIMEOUT, check_backup_restored
+from etcdtui.procedures.restore.steps.check_keys import make_compare_keys_step
+from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
+from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
+from etcdtui.text import sanitize
 
-ETCD_WITHIN = 300.0  # seconds: the restore pod waits 5 s for its file, then restores and starts
-API_WITHIN = 900.0
-RESTART = 120.0
+ETCD_START_TIMEOUT = 300.0  # seconds: the restore pod waits 5 s for its file, then restores and starts
+API_START_TIMEOUT = 900.0
+KUBELET_RESTART_TIMEOUT = 120.0
 
 
-def back_steps(decided: RestoreDecision) -> tuple[Step, ...]:
+def make_bring_up_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     return (
-        etcd_step(decided),
-        keys_step(decided),
-        started_step(decided),
-        api_step(decided, "The API server takes a few minutes to start."),
-        *(_kubelet(master) for master in (decided.recovery, *decided.reached)),
-        *node_steps(decided),
+        make_wait_for_etcd_step(decision),
+        make_compare_keys_step(decision),
+        make_start_pods_step(decision),
+        make_wait_for_api_step(decision, "The API server takes a few minutes to start."),
+        *(_make_kubelet_restart_step(node) for node in (decision.recovery, *decision.reachable_others)),
+        *make_node_ready_steps(decision),
     )
 
 
-def etcd_step(decided: RestoreDecision) -> Step:
-    host = decided.recovery.host
+def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
+    host = decision.recovery.host
     return Step(
         key="etcd",
         title=f"Wait for etcd on {host}",
-        why="It must be the only member and hold the keys of the backup.",
+        explanation="It must be the only member and hold the keys of the backup.",
         host=host,
-        verify=Goal(
-            restored(decided),
-            ETCD_WITHIN,
+        goal=Goal(
+            check_backup_restored(decision),
+            ETCD_START_TIMEOUT,
             usual_seconds=60.0,
             alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a {ETCD_POD_FILTER}, "
             "sudo crictl logs ID). "
@@ -54,16 +54,16 @@ def etcd_step(decided: RestoreDecision) -> Step:
     )
 
 
-def api_step(decided: RestoreTargets, why: str) -> Step:
-    host = decided.recovery.host
+def make_wait_for_api_step(decision: RestoreTargets, why: str) -> Step:
+    host = decision.recovery.host
     return Step(
         key="api",
         title="Wait for the API",
-        why=why,
+        explanation=why,
         host=host,
-        verify=Goal(
-            _api_back(decided),
-            API_WITHIN,
+        goal=Goal(
+            _check_api_is_up(decision),
+            API_START_TIMEOUT,
             usual_seconds=300.0,
             alternatives=f"Keep waiting, or read the log of kube-apiserver on {host} (sudo crictl logs ID).",
         ),
@@ -75,69 +75,73 @@ def api_step(decided: RestoreTargets, why: str) -> Step:
 
 
 @deferred
-def _api_back(world: StepContext, decided: RestoreTargets) -> CheckResult:
-    state = state_of(decided, decided.recovery, world)
-    host = decided.recovery.host
-    if "kube-apiserver" in decided.pods and "kube-apiserver" not in state.running:
-        lacks = "kube-apiserver" in unstarted(decided, state)
-        why = f": there is no {decided.recovery.manifest('kube-apiserver')}" if lacks else " yet"
-        return CheckResult(False, f"kube-apiserver is not running on {host}{why}.")
-    if not decided.api:
-        return _ready(decided.recovery, world)
-    nodes = world.objects().get_list(NODES)
+def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    state = read_restore_host_state(decision, decision.recovery, context)
+    host = decision.recovery.host
+    if "kube-apiserver" in decision.pods_to_stop and "kube-apiserver" not in state.running_containers:
+        manifest_missing = "kube-apiserver" in list_unstarted_pods(decision, state)
+        detail = (
+            f": there is no {decision.recovery.get_manifest_path('kube-apiserver')}"
+            if manifest_missing
+            else " yet"
+        )
+        return CheckResult(False, f"kube-apiserver is not running on {host}{detail}.")
+    if not decision.api:
+        return _check_api_server_ready(decision.recovery, context)
+    nodes = context.get_api_client().get_list(NODES_PATH)
     return CheckResult(True, f"The API is responding and lists {len(nodes)} nodes.")
 
 
-def _ready(master: Master, world: StepContext) -> CheckResult:
+def _check_api_server_ready(node: ControlPlaneNode, context: StepContext) -> CheckResult:
     """Check the API server's readiness, because a running container does not mean that it responds yet."""
-    done = world.runner(master.host).run(ready_script(master.layout), timeout=ASK)
-    ready, reason = parse_ready(done.status, done.out())
+    result = context.runner(node.host).run(build_ready_script(node.layout), timeout=REQUEST_TIMEOUT)
+    ready, reason = parse_ready(result.status, result.stdout_text())
     if ready is None:
         return CheckResult(
             True,
-            f"The API server on {master.host} could not be checked, because the host lacks oc or "
+            f"The API server on {node.host} could not be checked, because the host lacks oc or "
             "localhost.kubeconfig. Check it there: curl -k https://localhost:6443/readyz",
         )
     if not ready:
         return CheckResult(
-            False, f"The API server on {master.host} is not ready yet: {reason or 'no reason given'}."
+            False, f"The API server on {node.host} is not ready yet: {reason or 'no reason given'}."
         )
-    return CheckResult(True, f"The API server on {master.host} is ready.")
+    return CheckResult(True, f"The API server on {node.host} is ready.")
 
 
-def _kubelet(master: Master) -> Step:
+def _make_kubelet_restart_step(node: ControlPlaneNode) -> Step:
     unit = "kubelet.service"
 
-    def active(world: StepContext) -> CheckResult:
-        words = (*master.layout.sudo, "systemctl", "is-active", unit)
-        done = world.runner(master.host).run(words, timeout=ASK)
-        unit_state = clean(done.out().strip() or done.reason, 80)
+    def check_kubelet_active(context: StepContext) -> CheckResult:
+        status_argv = (*node.layout.sudo, "systemctl", "is-active", unit)
+        result = context.runner(node.host).run(status_argv, timeout=REQUEST_TIMEOUT)
+        unit_state = sanitize(result.stdout_text().strip() or result.reason, 80)
         return CheckResult(
-            done.ok, f"{unit} on {master.host} is {unit_state or 'not active'}.", {"restarted": done.ok}
+            result.ok, f"{unit} on {node.host} is {unit_state or 'not active'}.", {"restarted": result.ok}
         )
 
-    argv = (*master.layout.sudo, "systemctl", "restart", unit)
+    restart_argv = (*node.layout.sudo, "systemctl", "restart", unit)
 
-    def restart(world: StepContext, report: Reporter) -> CheckResult:
-        done = world.runner(master.host).run(argv, timeout=RESTART)
-        if not done.ok:
-            return CheckResult(False, f"The kubelet on {master.host} failed to restart: {done.reason}.")
-        return active(world)
+    def restart_kubelet(context: StepContext, report: Reporter) -> CheckResult:
+        result = context.runner(node.host).run(restart_argv, timeout=KUBELET_RESTART_TIMEOUT)
+        if not result.ok:
+            return CheckResult(False, f"The kubelet on {node.host} failed to restart: {result.reason}.")
+        return check_kubelet_active(context)
 
     # A second restart is harmless, so a resumed run repeats it without asking.
     return Step(
-        key=f"kubelet {master.host}",
-        title=f"Restart the kubelet on {master.host}",
-        why="Its API watches date from before the restore.",
-        action=LocalWork(restart, argv=argv),
-        host=master.host,
-        prechecks=(right_host(master),),
-        verify=Goal(
-            active,
+        key=f"kubelet {node.host}",
+        title=f"Restart the kubelet on {node.host}",
+        explanation="Its API watches date from before the restore.",
+        action=LocalWork(restart_kubelet, argv=restart_argv),
+        host=node.host,
+        prechecks=(make_host_identity_check(node),),
+        goal=Goal(
+            check_kubelet_active,
             60.0,
             usual_seconds=15.0,
-            alternatives=f"Read its log on {master.host} (sudo journalctl -u {unit}), or skip this.",
+            alternatives=f"Read its log on {node.host} (sudo journalctl -u {unit}), or skip this.",
         ),
         estimate=15.0,
-        changes=(Change("its kubelet was restarted", host=master.host),),
+        changes=(StepChange("its kubelet was restarted", host=node.host),),
     )

@@ -10,14 +10,13 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
-from etcdtui.model.advice.unsettled import find_restore_pods
+from etcdtui.model.advice.open_items import find_restore_pods
 from etcdtui.model.cluster import platform
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.openshift import oc_command as oc
-from etcdtui.openshift import operators
-from etcdtui.openshift.api_objects import ETCD, OPERATORS, parse_operators
+from etcdtui.openshift import oc_command, operators
+from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
-from etcdtui.openshift.releases import DISABLE
+from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
     Gate,
@@ -28,42 +27,42 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.operator.goals import check_settled
+from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
-from etcdtui.procedures.replace.checks import only_watched
-from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import pod_stopped, right_host
-from etcdtui.procedures.restore.script_progress import watch
-from etcdtui.procedures.restore.steps.bring_up_api import api_step, etcd_step
-from etcdtui.procedures.restore.steps.check_keys import keys_step
-from etcdtui.procedures.restore.steps.moved_files import disabled_or, manifest_moved
-from etcdtui.procedures.restore.steps.nodes_ready import node_steps
+from etcdtui.procedures.replace.checks import do_nothing
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.host_state import check_pod_stopped, make_host_identity_check
+from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.steps.bring_up_api import make_wait_for_api_step, make_wait_for_etcd_step
+from etcdtui.procedures.restore.steps.check_keys import make_compare_keys_step
+from etcdtui.procedures.restore.steps.moved_files import make_disable_etcd_reporter, make_manifest_move_change
+from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.rollout import (
-    CONTINUES,
-    ask_about_manual_task,
-    ask_for,
+    OPERATOR_CONTINUES_NOTE,
     check_installed,
-    joined,
-    lacking,
+    choose_manual_task_prompt,
+    describe_operator_problem,
+    format_redeploy_command,
     make_manual_task,
-    members_step,
-    redeployed,
-    without_guard,
-    write_redeployment,
+    make_members_joined_check,
+    make_redeploy_change,
+    make_wait_for_members_step,
+    request_redeployment,
+    wrap_with_guard_steps,
 )
 from etcdtui.procedures.restore.steps.stop_hosts import (
-    ESTIMATE,
-    WAYS_OUT,
-    goes_down,
+    ESTIMATED_STOP_SECONDS_BY_POD,
+    SLOW_STOP_ADVICE,
+    get_usual_stop_seconds,
     list_stop_checks,
-    move_data,
-    stop_pod,
-    usual,
+    make_confirm_stop_step,
+    make_move_data_step,
+    make_stop_pod_step,
 )
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import age, clean, listed
+from etcdtui.text import format_duration, join_with_and, sanitize
 
-STOPPED_WITHIN = 120.0  # seconds
+ETCD_STOP_TIMEOUT = 120.0  # seconds
 # A redeployment is requested after this long without a new revision.
 ROLLOUT_STALL_SECONDS = 300.0
 POLL_INTERVAL_SECONDS = 2.0
@@ -72,94 +71,117 @@ POLL_INTERVAL_SECONDS = 2.0
 # -- the other hosts
 
 
-def stop(decided: RestoreTargets) -> tuple[Step, ...]:
+def make_stop_etcd_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that stop only etcd on all other hosts, one at a time."""
-    steps = (step for m in decided.reached for step in (_stop_etcd(decided, m), move_data(decided, m)))
-    return (goes_down(decided, "etcd, and with it the API,"), *steps)
+    steps = (
+        step
+        for node in decision.reachable_others
+        for step in (_make_stop_etcd_step(decision, node), make_move_data_step(decision, node))
+    )
+    return (make_confirm_stop_step(decision, "etcd, and with it the API,"), *steps)
 
 
-def _stop_etcd(decided: RestoreTargets, master: Master) -> Step:
+def _make_stop_etcd_step(decision: RestoreTargets, node: ControlPlaneNode) -> Step:
     """Return the step that stops etcd with the host's script, or else by moving the manifest."""
-    if not master.disabled:
-        return stop_pod(decided, master, "etcd", *list_stop_checks(decided, master))
-    stopped = pod_stopped(decided, master, "etcd")
-    aside = decided.manifest_aside(master, "etcd")
-    layout = master.layout
-    script = posixpath.join(posixpath.dirname(layout.at(layout.restore_script)), DISABLE)
-    undo = f"sudo mv {master.disabled_manifest} {master.manifest('etcd')}"
+    if not node.disabled:
+        return make_stop_pod_step(decision, node, "etcd", *list_stop_checks(decision, node))
+    stopped_check = check_pod_stopped(decision, node, "etcd")
+    moved_manifest = decision.get_moved_manifest_path(node, "etcd")
+    layout = node.layout
+    script = posixpath.join(posixpath.dirname(layout.resolve(layout.restore_script)), DISABLE_SCRIPT_NAME)
+    undo_command = f"sudo mv {node.disabled_manifest} {node.get_manifest_path('etcd')}"
     return Step(
-        key=f"stop etcd {master.host}",
-        title=f"Stop etcd on {master.host}",
-        why="OpenShift's own script waits until every etcd container has stopped.",
+        key=f"stop etcd {node.host}",
+        title=f"Stop etcd on {node.host}",
+        explanation="OpenShift's own script waits until every etcd container has stopped.",
         action=HostJob(
             (*layout.sudo, script),
-            directory=layout.at(layout.jobs),
-            watch=watch(decided, master, DISABLE, f"To undo it: {undo}"),
+            directory=layout.resolve(layout.jobs),
+            watch=make_script_watcher(decision, node, DISABLE_SCRIPT_NAME, f"To undo it: {undo_command}"),
         ),
-        host=master.host,
-        prechecks=(right_host(master), *list_stop_checks(decided, master)),
-        already_done=stopped,
-        verify=Goal(
-            stopped,
-            STOPPED_WITHIN,
-            usual_seconds=usual("etcd"),
-            alternatives=WAYS_OUT.format(host=master.host),
+        host=node.host,
+        prechecks=(make_host_identity_check(node), *list_stop_checks(decision, node)),
+        already_done=stopped_check,
+        goal=Goal(
+            stopped_check,
+            ETCD_STOP_TIMEOUT,
+            usual_seconds=get_usual_stop_seconds("etcd"),
+            alternatives=SLOW_STOP_ADVICE.format(host=node.host),
         ),
-        cancel=f"The script stops. To undo it: {undo}",
+        cancel_note=f"The script stops. To undo it: {undo_command}",
         skippable=False,
-        estimate=ESTIMATE["etcd"],
-        changes=(manifest_moved(master, "etcd", master.disabled_manifest, earlier=aside),),
-        changed=disabled_or(master, aside),
+        estimate=ESTIMATED_STOP_SECONDS_BY_POD["etcd"],
+        changes=(
+            make_manifest_move_change(
+                node, "etcd", node.disabled_manifest, earlier_destination=moved_manifest
+            ),
+        ),
+        derive_changes=make_disable_etcd_reporter(node, moved_manifest),
     )
 
 
 # -- after the script
 
 
-def back(decided: RestoreDecision) -> tuple[Step, ...]:
+def make_etcd_and_api_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that wait for etcd and the API.
 
     The API servers were never stopped, so no kubelet has to be restarted.
     """
-    return (etcd_step(decided), keys_step(decided), *answering(decided))
+    return (
+        make_wait_for_etcd_step(decision),
+        make_compare_keys_step(decision),
+        *make_api_and_node_steps(decision),
+    )
 
 
-def answering(decided: RestoreTargets) -> tuple[Step, ...]:
-    return (api_step(decided, "The API servers reconnect to etcd by themselves."), *node_steps(decided))
+def make_api_and_node_steps(decision: RestoreTargets) -> tuple[Step, ...]:
+    return (
+        make_wait_for_api_step(decision, "The API servers reconnect to etcd by themselves."),
+        *make_node_ready_steps(decision),
+    )
 
 
-def rollout(decided: RestoreTargets) -> tuple[Step, ...]:
-    if not decided.api:
-        return (_by_hand(decided),)
-    off = listed([m.host for m in decided.off])
+def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
+    if not decision.api:
+        return (_make_manual_wait_step(decision),)
+    powered_off_hosts = join_with_and([node.host for node in decision.powered_off_others])
     # While a host is off, the rollout finishes only after its Node is deleted.
-    installed = None if decided.off else partial(check_installed, decided)
-    etcd = Step(
+    installed_check = None if decision.powered_off_others else partial(check_installed, decision)
+    redeploy_step = Step(
         key="redeploy etcd",
         title="Wait for the etcd redeployment",
-        why="The operator starts it by itself, and is asked to if it has not within 5 minutes."
-        + (f" The run does not wait for {off}." if off else ""),
+        explanation="The operator starts it by itself, and is asked to if it has not within 5 minutes."
+        + (f" The run does not wait for {powered_off_hosts}." if powered_off_hosts else ""),
         action=LocalWork(
-            _wait_for_revision(decided),
-            argv=oc.command("patch", ETCD, operators.redeployment(f"recovery-{decided.stamp}-from-REVISION")),
+            _wait_for_revision(decision),
+            argv=oc_command.build_oc_command(
+                "patch",
+                ETCD_PATH,
+                operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION"),
+            ),
         ),
-        verify=OperatorWait(installed, members=joined(decided)).as_goal(),
-        cancel=CONTINUES,
+        goal=OperatorWait(installed_check, members=make_members_joined_check(decision)).as_goal(),
+        cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=300.0,
-        changes=(redeployed("etcd"),),
+        changes=(make_redeploy_change("etcd"),),
     )
-    stable = Step(
+    stable_step = Step(
         key="stable",
         title="Wait until all operators are stable",
-        why="The rollout for the new members must finish, with no operator progressing or degraded. This "
+        explanation="The rollout for the new members must finish, "
+        "with no operator progressing or degraded. This "
         "usually takes up to 15 min.",
-        action=LocalWork(only_watched, argv=("oc", "adm", "wait-for-stable-cluster")),
-        verify=OperatorWait(partial(_check_stable, decided), steady=True).as_goal(),
-        cancel=CONTINUES,
+        action=LocalWork(do_nothing, argv=("oc", "adm", "wait-for-stable-cluster")),
+        goal=OperatorWait(partial(_check_stable, decision), steady=True).as_goal(),
+        cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=600.0,
         changes=(),
     )
-    return (*without_guard(decided, etcd, members_step(decided)), stable)
+    return (
+        *wrap_with_guard_steps(decision, redeploy_step, make_wait_for_members_step(decision)),
+        stable_step,
+    )
 
 
 @deferred_work
@@ -168,66 +190,78 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
 
     Only time during which the operator is working counts as stalling.
     """
-    wait = OperatorWait(partial(_check_revision_made, decision))
+    wait = OperatorWait(partial(_check_revision_created, decision))
     started = stalled_since = context.now()
-    shown, requested = "", False
+    last_reason, requested = "", False
     while not (result := wait(context)).allowed:
-        if result.reason != shown:
-            shown = result.reason
-            report.say(shown)
+        if result.reason != last_reason:
+            last_reason = result.reason
+            report.log(last_reason)
         now = context.now()
         if not wait.is_operator_working:
             stalled_since = now
         elif now - stalled_since > ROLLOUT_STALL_SECONDS:
             if requested:
-                return CheckResult(False, f"The operator was asked to redeploy etcd, but did not. {shown}")
-            report.say(f"No revision for {age(ROLLOUT_STALL_SECONDS)}: asking the operator to redeploy etcd.")
-            ask_for(decision, context, report, ETCD)
+                return CheckResult(
+                    False, f"The operator was asked to redeploy etcd, but did not. {last_reason}"
+                )
+            report.log(
+                f"No revision for {format_duration(ROLLOUT_STALL_SECONDS)}: "
+                "asking the operator to redeploy etcd."
+            )
+            request_redeployment(decision, context, report, ETCD_PATH)
             stalled_since, requested = now, True
         if now - started > ROLLOUT_TIMEOUT:
-            return CheckResult(False, f"{shown} Read the operator's log: {LOG_COMMAND}")
+            return CheckResult(False, f"{last_reason} Read the operator's log: {LOG_COMMAND}")
         if report.cancelled.wait(POLL_INTERVAL_SECONDS):
-            return CheckResult(False, f"Stopped watching. {shown}")
+            return CheckResult(False, f"Stopped watching. {last_reason}")
     return result
 
 
-def _check_revision_made(
+def _check_revision_created(
     decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
 ) -> CheckResult:
     """Check that a rollout is running, or that one has already brought the members back."""
     rollout = operators.parse_rollout(resource)
     if any(node.current != rollout.latest for node in rollout.nodes):
-        return CheckResult(True, rollout.sentence)
-    if joined(decision)(context).allowed and not find_restore_pods(context.view()):
-        return CheckResult(True, rollout.sentence)
+        return CheckResult(True, rollout.description)
+    if make_members_joined_check(decision)(context).allowed and not find_restore_pods(context.view()):
+        return CheckResult(True, rollout.description)
     return CheckResult(False, "The operator has not created a revision for the restored cluster yet.")
 
 
 def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
-    if not decision.off and not (settled := check_settled(context, resource)).allowed:
+    if (
+        not decision.powered_off_others
+        and not (settled := check_control_plane_settled(context, resource)).allowed
+    ):
         return settled
     # While a host is off, operators such as that of the control plane machine set are not available.
     unstable = [
-        f"{clean(operator.name)} {lacks}: {clean(operator.message, 160)}."
-        for operator in parse_operators(context.objects().get_list(OPERATORS))
-        if (lacks := lacking(decision, operator))
-        and (not decision.off or operator.name in platform.OPERATORS)
+        f"{sanitize(operator.name)} {problem}: {sanitize(operator.message, 160)}."
+        for operator in parse_operators(context.get_api_client().get_list(OPERATORS_PATH))
+        if (problem := describe_operator_problem(decision, operator))
+        and (not decision.powered_off_others or operator.name in platform.CONTROL_PLANE_OPERATORS)
     ]
     if unstable:
-        return CheckResult(False, clean(" ".join(unstable[:4]), 600))
+        return CheckResult(False, sanitize(" ".join(unstable[:4]), 600))
     return CheckResult(
-        True, "The control plane's operators are available." if decision.off else "All operators are stable."
+        True,
+        "The control plane's operators are available."
+        if decision.powered_off_others
+        else "All operators are stable.",
     )
 
 
-def _by_hand(decided: RestoreTargets) -> Step:
-    waits = () if decided.off else ("oc adm wait-for-stable-cluster",)
+def _make_manual_wait_step(decision: RestoreTargets) -> Step:
+    wait_commands = () if decision.powered_off_others else ("oc adm wait-for-stable-cluster",)
     question = "Are all operators stable, all etcd members healthy, and is the quorum guard on?"
     return Step(
         key="by hand",
         title="Wait until the cluster is stable",
-        why="No kubeconfig is configured. Run these in order. If the operator does not redeploy etcd, run: "
-        f"{write_redeployment(decided, ETCD)}",
-        action=make_manual_task(decided, *waits),
-        gate=Gate(GateKind.CONFIRM, prompt=ask_about_manual_task(decided, question)),
+        explanation="No kubeconfig is configured. Run these in order. "
+        "If the operator does not redeploy etcd, run: "
+        f"{format_redeploy_command(decision, ETCD_PATH)}",
+        action=make_manual_task(decision, *wait_commands),
+        gate=Gate(GateKind.CONFIRM, prompt=choose_manual_task_prompt(decision, question)),
     )

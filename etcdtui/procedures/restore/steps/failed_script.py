@@ -10,72 +10,96 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Examine, Failure, StepContext
+from etcdtui.procedures.engine.procedure import Failure, FailureDiagnoser, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.host_state import HostState, in_crictl, state_of
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP, advise_undo, ended, heard
-from etcdtui.text import listed
+from etcdtui.procedures.restore.host_state import (
+    RestoreHostState,
+    format_crictl_lines,
+    read_restore_host_state,
+)
+from etcdtui.procedures.restore.script_output import (
+    SCRIPT_STEP_KEY,
+    advise_undo,
+    describe_script_exit,
+    parse_script_progress,
+)
+from etcdtui.text import join_with_and
 
 
-def examine(decided: RestoreTargets, script: str = releases.RESTORE) -> Examine:
+def make_failure_diagnoser(
+    decision: RestoreTargets, script: str = releases.RESTORE_SCRIPT_NAME
+) -> FailureDiagnoser:
     """Return a function that works out what a failure of ``script`` left on the recovery host."""
 
-    def look(world: StepContext, status: int, output: str) -> Failure:
-        progress = heard(output)
-        how = ended(decided, script, status, output)
-        if status >= 0 and not progress.stopped and not progress.destroyed:
-            return Failure(f"{how} It did not change anything.")
+    def diagnose_failure(context: StepContext, exit_code: int, output: str) -> Failure:
+        progress = parse_script_progress(output)
+        exit_message = describe_script_exit(decision, script, exit_code, output)
+        if exit_code >= 0 and not progress.moved_manifests and not progress.old_data_moved:
+            return Failure(f"{exit_message} It did not change anything.")
         try:
-            state = state_of(decided, decided.recovery, world)
+            state = read_restore_host_state(decision, decision.recovery, context)
         except EtcdTuiError as exc:
-            return Failure(f"{how} {progress.sentence} The state of the host is unknown: {exc.message}")
-        if not restored_starts(decided, state):
-            return Failure(f"{how} {progress.sentence} {_running(decided, state)} {advise_undo()}")
-        then = "" if decided.etcd_only else ", then missing manifests are copied back"
+            return Failure(
+                f"{exit_message} {progress.message} The state of the host is unknown: {exc.message}"
+            )
+        if not has_restored_etcd_manifest(decision, state):
+            return Failure(
+                f"{exit_message} {progress.message} {_describe_running_containers(decision, state)} "
+                f"{advise_undo()}"
+            )
+        next_text = "" if decision.etcd_only else ", then missing manifests are copied back"
         return Failure(
-            f"The script failed, but it started the restored etcd on {decided.recovery.host}. If you "
-            f"continue, etcd is checked next{then}. {how} {advise_undo()}",
-            retry=False,
-            onward=f"{how} The restored etcd was started anyway, but is not responding yet.",
+            f"The script failed, but it started the restored etcd on {decision.recovery.host}. If you "
+            f"continue, etcd is checked next{next_text}. {exit_message} {advise_undo()}",
+            can_retry=False,
+            continue_message=f"{exit_message} The restored etcd was started anyway, "
+            "but is not responding yet.",
         )
 
-    return look
+    return diagnose_failure
 
 
 @deferred
-def left(world: StepContext, decided: RestoreTargets) -> CheckResult:
+def report_state_after_cancel(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Report the state of the recovery host after the script was cancelled."""
-    told = heard(world.output_of(SCRIPT_STEP))
-    now = _running(decided, state_of(decided, decided.recovery, world))
-    return CheckResult(False, f"{told.sentence} {now} {advise_undo()}")
+    progress = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY))
+    running_text = _describe_running_containers(
+        decision, read_restore_host_state(decision, decision.recovery, context)
+    )
+    return CheckResult(False, f"{progress.message} {running_text} {advise_undo()}")
 
 
 @deferred
-def started_already(world: StepContext, decided: RestoreTargets) -> CheckResult:
+def check_restored_etcd_started(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check whether an earlier attempt started the restored etcd, in which case the script must not run
     again.
     """
-    started = heard(world.output_of(SCRIPT_STEP)).restoring
-    if started and restored_starts(decided, state_of(decided, decided.recovery, world)):
-        return CheckResult(True, f"The restored etcd was already started on {decided.recovery.host}.")
+    started = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY)).restore_pod_started
+    if started and has_restored_etcd_manifest(
+        decision, read_restore_host_state(decision, decision.recovery, context)
+    ):
+        return CheckResult(True, f"The restored etcd was already started on {decision.recovery.host}.")
     return CheckResult(False, "The script has not started a restored etcd yet.")
 
 
-def restored_starts(decided: RestoreTargets, state: HostState) -> bool:
+def has_restored_etcd_manifest(decision: RestoreTargets, state: RestoreHostState) -> bool:
     """Return whether the script has installed etcd's manifest.
 
     The old one was moved away before the script ran, so any manifest that exists is the script's.
     """
-    return decided.recovery.manifest("etcd") in state.manifests
+    return decision.recovery.get_manifest_path("etcd") in state.manifests
 
 
-def _running(decided: RestoreTargets, state: HostState) -> str:
-    host = decided.recovery.host
-    if restored_starts(decided, state):
+def _describe_running_containers(decision: RestoreTargets, state: RestoreHostState) -> str:
+    host = decision.recovery.host
+    if has_restored_etcd_manifest(decision, state):
         return f"The restored etcd was started on {host}."
-    if not state.runtime:
+    if not state.runtime_responded:
         return f"crictl on {host} is not responding."
-    if state.running:
-        runs = "is" if len(state.running) == 1 else "are"
-        return f"{listed(state.running)} {runs} still running on {host}{in_crictl(state, state.running)}."
-    return f"{'No etcd container' if decided.etcd_only else 'Nothing'} is running on {host} now."
+    if state.running_containers:
+        verb = "is" if len(state.running_containers) == 1 else "are"
+        return (
+            f"{join_with_and(state.running_containers)} {verb} still running on "
+            f"{host}{format_crictl_lines(state, state.running_containers)}."
+        )
+    return f"{'No etcd container' if decision.etcd_only else 'Nothing'} is running on {host} now."

@@ -6,26 +6,25 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.etcd import etcdctl_output as answers
-from etcdtui.etcd import json_shapes as shapes
-from etcdtui.etcd.commands import ClientAccess, alarm_list_json, etcdctl
-from etcdtui.model.advice.member_return import pod_ready
-from etcdtui.model.advice.unsettled import (
+from etcdtui.etcd import etcdctl_output, json_fields
+from etcdtui.etcd.commands import ClientAccess, make_alarm_list_command, make_etcdctl_command
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.member_return import is_pod_ready
+from etcdtui.model.advice.open_items import (
     GUARD_ON_COMMAND,
     describe_restore_pod,
     find_restore_pods,
+    format_node_deletion_command,
     list_open_items,
-    write_node_deletion,
 )
-from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.cluster.key_hashes import Sameness
-from etcdtui.model.cluster.platform import OPERATORS
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.cluster.key_hashes import HashVerdict
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
-    NEXT_STEPS,
+    NEXT_STEPS_FACT,
     Check,
     Gate,
     Goal,
@@ -36,41 +35,46 @@ from etcdtui.procedures.engine.procedure import (
     Work,
 )
 from etcdtui.procedures.member.compare_hashes import compare_hashes
-from etcdtui.procedures.move_aside import stays_within
-from etcdtui.procedures.operator.goals import check_settled, report_open_items
+from etcdtui.procedures.move_aside import describe_mounted_data
+from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.steps.check_etcd import ASK, access_of, why_not
-from etcdtui.procedures.restore.steps.nodes_ready import late_requests
-from etcdtui.procedures.restore.steps.restart_ovn import was_restarted
-from etcdtui.procedures.restore.steps.rollout import expected_of, lacking
-from etcdtui.procedures.restore.steps.stale_watches import past_of, watch_step
+from etcdtui.procedures.restore.steps.check_etcd import (
+    REQUEST_TIMEOUT,
+    describe_etcdctl_error,
+    find_recovery_etcd_access,
+)
+from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_steps
+from etcdtui.procedures.restore.steps.restart_ovn import was_ovn_restarted
+from etcdtui.procedures.restore.steps.rollout import describe_operator_problem, get_expected_node_names
+from etcdtui.procedures.restore.steps.stale_watches import assess_stale_watches, make_test_watch_steps
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.runner import Runner
-from etcdtui.text import clean, counted, listed
+from etcdtui.text import format_count, join_with_and, sanitize
 
-WHOLE_WITHIN = 900.0  # seconds
-PREFIX = "/etcdtui/restored/"
-STOP_CONTROL_PLANE = (
+CLUSTER_HEALTH_TIMEOUT = 900.0  # seconds
+TEST_KEY_PREFIX = "/etcdtui/restored/"
+STOP_CONTROL_PLANE_COMMAND = (
     "for c in kube-apiserver kube-controller-manager kube-scheduler; do sudo crictl stop $(sudo crictl ps -q "
     "--label io.kubernetes.pod.namespace=openshift-$c --label io.kubernetes.container.name=$c); done"
 )
 
 
-def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...]:
+def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) -> tuple[Step, ...]:
     """Return the final steps.
 
     With ``ends_run``, no report follows, so the last step's message lists the remaining tasks.
     """
     return (
-        *late_requests(decided),
+        *make_late_approval_steps(decision),
         Step(
             key="whole",
             title="Verify cluster health",
-            why="All members must have the same keys and ready pods, with no alarm or operator progressing.",
-            verify=Goal(
-                _check_whole(decided),
-                WHOLE_WITHIN,
+            explanation="All members must have the same keys and ready pods, "
+            "with no alarm or operator progressing.",
+            goal=Goal(
+                _make_cluster_health_check(decision),
+                CLUSTER_HEALTH_TIMEOUT,
                 usual_seconds=180.0,
                 alternatives="Keep waiting, or skip this with a reason.",
             ),
@@ -79,224 +83,246 @@ def end_steps(decided: RestoreTargets, *, last: bool = False) -> tuple[Step, ...
         Step(
             key="write",
             title="Write, read and delete a key",
-            why="A member that responds may still reject writes.",
-            action=LocalWork(_write(decided)),
-            host=decided.recovery.host,
-            cancel=f"The key {PREFIX}{decided.stamp} may be left behind, which is harmless.",
+            explanation="A member that responds may still reject writes.",
+            action=LocalWork(_make_test_write(decision)),
+            host=decision.recovery.host,
+            cancel_note=f"The key {TEST_KEY_PREFIX}{decision.stamp} may be left behind, which is harmless.",
             estimate=5.0,
             changes=(),
         ),
-        *watch_step(decided),
+        *make_test_watch_steps(decision),
         Step(
             key="watchers",
             title="Restart clients with stale watches",
-            why="A client whose watch started before the restore may cache objects that no longer exist.",
-            ask=_watchers(decided, last=last),
-            prechecks=(_revision(decided, last=last),),
+            explanation="A client whose watch started before the restore may cache objects that "
+            "no longer exist.",
+            make_gate=_make_restart_clients_gate(decision, ends_run=ends_run),
+            prechecks=(_report_watch_risk(decision, ends_run=ends_run),),
         ),
     )
 
 
 @dataclass(frozen=True, slots=True)
-class _Asking:
+class _RecoveryHostAccess:
     """Runs etcdctl on the recovery host, because the containers that were known earlier are gone."""
 
-    world: StepContext
-    decided: RestoreTargets
+    context: StepContext
+    decision: RestoreTargets
 
     def view(self) -> ClusterView:
-        return self.world.view()
+        return self.context.view()
 
     def runner(self, host: str) -> Runner:
-        return self.world.runner(host)
+        return self.context.runner(host)
 
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
-        return self.decided.recovery.host, access_of(self.decided, self.world).lasting
+    def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
+        return self.decision.recovery.host, find_recovery_etcd_access(
+            self.decision, self.context
+        ).with_container_lookup
 
 
 # -- cluster health
 
 
-def _check_whole(decision: RestoreTargets) -> Check:
+def _make_cluster_health_check(decision: RestoreTargets) -> Check:
     """Return the final health check, which first waits for the operator where that applies.
 
     An etcd-only restore waits for the operator in a separate step, and no operator can settle while a host is
     off.
     """
-    if decision.etcd_only or decision.off or not decision.api:
-        return _last_looks(decision)
-    wait = OperatorWait(check_settled, members=_check_members(decision), steady=True)
+    if decision.etcd_only or decision.powered_off_others or not decision.api:
+        return _check_cluster_healthy(decision)
+    wait = OperatorWait(check_control_plane_settled, members=_check_members_healthy(decision), steady=True)
 
     def check(context: StepContext) -> CheckResult:
         settled = wait(context)
-        return _last_looks(decision)(context) if settled.allowed else settled
+        return _check_cluster_healthy(decision)(context) if settled.allowed else settled
 
     return check
 
 
 @deferred
-def _check_members(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    health = judge(context.view())
-    lost = expected_of(decision) - {row.member.name for row in health.members if row.well}
+def _check_members_healthy(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    health = assess_cluster_health(context.view())
+    missing_members = get_expected_node_names(decision) - {
+        member_health.member.name for member_health in health.members if member_health.is_healthy
+    }
     # Fewer voters than nodes is accepted: hosts that are off join later, and the report mentions them.
-    if not health.all_well or lost:
-        return CheckResult(False, f"The cluster is not healthy yet: {health.sentence}")
-    return CheckResult(True, health.sentence)
+    if not health.all_voters_healthy or missing_members:
+        return CheckResult(False, f"The cluster is not healthy yet: {health.summary}")
+    return CheckResult(True, health.summary)
 
 
 @deferred
-def _last_looks(world: StepContext, decided: RestoreTargets) -> CheckResult:
-    members = _check_members(decided)(world)
-    if not members.allowed:
-        return members
-    view = world.view()
-    health = judge(view)
-    asking = _Asking(world, decided)
-    host, access = asking.etcdctl()
-    done = world.runner(host).run(alarm_list_json(access, (decided.recovery.client_url,)), timeout=ASK)
-    if not done.ok:
-        return CheckResult(False, f"The alarms cannot be read: {why_not(done.err())}")
-    alarms = answers.alarm_list(done.out())
+def _check_cluster_healthy(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    members_check = _check_members_healthy(decision)(context)
+    if not members_check.allowed:
+        return members_check
+    view = context.view()
+    health = assess_cluster_health(view)
+    cluster = _RecoveryHostAccess(context, decision)
+    host, access = cluster.find_etcdctl()
+    result = context.runner(host).run(
+        make_alarm_list_command(access, (decision.recovery.client_url,)), timeout=REQUEST_TIMEOUT
+    )
+    if not result.ok:
+        return CheckResult(
+            False, f"The alarms cannot be read: {describe_etcdctl_error(result.stderr_text())}"
+        )
+    alarms = etcdctl_output.parse_alarm_list(result.stdout_text())
     if alarms:
-        return CheckResult(False, f"Alarms are raised: {listed([a.kind for a in alarms])}.")
-    unready = unsettled(decided, view)
-    if unready:
-        return CheckResult(False, unready)
-    said = [f"{health.sentence} No alarms."]
+        return CheckResult(False, f"Alarms are raised: {join_with_and([alarm.kind for alarm in alarms])}.")
+    unsettled_message = describe_unready_pods_and_operators(decision, view)
+    if unsettled_message:
+        return CheckResult(False, unsettled_message)
+    messages = [f"{health.summary} No alarms."]
     if len(health.members) > 1:
-        found = compare_hashes(asking)
-        if found.sameness is not Sameness.IDENTICAL:
-            return CheckResult(False, found.sentence)
-        said.append(found.sentence)
-    if decided.api:
-        said.append("All their pods are ready, and no operator is progressing.")
-    return CheckResult(True, " ".join(said))
+        comparison = compare_hashes(cluster)
+        if comparison.verdict is not HashVerdict.IDENTICAL:
+            return CheckResult(False, comparison.message)
+        messages.append(comparison.message)
+    if decision.api:
+        messages.append("All their pods are ready, and no operator is progressing.")
+    return CheckResult(True, " ".join(messages))
 
 
-def unsettled(decided: RestoreTargets, view: ClusterView) -> str:
+def describe_unready_pods_and_operators(decision: RestoreTargets, view: ClusterView) -> str:
     """Describe the pods that are not ready, or else the operators that are not stable.
 
     Return "" if there are none, or if no API is configured.
     """
-    if not decided.api:
+    if not decision.api:
         return ""
-    facts = view.api.current(view.now, FRESH_API)
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return "The API is not responding, so pods and operators cannot be checked."
-    short = []
-    for name in sorted(expected_of(decided)):
-        pod = facts.pod_on(name)
-        if not pod_ready(facts, name):
-            short.append(f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none")
-    if short:
-        return f"etcd pods not ready: {listed(short)}."
-    busy = [
-        f"{one.name} {lacks}"
-        for one in facts.operators
-        if one.name in OPERATORS and (lacks := lacking(decided, one))
+    unready_pods = []
+    for name in sorted(get_expected_node_names(decision)):
+        pod = facts.find_pod_on_node(name)
+        if not is_pod_ready(facts, name):
+            unready_pods.append(f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none")
+    if unready_pods:
+        return f"etcd pods not ready: {join_with_and(unready_pods)}."
+    unstable_operators = [
+        f"{operator.name} {problem}"
+        for operator in facts.operators
+        if operator.name in CONTROL_PLANE_OPERATORS
+        and (problem := describe_operator_problem(decision, operator))
     ]
-    return f"Operators are not stable: {listed(busy)}." if busy else ""
+    return f"Operators are not stable: {join_with_and(unstable_operators)}." if unstable_operators else ""
 
 
 # -- test write
 
 
-def _write(decided: RestoreTargets) -> Work:
-    key, value = f"{PREFIX}{decided.stamp}", decided.stamp
+def _make_test_write(decision: RestoreTargets) -> Work:
+    key, value = f"{TEST_KEY_PREFIX}{decision.stamp}", decision.stamp
 
-    def work(world: StepContext, report: Reporter) -> CheckResult:
-        access = access_of(decided, world)
-        where = (decided.recovery.client_url,)
-        host = decided.recovery.host
-        runner = world.runner(host)
+    def write_read_delete(context: StepContext, report: Reporter) -> CheckResult:
+        access = find_recovery_etcd_access(decision, context)
+        endpoints = (decision.recovery.client_url,)
+        host = decision.recovery.host
+        runner = context.runner(host)
 
-        def ask(*words: str) -> Mapping[str, object] | str:
-            done = runner.run(etcdctl(access, *words, endpoints=where, json=True, timeout="10s"), timeout=ASK)
-            if not done.ok:
-                return why_not(done.err())
-            return shapes.table(shapes.load(done.out(), "etcdctl"), "The output of etcdctl")
+        def run_etcdctl(*args: str) -> Mapping[str, object] | str:
+            result = runner.run(
+                make_etcdctl_command(access, *args, endpoints=endpoints, json=True, timeout="10s"),
+                timeout=REQUEST_TIMEOUT,
+            )
+            if not result.ok:
+                return describe_etcdctl_error(result.stderr_text())
+            return json_fields.require_object(
+                json_fields.parse_json(result.stdout_text(), "etcdctl"), "The output of etcdctl"
+            )
 
-        for words in (("put", key, value), ("get", key, "--keys-only"), ("del", key)):
-            told = ask(*words)
-            if isinstance(told, str):
-                return CheckResult(False, f"etcdctl {words[0]} {key} failed on {host}: {told}")
-            wanted = {"get": "count", "del": "deleted"}.get(words[0], "")
-            if wanted and told.get(wanted) != 1:
-                why = "was not found there" if words[0] == "get" else "could not be deleted"
-                return CheckResult(False, f"{key} was written on {host}, but {why}.")
-            report.say(f"{words[0]} {key}")
+        for args in (("put", key, value), ("get", key, "--keys-only"), ("del", key)):
+            response = run_etcdctl(*args)
+            if isinstance(response, str):
+                return CheckResult(False, f"etcdctl {args[0]} {key} failed on {host}: {response}")
+            count_field = {"get": "count", "del": "deleted"}.get(args[0], "")
+            if count_field and response.get(count_field) != 1:
+                problem = "was not found there" if args[0] == "get" else "could not be deleted"
+                return CheckResult(False, f"{key} was written on {host}, but {problem}.")
+            report.log(f"{args[0]} {key}")
         return CheckResult(True, f"{key} was written, read and deleted on {host}.")
 
-    return work
+    return write_read_delete
 
 
 # -- stale watches
 
 
-def to_restart(decided: RestoreTargets, world: StepContext) -> dict[str, str]:
+def list_clients_to_restart(decision: RestoreTargets, context: StepContext) -> dict[str, str]:
     """Return the clients of etcd and the API that this run has not restarted, each with instructions."""
-    left: dict[str, str] = {}
-    if decided.etcd_only:  # these pods kept running
-        left["control plane pods"] = f"on each control plane node, one at a time: {STOP_CONTROL_PLANE}"
-    left |= {
+    clients: dict[str, str] = {}
+    if decision.etcd_only:  # these pods kept running
+        clients["control plane pods"] = (
+            f"on each control plane node, one at a time: {STOP_CONTROL_PLANE_COMMAND}"
+        )
+    clients |= {
         "operators": "delete their pods in each openshift-*-operator namespace, one at a time",
         "routers": "delete their pods in openshift-ingress",
     }
-    if not was_restarted(decided, world):
-        left["network"] = "OVN-Kubernetes or SDN, on every node"
-    hosts = (decided.recovery, *decided.reached)
-    if all(world.fact(f"kubelet {one.host}", "restarted") is True for one in hosts):
-        left["worker kubelets"] = "systemctl restart kubelet on every worker node"
+    if not was_ovn_restarted(decision, context):
+        clients["network"] = "OVN-Kubernetes or SDN, on every node"
+    nodes = (decision.recovery, *decision.reachable_others)
+    if all(context.get_fact(f"kubelet {node.host}", "restarted") is True for node in nodes):
+        clients["worker kubelets"] = "systemctl restart kubelet on every worker node"
     else:
-        left["kubelets"] = "systemctl restart kubelet on every node"
-    return left | {"your controllers": "anything of your own that watches the API"}
+        clients["kubelets"] = "systemctl restart kubelet on every node"
+    return clients | {"your controllers": "anything of your own that watches the API"}
 
 
 @deferred
-def _revision(world: StepContext, decided: RestoreTargets, *, last: bool) -> CheckResult:
-    past = past_of(decided, world)
-    if last:  # No step follows, so lead with the result.
-        health = judge(world.view()).sentence
-        goes_on = f"{decided.cluster} continues with the data of {decided.recovery.host}. {health}"
-        return CheckResult(True, goes_on, report_remaining(decided, world.view()))
-    return CheckResult(True, f"{past.sentence}: {past.because}.")
+def _report_watch_risk(context: StepContext, decision: RestoreTargets, *, ends_run: bool) -> CheckResult:
+    watch_risk = assess_stale_watches(decision, context)
+    if ends_run:  # No step follows, so lead with the result.
+        health_message = assess_cluster_health(context.view()).summary
+        message = f"{decision.cluster} continues with the data of {decision.recovery.host}. {health_message}"
+        return CheckResult(True, message, report_remaining_tasks(decision, context.view()))
+    return CheckResult(True, f"{watch_risk.summary}: {watch_risk.explanation}.")
 
 
 @deferred
-def _watchers(world: StepContext, decided: RestoreTargets, *, last: bool) -> Gate:
+def _make_restart_clients_gate(context: StepContext, decision: RestoreTargets, *, ends_run: bool) -> Gate:
     """Return the gate that asks the user to restart clients, if their watches may be stale.
 
     With ``ends_run``, the gate also says why, because no later message of the run will.
     """
-    past = past_of(decided, world)
-    if not past.behind:
+    watch_risk = assess_stale_watches(decision, context)
+    if not watch_risk.clients_may_be_stale:
         return Gate()
-    left = to_restart(decided, world)
-    why = (("Why", f"{past.sentence}: {past.because}"),) if last else ()
+    clients = list_clients_to_restart(decision, context)
+    reason_rows = (("Why", f"{watch_risk.summary}: {watch_risk.explanation}"),) if ends_run else ()
     return Gate(
         GateKind.CONFIRM,
         prompt="Restart these clients: they may still hold the state from before the restore.",
-        facts=(*((name.capitalize(), how) for name, how in left.items()), *why),
+        facts=(*((name.capitalize(), instructions) for name, instructions in clients.items()), *reason_rows),
         action="Done",
     )
 
 
-def missing(decided: RestoreTargets) -> str:
+def describe_missing_nodes(decision: RestoreTargets) -> str:
     """Return a clause about the nodes that the cluster lacks at the end, or "" if it lacks none."""
-    count = len(decided.off)
+    count = len(decision.powered_off_others)
     if not count:
         return ""
-    return f"{counted(count, 'control plane node')} {'is' if count == 1 else 'are'} missing"
+    return f"{format_count(count, 'control plane node')} {'is' if count == 1 else 'are'} missing"
 
 
-def report_remaining(decision: RestoreTargets, view: ClusterView, *advice: str) -> dict[str, Any]:
+def report_remaining_tasks(decision: RestoreTargets, view: ClusterView, *advice: str) -> dict[str, Any]:
     """Return the last step's facts, with the remaining tasks. An earlier step covered stale watches."""
-    kept = [f"{clean(decision.safety_copy)} on {decision.recovery.host}"]
-    kept += [f"{decision.data_aside(master)} on {master.host}" for master in decision.reached]
-    later = (*advice, f"After a few days of healthy operation, delete the old data: {listed(kept)}")
+    old_data_locations = [f"{sanitize(decision.safety_copy)} on {decision.recovery.host}"]
+    old_data_locations += [
+        f"{decision.get_moved_data_path(node)} on {node.host}" for node in decision.reachable_others
+    ]
+    later_tasks = (
+        *advice,
+        f"After a few days of healthy operation, delete the old data: {join_with_and(old_data_locations)}",
+    )
     if rebuild_steps := _list_rebuild_steps(decision, view):
-        return {NEXT_STEPS: [*rebuild_steps, *later]}
-    return report_open_items(view, *later)
+        return {NEXT_STEPS_FACT: [*rebuild_steps, *later_tasks]}
+    return build_open_item_facts(view, *later_tasks)
 
 
 def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str]:
@@ -304,46 +330,67 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
 
     The list is empty if no host was off, or if all are back by now.
     """
-    health, facts = judge(view), view.api.value
-    members = {row.member.name for row in health.members if row.well}
+    health, facts = assess_cluster_health(view), view.api.value
+    healthy_members = {
+        member_health.member.name for member_health in health.members if member_health.is_healthy
+    }
     # Hosts that were rebuilt under other names show up only in the number of voters.
-    all_back = health.level is Level.HEALTHY and health.quorum.voters > len(decision.others)
-    missing_hosts = [master for master in decision.off if master.node not in members]
+    all_back = health.level is HealthLevel.HEALTHY and health.quorum.voters > len(decision.others)
+    missing_hosts = [
+        missing_node
+        for missing_node in decision.powered_off_others
+        if missing_node.node not in healthy_members
+    ]
     if all_back or not missing_hosts:
         return []
-    steps = [describe_restore_pod(node, kind).step for node, kind in find_restore_pods(view).items()]
-    for master in missing_hosts:
-        node = facts.node(master.node) if facts else None
+    steps = [describe_restore_pod(node, kind).next_step for node, kind in find_restore_pods(view).items()]
+    for missing_node in missing_hosts:
+        node = facts.find_node(missing_node.node) if facts else None
         if facts is None or (node is not None and not node.ready):
-            command = write_node_deletion(facts, master.node)
+            command = format_node_deletion_command(facts, missing_node.node)
             steps.append(
-                f"Delete {master.host} before rebuilding it, or the operator will wait for it: {command}"
+                f"Delete {missing_node.host} before rebuilding it, or the operator will wait for it: "
+                f"{command}"
             )
-    hosts = listed([master.host for master in missing_hosts])
-    them, in_turn = ("it", "") if len(missing_hosts) == 1 else ("them", ", one at a time")
-    approve = WriteKey.REQUESTS if decision.api else WriteKey.REQUESTS.by_hand
+    hosts = join_with_and([missing_node.host for missing_node in missing_hosts])
+    pronoun, order_text = ("it", "") if len(missing_hosts) == 1 else ("them", ", one at a time")
+    approve_hint = (
+        WriteKey.CERTIFICATE_REQUESTS if decision.api else WriteKey.CERTIFICATE_REQUESTS.manual_command
+    )
     steps += [
-        f"Rebuild {hosts} with empty disks{in_turn}. Keep {them} off until then.",
-        f"Approve the certificate requests, twice for each node: {approve}",
+        f"Rebuild {hosts} with empty disks{order_text}. Keep {pronoun} off until then.",
+        f"Approve the certificate requests, twice for each node: {approve_hint}",
     ]
     if decision.turns_guard_off:
-        turn_on = WriteKey.QUORUM_GUARD if decision.api else GUARD_ON_COMMAND
-        steps.append(f"When all members vote, turn the quorum guard on: {turn_on}")
+        guard_hint = WriteKey.QUORUM_GUARD if decision.api else GUARD_ON_COMMAND
+        steps.append(f"When all members vote, turn the quorum guard on: {guard_hint}")
     return [*steps, f"Take a backup: {WriteKey.BACKUP}"]
 
 
-def what_is_left(decided: RestoreTargets, world: StepContext) -> list[str]:
+def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list[str]:
     """List the tasks that remain for the user."""
-    view = world.view()
-    past = past_of(decided, world)
-    said = _list_rebuild_steps(decided, view) or [item.step for item in list_open_items(view)]
-    if past.behind:
-        left = "; ".join(f"{name} ({how})" for name, how in to_restart(decided, world).items())
-        said.append(f"{past.sentence}: {past.because}. Restart clients with stale watches: {left}.")
-    said.append(
-        f"The old data is kept: {clean(decided.safety_copy)} on {decided.recovery.host}"
-        + "".join(f", {decided.data_aside(m)} on {m.host}" for m in decided.reached)
+    view = context.view()
+    watch_risk = assess_stale_watches(decision, context)
+    tasks = _list_rebuild_steps(decision, view) or [item.next_step for item in list_open_items(view)]
+    if watch_risk.clients_may_be_stale:
+        clients_text = "; ".join(
+            f"{name} ({instructions})"
+            for name, instructions in list_clients_to_restart(decision, context).items()
+        )
+        tasks.append(
+            f"{watch_risk.summary}: {watch_risk.explanation}. Restart clients with stale watches: "
+            f"{clients_text}."
+        )
+    tasks.append(
+        f"The old data is kept: {sanitize(decision.safety_copy)} on {decision.recovery.host}"
+        + "".join(
+            f", {decision.get_moved_data_path(node)} on {node.host}" for node in decision.reachable_others
+        )
         + ". Delete it once the cluster has been healthy for a few days."
     )
-    said.extend(stays_within(m.host, m.layout) for m in decided.reached if m.host not in decided.beside)
-    return said
+    tasks.extend(
+        describe_mounted_data(node.host, node.layout)
+        for node in decision.reachable_others
+        if node.host not in decision.beside
+    )
+    return tasks

@@ -7,82 +7,98 @@ then, and the API stays down.
 from __future__ import annotations
 
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.host_state import HostState, right_host, state_of
+from etcdtui.procedures.restore.host_state import (
+    RestoreHostState,
+    make_host_identity_check,
+    read_restore_host_state,
+)
 from etcdtui.procedures.states import GateKind
-from etcdtui.shell import script
-from etcdtui.text import listed
+from etcdtui.shell import load_script
+from etcdtui.text import join_with_and
 
-_START = script("restore/start_pods")
+_START_PODS_SCRIPT = load_script("restore/start_pods")
 
 
-def started_step(decided: RestoreTargets) -> Step:
+def make_start_pods_step(decision: RestoreTargets) -> Step:
     """Return the step that copies missing manifests back.
 
     It neither prompts nor runs a command if every manifest exists, which is the usual case.
     """
-    recovery, host = decided.recovery, decided.recovery.host
-    folder = recovery.layout.at(recovery.layout.manifests)
-    pods = decided.pods[1:]
+    recovery, host = decision.recovery, decision.recovery.host
+    manifests_directory = recovery.layout.resolve(recovery.layout.manifests)
+    pods = decision.pods_to_stop[1:]
     return Step(
         key="manifests",
         title="Start the other pods",
-        why=f"Some releases of the script leave their manifests in {decided.moved_manifests}.",
+        explanation=f"Some releases of the script leave their manifests in {decision.moved_manifests}.",
         action=HostCommand(
             (
-                *(*recovery.layout.sudo, "sh", "-c", _START, "etcdtui-start"),
-                *(decided.moved_manifests, folder, *(f"{pod}-pod.yaml" for pod in pods)),
+                *(*recovery.layout.sudo, "sh", "-c", _START_PODS_SCRIPT, "etcdtui-start"),
+                *(decision.moved_manifests, manifests_directory, *(f"{pod}-pod.yaml" for pod in pods)),
             )
         ),
         host=host,
         gate=Gate(GateKind.CONFIRM, prompt="You are asked only if a manifest is missing."),
-        ask=lambda world: _gate(decided, state_of(decided, recovery, world)),
-        prechecks=(right_host(recovery),),
-        already_done=started(decided),
-        verify=Goal(
-            started(decided),
+        make_gate=lambda context: _make_copy_back_gate(
+            decision, read_restore_host_state(decision, recovery, context)
+        ),
+        prechecks=(make_host_identity_check(recovery),),
+        already_done=check_manifests_present(decision),
+        goal=Goal(
+            check_manifests_present(decision),
             10.0,
-            alternatives=f"Compare {folder} with {decided.moved_manifests} on {host}, "
+            alternatives=f"Compare {manifests_directory} with {decision.moved_manifests} on {host}, "
             "and copy what is missing.",
         ),
         estimate=5.0,
-        changes=(Change(f"missing manifests were copied back to {folder}", host=host),),
+        changes=(StepChange(f"missing manifests were copied back to {manifests_directory}", host=host),),
     )
 
 
-def _gate(decided: RestoreTargets, state: HostState) -> Gate:
-    missing = unstarted(decided, state)
+def _make_copy_back_gate(decision: RestoreTargets, state: RestoreHostState) -> Gate:
+    missing = list_unstarted_pods(decision, state)
     return Gate(
         GateKind.CONFIRM,
-        prompt=f"The script did not start {listed(missing)}. Copy "
-        f"{'its manifest' if len(missing) == 1 else 'their manifests'} back on {decided.recovery.host}?",
+        prompt=f"The script did not start {join_with_and(missing)}. Copy "
+        f"{'its manifest' if len(missing) == 1 else 'their manifests'} back on {decision.recovery.host}?",
     )
 
 
-def unstarted(decided: RestoreTargets, state: HostState) -> list[str]:
+def list_unstarted_pods(decision: RestoreTargets, state: RestoreHostState) -> list[str]:
     """List the pods that the script stopped but did not restart."""
-    return [pod for pod in decided.pods[1:] if decided.recovery.manifest(pod) not in state.manifests]
+    return [
+        pod
+        for pod in decision.pods_to_stop[1:]
+        if decision.recovery.get_manifest_path(pod) not in state.manifests
+    ]
 
 
 @deferred
-def started(world: StepContext, decided: RestoreTargets) -> CheckResult:
+def check_manifests_present(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that every manifest is in the directory that the recovery host's kubelet reads."""
-    state = state_of(decided, decided.recovery, world)
-    missing = unstarted(decided, state)
-    host = decided.recovery.host
+    state = read_restore_host_state(decision, decision.recovery, context)
+    missing = list_unstarted_pods(decision, state)
+    host = decision.recovery.host
     if not missing:
-        return CheckResult(True, f"The manifests of {listed(decided.pods[1:])} are present on {host}.")
-    gone = [pod for pod in missing if decided.stopped_manifest(pod) not in state.aside]
-    if gone:
+        return CheckResult(
+            True, f"The manifests of {join_with_and(decision.pods_to_stop[1:])} are present on {host}."
+        )
+    lost_pods = [
+        pod for pod in missing if decision.get_script_manifest_path(pod) not in state.moved_manifests
+    ]
+    if lost_pods:
         return CheckResult(
             False,
-            f"On {host}, there is no manifest for {listed(gone)}, not even in {decided.moved_manifests}.",
+            f"On {host}, there is no manifest for {join_with_and(lost_pods)}, "
+            f"not even in {decision.moved_manifests}.",
         )
-    have, lies = ("has", "it is") if len(missing) == 1 else ("have", "they are")
+    verb, location_text = ("has", "it is") if len(missing) == 1 else ("have", "they are")
     return CheckResult(
         False,
-        f"On {host}, {listed(missing)} {have} no manifest; {lies} still in {decided.moved_manifests}.",
+        f"On {host}, {join_with_and(missing)} {verb} no manifest; "
+        f"{location_text} still in {decision.moved_manifests}.",
     )

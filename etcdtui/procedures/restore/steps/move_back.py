@@ -6,8 +6,9 @@ import posixpath
 from collections.abc import Iterable
 
 from etcdtui.errors import Unreachable
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     Check,
@@ -18,39 +19,38 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
-from etcdtui.procedures.host_query import unknown
-from etcdtui.procedures.restore.decision import Master
-from etcdtui.refusals import Refusal
-from etcdtui.shell import script
+from etcdtui.procedures.host_query import describe_unreadable_host
+from etcdtui.procedures.restore.decision import ControlPlaneNode
+from etcdtui.shell import load_script
 
-ASK = 20.0  # seconds for one request to a host
+HOST_QUERY_TIMEOUT = 20.0  # seconds for one request to a host
 
-_PUT_BACK = script("restore/put_back")
-_RETURN = script("restore/return_file")
-_THERE = """
+_MOVE_BACK_SCRIPT = load_script("restore/put_back")
+_RETURN_FILE_SCRIPT = load_script("restore/return_file")
+_PATH_STATE_SCRIPT = """
 if [ -e "$2" ]; then echo part; elif [ -e "$1" ]; then echo whole; else echo none; fi
 """
-_SAID = {
+_TEXT_BY_PATH_STATE = {
     "whole": "exists",
     "part": "is only partly copied",
     "none": "does not exist",
 }
 
 
-def part_of(target: str) -> str:
+def get_partial_copy_path(target: str) -> str:
     """Return the temporary path for a copy. It is hidden, because the kubelet reads all other files."""
-    folder, name = posixpath.split(target)
-    return f"{folder}/.{name}.etcdtui-part"
+    directory, name = posixpath.split(target)
+    return f"{directory}/.{name}.etcdtui-part"
 
 
-def put_back(
+def make_move_back_step(
     key: str,
     title: str,
     why: str,
-    master: Master,
+    node: ControlPlaneNode,
     target: str,
     candidates: tuple[str, ...],
-    before: tuple[Check, ...],
+    prechecks: tuple[Check, ...],
     *,
     large: bool = False,
 ) -> Step:
@@ -58,93 +58,114 @@ def put_back(
 
     A ``large`` move may take minutes, so it runs as a background job.
     """
-    whole = exists_whole(master, target)
-    part = part_of(target)
-    argv = (*master.layout.sudo, "sh", "-c", _PUT_BACK, "etcdtui-put-back", target, *candidates)
-    job = HostJob(argv, master.layout.at(master.layout.jobs), ProgressFiles(f"{part}/snap", "db"))
+    complete_check = check_path_complete(node, target)
+    partial_path = get_partial_copy_path(target)
+    argv = (*node.layout.sudo, "sh", "-c", _MOVE_BACK_SCRIPT, "etcdtui-put-back", target, *candidates)
+    job = HostJob(argv, node.layout.resolve(node.layout.jobs), ProgressFiles(f"{partial_path}/snap", "db"))
     return Step(
         key=key,
         title=title,
-        why=why,
+        explanation=why,
         action=job if large else HostCommand(argv),
-        host=master.host,
-        prechecks=before,
-        already_done=whole,
-        verify=Goal(whole, 10.0 if large else 30.0),
-        cancel="What was moved back stays there; the rest can be moved back later.",
+        host=node.host,
+        prechecks=prechecks,
+        already_done=complete_check,
+        goal=Goal(complete_check, 10.0 if large else 30.0),
+        cancel_note="What was moved back stays there; the rest can be moved back later.",
         skippable=False,
         estimate=10.0 if large else 5.0,
-        changes=(Change(f"{target} was moved back", host=master.host),),
+        changes=(StepChange(f"{target} was moved back", host=node.host),),
     )
 
 
-def return_file(master: Master, path: str, places: tuple[str, ...], newer: str, *before: Check) -> Step:
+def make_return_file_step(
+    node: ControlPlaneNode, path: str, locations: tuple[str, ...], newer_file_path: str, *prechecks: Check
+) -> Step:
     """Return the step that moves a file back from the first of ``locations`` that exists.
 
     A file that has appeared at ``path`` in the meantime is moved to ``newer_file_path``. The step does
     nothing on a host where the restore found no such file.
     """
-    returned = _none_left(master, path, places)
+    returned_check = _check_file_returned(node, path, locations)
     return Step(
-        key=f"file {path} {master.host}",
-        title=f"Move {posixpath.basename(path)} back on {master.host}",
-        why="The restore moved it away.",
+        key=f"file {path} {node.host}",
+        title=f"Move {posixpath.basename(path)} back on {node.host}",
+        explanation="The restore moved it away.",
         action=HostCommand(
-            (*master.layout.sudo, "sh", "-c", _RETURN, "etcdtui-return", path, newer, *places)
+            (
+                *node.layout.sudo,
+                "sh",
+                "-c",
+                _RETURN_FILE_SCRIPT,
+                "etcdtui-return",
+                path,
+                newer_file_path,
+                *locations,
+            )
         ),
-        host=master.host,
-        prechecks=before,
-        already_done=returned,
-        verify=Goal(returned),
+        host=node.host,
+        prechecks=prechecks,
+        already_done=returned_check,
+        goal=Goal(returned_check),
         skippable=False,
-        changes=(Change(f"{path} was moved back", host=master.host),),
+        changes=(StepChange(f"{path} was moved back", host=node.host),),
         estimate=5.0,
         added_later=True,
     )
 
 
 @precheck(Refusal.DATA_MISSING)
-def exists_whole(world: StepContext, master: Master, path: str) -> CheckResult:
+def check_path_complete(context: StepContext, node: ControlPlaneNode, path: str) -> CheckResult:
     """Check that the path exists and is complete."""
-    word = _look_at(master, path, world)
-    if not word:
-        return _unknown(master, path)
-    return CheckResult(word == "whole", f"{path} {_SAID[word]} on {master.host}.")
+    path_state = _read_path_state(node, path, context)
+    if not path_state:
+        return _fail_with_unknown_state(node, path)
+    return CheckResult(path_state == "whole", f"{path} {_TEXT_BY_PATH_STATE[path_state]} on {node.host}.")
 
 
 @deferred
-def _none_left(world: StepContext, master: Master, path: str, places: tuple[str, ...]) -> CheckResult:
+def _check_file_returned(
+    context: StepContext, node: ControlPlaneNode, path: str, locations: tuple[str, ...]
+) -> CheckResult:
     """Check that nothing is left at ``locations`` that has to be moved back to ``path``."""
-    for place in places:
-        word = _look_at(master, place, world)
-        if not word:
-            return _unknown(master, place)
-        if word != "none":
-            return CheckResult(False, f"{path} has not been moved back from {place} on {master.host}.")
-    return CheckResult(True, f"{path} on {master.host} is as it was before the restore.")
+    for location in locations:
+        path_state = _read_path_state(node, location, context)
+        if not path_state:
+            return _fail_with_unknown_state(node, location)
+        if path_state != "none":
+            return CheckResult(False, f"{path} has not been moved back from {location} on {node.host}.")
+    return CheckResult(True, f"{path} on {node.host} is as it was before the restore.")
 
 
-def _look_at(master: Master, path: str, world: StepContext) -> str:
+def _read_path_state(node: ControlPlaneNode, path: str, context: StepContext) -> str:
     """Return a key of ``_TEXT_BY_PATH_STATE``, or "" if the host does not report one."""
-    argv = (*master.layout.sudo, "sh", "-c", _THERE, "etcdtui-there", path, part_of(path))
-    done = world.runner(master.host).run(argv, timeout=ASK)
-    word = done.out().strip()
-    return word if done.ok and word in _SAID else ""
+    argv = (
+        *node.layout.sudo,
+        "sh",
+        "-c",
+        _PATH_STATE_SCRIPT,
+        "etcdtui-there",
+        path,
+        get_partial_copy_path(path),
+    )
+    result = context.runner(node.host).run(argv, timeout=HOST_QUERY_TIMEOUT)
+    path_state = result.stdout_text().strip()
+    return path_state if result.ok and path_state in _TEXT_BY_PATH_STATE else ""
 
 
-def _unknown(master: Master, path: str) -> CheckResult:
-    return CheckResult(False, f"Could not check whether {path} exists on {master.host}. Does sudo work?")
+def _fail_with_unknown_state(node: ControlPlaneNode, path: str) -> CheckResult:
+    return CheckResult(False, f"Could not check whether {path} exists on {node.host}. Does sudo work?")
 
 
-def found_at(master: Master, places: Iterable[str], world: StepContext) -> str:
+def find_first_complete_path(node: ControlPlaneNode, locations: Iterable[str], context: StepContext) -> str:
     """Return the first of ``locations`` that exists and is complete, or "" if there is none.
 
     Raises Unreachable, including when the host does not report a path's state.
     """
-    for place in places:
-        word = _look_at(master, place, world)
-        if not word:
-            raise Unreachable(unknown(master.host))
-        if word == "whole":
-            return place
+    for location in locations:
+        path_state = _read_path_state(node, location, context)
+        if not path_state:
+            raise Unreachable(describe_unreadable_host(node.host))
+        if path_state == "whole":
+            return location
     return ""

@@ -9,56 +9,80 @@ import shlex
 from collections.abc import Iterable
 from dataclasses import replace
 
-from etcdtui.procedures.engine.changes import Change, Changed
+from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.restore.decision import Master
+from etcdtui.procedures.restore.decision import ControlPlaneNode
 from etcdtui.procedures.states import StepState
 
-FILES, DATA, PODS, ETCD = range(4)
+UNDO_ORDER_FILES, UNDO_ORDER_DATA, UNDO_ORDER_PODS, UNDO_ORDER_ETCD = range(4)
 """The order of the undo on a host. etcd's manifest comes last, because it starts etcd."""
 
 
-def moved(master: Master, path: str, *places: str, what: str, turn: int = FILES) -> Change:
+def make_move_change(
+    node: ControlPlaneNode, path: str, *locations: str, description: str, undo_order: int = UNDO_ORDER_FILES
+) -> StepChange:
     """Declare that a step moves a file or directory to the last of ``locations``.
 
     An earlier attempt may have moved it to one of the others. If a file is there, the step's check returns
     its location as the fact ``{"paths": [location]}``, so that the run's report can name it.
     """
-    kept = places[-1]
-    flags = ("-n", "-T") if turn == DATA else ("-n",)
-    undo = shlex.join((*master.layout.sudo, "mv", *flags, "--", kept, path))
-    return Change(what, undo, master.host, kept, turn=turn, path=path, places=places)
+    destination = locations[-1]
+    flags = ("-n", "-T") if undo_order == UNDO_ORDER_DATA else ("-n",)
+    undo = shlex.join((*node.layout.sudo, "mv", *flags, "--", destination, path))
+    return StepChange(
+        description, undo, node.host, destination, undo_order=undo_order, path=path, undo_sources=locations
+    )
 
 
-def manifest_moved(master: Master, pod: str, kept: str, what: str = "", *, earlier: str = "") -> Change:
+def make_manifest_move_change(
+    node: ControlPlaneNode,
+    pod: str,
+    destination: str,
+    description: str = "",
+    *,
+    earlier_destination: str = "",
+) -> StepChange:
     """Declare that a pod's manifest is moved to ``destination``.
 
     ``earlier_destination`` is where an earlier attempt may have put it.
     """
-    places = (earlier, kept) if earlier else (kept,)
-    turn = ETCD if pod == "etcd" else PODS
-    return moved(master, master.manifest(pod), *places, what=what or f"the manifest of {pod}", turn=turn)
+    locations = (earlier_destination, destination) if earlier_destination else (destination,)
+    undo_order = UNDO_ORDER_ETCD if pod == "etcd" else UNDO_ORDER_PODS
+    return make_move_change(
+        node,
+        node.get_manifest_path(pod),
+        *locations,
+        description=description or f"the manifest of {pod}",
+        undo_order=undo_order,
+    )
 
 
-def data_moved(master: Master, kept: str, what: str = "etcd's data", *, later: str = "") -> Change:
+def make_data_move_change(
+    node: ControlPlaneNode, destination: str, description: str = "etcd's data", *, later_destination: str = ""
+) -> StepChange:
     """Declare that etcd's data is moved to ``destination``.
 
     ``later_destination`` is where it may have been moved since.
     """
-    change = moved(master, master.data, kept, what=what, turn=DATA)
-    return replace(change, places=(kept, later)) if later else change
+    change = make_move_change(
+        node, node.member_directory, destination, description=description, undo_order=UNDO_ORDER_DATA
+    )
+    return replace(change, undo_sources=(destination, later_destination)) if later_destination else change
 
 
-def disabled_or(master: Master, aside: str) -> Changed:
+def make_disable_etcd_reporter(node: ControlPlaneNode, earlier_destination: str) -> ChangesFromHistory:
     """Return a function that reports where disable-etcd.sh, or an earlier attempt, moved etcd's manifest.
 
     The script may fail while it waits, after it has already moved the manifest.
     """
 
-    def changed(past: StepHistory) -> Iterable[Change]:
-        places = [master.disabled_manifest, aside]
-        if past.state is StepState.DONE:
-            places = [place for place in places if place in past.paths]
-        return [replace(manifest_moved(master, "etcd", kept), sure=past.succeeded) for kept in places[:1]]
+    def list_changes(history: StepHistory) -> Iterable[StepChange]:
+        locations = [node.disabled_manifest, earlier_destination]
+        if history.state is StepState.DONE:
+            locations = [location for location in locations if location in history.moved_paths]
+        return [
+            replace(make_manifest_move_change(node, "etcd", destination), is_certain=history.succeeded)
+            for destination in locations[:1]
+        ]
 
-    return changed
+    return list_changes

@@ -5,119 +5,140 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.openshift.api_objects import NODES, parse_nodes
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import Check, Gate, Goal, Step, StepContext
-from etcdtui.procedures.node_csrs.approve import Approving, Until
-from etcdtui.procedures.node_csrs.plan import approving
+from etcdtui.procedures.node_csrs.approval import CsrApprover, WaitCondition
+from etcdtui.procedures.node_csrs.csr_plan import make_known_node_approver
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import age, clean, listed
+from etcdtui.text import format_duration, join_with_and, sanitize
 
-SHOWN = 3
-READY_WITHIN = 600.0  # seconds
-USUAL = 300.0
+MAX_LISTED_REQUESTS = 3
+NODE_READY_TIMEOUT = 600.0  # seconds
+USUAL_READY_SECONDS = 300.0
 
-_WHY = "Only requests from known nodes are offered, and each is shown before it is approved."
-_MORE = "A node may request another certificate later."
-_NOT_READY = (
+_APPROVAL_NOTE = "Only requests from known nodes are offered, and each is shown before it is approved."
+_LATER_REQUESTS_NOTE = "A node may request another certificate later."
+_NOT_READY_ADVICE = (
     "Check the requests that are not offered: oc get csr, oc describe csr NAME. If a node stays NotReady "
     "with all requests approved, move the PEM files out of /var/lib/kubelet/pki on that node and restart "
     "its kubelet."
 )
-_USUALLY = f"It usually takes up to {age(USUAL)}."
+_USUAL_DURATION_NOTE = f"It usually takes up to {format_duration(USUAL_READY_SECONDS)}."
 
 
-def node_steps(decided: RestoreTargets) -> tuple[Step, ...]:
+def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that get the nodes Ready.
 
     A node requests its client certificate first, and then its serving certificate.
     """
-    if not decided.api:
+    if not decision.api:
         why = (
             "No kubeconfig is configured. Run oc get nodes and oc get csr, then oc adm certificate approve "
-            f"NAME for each request from your nodes. {_NOT_READY}"
+            f"NAME for each request from your nodes. {_NOT_READY_ADVICE}"
         )
         gate = Gate(GateKind.CONFIRM, prompt="Are all nodes Ready, and is no request pending?")
-        return (Step(key="nodes", title="Approve the nodes' certificates", why=why, gate=gate),)
-    requests = approving()
+        return (Step(key="nodes", title="Approve the nodes' certificates", explanation=why, gate=gate),)
+    approver = make_known_node_approver()
     return (
         Step(
             key="asking",
             title="Wait for the control plane nodes",
-            why="A kubelet may need a new certificate after the restore.",
-            verify=Goal(
-                _ready_or_asking(decided, requests),
-                READY_WITHIN,
-                usual_seconds=USUAL,
-                alternatives=f"Keep waiting, or skip this and check with oc. {_NOT_READY}",
+            explanation="A kubelet may need a new certificate after the restore.",
+            goal=Goal(
+                _make_ready_or_requesting_check(decision, approver),
+                NODE_READY_TIMEOUT,
+                usual_seconds=USUAL_READY_SECONDS,
+                alternatives=f"Keep waiting, or skip this and check with oc. {_NOT_READY_ADVICE}",
             ),
             estimate=60.0,
         ),
-        _approved(requests.step("approve client", "Approve client certificates of nodes", _WHY)),
-        _approved(
-            requests.step(
+        _add_approval_changes(
+            approver.make_step("approve client", "Approve client certificates of nodes", _APPROVAL_NOTE)
+        ),
+        _add_approval_changes(
+            approver.make_step(
                 "nodes",
                 "Wait until these nodes are Ready",
-                _MORE,
-                Until(_ready(decided, requests), READY_WITHIN, f"{_USUALLY} Try again. {_NOT_READY}"),
+                _LATER_REQUESTS_NOTE,
+                WaitCondition(
+                    _check_nodes_ready(decision, approver),
+                    NODE_READY_TIMEOUT,
+                    f"{_USUAL_DURATION_NOTE} Try again. {_NOT_READY_ADVICE}",
+                ),
             ),
             estimate=300.0,
         ),
-        _approved(requests.step("approve serving", "Approve serving certificates of nodes", _MORE)),
+        _add_approval_changes(
+            approver.make_step(
+                "approve serving", "Approve serving certificates of nodes", _LATER_REQUESTS_NOTE
+            )
+        ),
     )
 
 
-def _approved(step: Step, estimate: float = 10.0) -> Step:
-    def changed(past: StepHistory) -> tuple[Change, ...]:
-        found = clean(past.sentence).rstrip(".") or "see its step"
-        return (Change(f"certificate requests may have been approved: {found}"),)
+def _add_approval_changes(step: Step, estimate: float = 10.0) -> Step:
+    def list_changes(history: StepHistory) -> tuple[StepChange, ...]:
+        detail = sanitize(history.message).rstrip(".") or "see its step"
+        return (StepChange(f"certificate requests may have been approved: {detail}"),)
 
-    declared = (Change("certificate requests of known nodes are approved"),)
-    return replace(step, estimate=estimate, changes=declared, changed=changed)
+    declared = (StepChange("certificate requests of known nodes are approved"),)
+    return replace(step, estimate=estimate, changes=declared, derive_changes=list_changes)
 
 
-def late_requests(decided: RestoreTargets) -> tuple[Step, ...]:
+def make_late_approval_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return one more approval step.
 
     A Ready kubelet may still request its serving certificate, and a worker may do so much later.
     """
-    if not decided.api:
+    if not decision.api:
         return ()
-    return (_approved(approving().step("approve late", "Approve late certificate requests", _MORE)),)
+    return (
+        _add_approval_changes(
+            make_known_node_approver().make_step(
+                "approve late", "Approve late certificate requests", _LATER_REQUESTS_NOTE
+            )
+        ),
+    )
 
 
-def _away(decided: RestoreTargets, world: StepContext) -> list[str]:
-    names = {m.node for m in (decided.recovery, *decided.reached)}
-    found = {n.name: n for n in parse_nodes(world.objects().get_list(NODES))}
-    return sorted(name for name in names if name not in found or not found[name].ready)
+def _list_unready_nodes(decision: RestoreTargets, context: StepContext) -> list[str]:
+    names = {node.node for node in (decision.recovery, *decision.reachable_others)}
+    nodes_by_name = {node.name: node for node in parse_nodes(context.get_api_client().get_list(NODES_PATH))}
+    return sorted(name for name in names if name not in nodes_by_name or not nodes_by_name[name].ready)
 
 
-def _pending(world: StepContext, requests: Approving) -> str:
-    waiting = requests.pending(world.objects())
-    return "".join(f" {r.sentence(world.now())}" for r in waiting[:SHOWN])
+def _describe_pending_requests(context: StepContext, approver: CsrApprover) -> str:
+    pending = approver.list_pending(context.get_api_client())
+    return "".join(f" {request.describe(context.now())}" for request in pending[:MAX_LISTED_REQUESTS])
 
 
-def _ready_or_asking(decided: RestoreTargets, requests: Approving) -> Check:
-    ready = _ready(decided, requests)
+def _make_ready_or_requesting_check(decision: RestoreTargets, approver: CsrApprover) -> Check:
+    check_ready = _check_nodes_ready(decision, approver)
 
-    def check(world: StepContext) -> CheckResult:
-        asking = requests.approvable(world.objects())
-        if asking:
-            return CheckResult(True, " ".join(r.sentence(world.now()) for r in asking[:SHOWN]))
-        return ready(world)
+    def check(context: StepContext) -> CheckResult:
+        approvable = approver.list_approvable(context.get_api_client())
+        if approvable:
+            return CheckResult(
+                True,
+                " ".join(request.describe(context.now()) for request in approvable[:MAX_LISTED_REQUESTS]),
+            )
+        return check_ready(context)
 
     return check
 
 
 @deferred
-def _ready(world: StepContext, decided: RestoreTargets, requests: Approving) -> CheckResult:
-    away = _away(decided, world)
-    pending = _pending(world, requests)
-    if away:
-        return CheckResult(False, f"Not Ready: {listed(away)}.{pending}")
-    names = sorted(m.node for m in (decided.recovery, *decided.reached))
+def _check_nodes_ready(context: StepContext, decision: RestoreTargets, approver: CsrApprover) -> CheckResult:
+    unready = _list_unready_nodes(decision, context)
+    pending_text = _describe_pending_requests(context, approver)
+    if unready:
+        return CheckResult(False, f"Not Ready: {join_with_and(unready)}.{pending_text}")
+    names = sorted(node.node for node in (decision.recovery, *decision.reachable_others))
     verb = "are" if len(names) > 1 else "is"
-    return CheckResult(True, f"{listed(names)} {verb} Ready.{pending or ' No requests are pending.'}")
+    return CheckResult(
+        True, f"{join_with_and(names)} {verb} Ready.{pending_text or ' No requests are pending.'}"
+    )

@@ -5,145 +5,164 @@ from __future__ import annotations
 import shlex
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.write_keys import WriteKey
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
 from etcdtui.procedures.restore.decision import QuorumDecision
-from etcdtui.procedures.restore.host_state import all_stopped, pod_stopped, right_host, silent, state_of
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP
-from etcdtui.procedures.restore.script_progress import watch
-from etcdtui.procedures.restore.steps.bring_up_api import ETCD_WITHIN
-from etcdtui.procedures.restore.steps.check_etcd import access_of, alone
-from etcdtui.procedures.restore.steps.failed_script import examine, left, started_already
+from etcdtui.procedures.restore.host_state import (
+    check_host_is_off,
+    check_other_hosts_stopped,
+    check_pod_stopped,
+    make_host_identity_check,
+    read_restore_host_state,
+)
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
+from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.steps.bring_up_api import ETCD_START_TIMEOUT
+from etcdtui.procedures.restore.steps.check_etcd import find_recovery_etcd_access, read_single_member_status
+from etcdtui.procedures.restore.steps.failed_script import (
+    check_restored_etcd_started,
+    make_failure_diagnoser,
+    report_state_after_cancel,
+)
 from etcdtui.procedures.restore.steps.run_script import (
     advise_new_plan,
-    ran_through,
-    safe_steps,
-    safety_copy_matches,
+    check_safety_copy,
+    check_script_completed,
+    make_safety_copy_steps,
 )
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.restore.steps.script_changes import (
-    changed_by_script,
-    script_changes,
-    script_estimate,
-    warn_of_stop,
+    describe_script_cancellation,
+    estimate_script_seconds,
+    list_script_changes,
+    make_script_change_reporter,
 )
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.remote.etcd_data import read_position
-from etcdtui.text import grouped
+from etcdtui.remote.etcd_data import read_database_position
+from etcdtui.text import format_number
 
 
-def run_quorum_steps(decided: QuorumDecision) -> tuple[Step, ...]:
-    return (*safe_steps(decided), _run(decided), _etcd(decided))
+def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
+    return (
+        *make_safety_copy_steps(decision),
+        _make_run_script_step(decision),
+        _make_wait_for_etcd_step(decision),
+    )
 
 
-def _run(decided: QuorumDecision) -> Step:
-    recovery, host = decided.recovery, decided.recovery.host
+def _make_run_script_step(decision: QuorumDecision) -> Step:
+    recovery, host = decision.recovery, decision.recovery.host
     return Step(
-        key=SCRIPT_STEP,
+        key=SCRIPT_STEP_KEY,
         title=f"Restore the quorum on {host}",
-        why="OpenShift's own script starts etcd with the data of this host, as its only member.",
+        explanation="OpenShift's own script starts etcd with the data of this host, as its only member.",
         action=HostJob(
-            (*recovery.layout.sudo, decided.script),
-            directory=recovery.layout.at(recovery.layout.jobs),
-            examine=examine(decided, releases.QUORUM_RESTORE),
-            watch=watch(decided, script=releases.QUORUM_RESTORE),
-            after_cancel=left(decided),
+            (*recovery.layout.sudo, decision.script_path),
+            directory=recovery.layout.resolve(recovery.layout.jobs),
+            diagnose=make_failure_diagnoser(decision, releases.QUORUM_RESTORE_SCRIPT_NAME),
+            watch=make_script_watcher(decision, script=releases.QUORUM_RESTORE_SCRIPT_NAME),
+            after_cancel=report_state_after_cancel(decision),
         ),
         host=host,
         gate=Gate(
             GateKind.PHRASE,
-            decided.phrase,
-            f"Continue {decided.cluster} with only the data on {host}? Lost: {decided.lost.rstrip('.')}.",
+            decision.phrase,
+            f"Continue {decision.cluster} with only the data on {host}? Lost: {decision.lost.rstrip('.')}.",
             facts=(
-                ("Data", f"revision {grouped(decided.revision)}"),
+                ("Data", f"revision {format_number(decision.revision)}"),
                 ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
             ),
-            command=shlex.join((*recovery.layout.sudo, decided.script)),
+            command=shlex.join((*recovery.layout.sudo, decision.script_path)),
             action="Restore",
         ),
         prechecks=(
-            right_host(recovery),
-            check_no_installer(decided),
-            all_stopped(decided),
-            *(silent(decided, master) for master in decided.off),
-            safety_copy_matches(decided),
-            pod_stopped(decided, recovery, "etcd"),
-            _has_data(decided),
+            make_host_identity_check(recovery),
+            check_no_installer(decision),
+            check_other_hosts_stopped(decision),
+            *(check_host_is_off(decision, node) for node in decision.powered_off_others),
+            check_safety_copy(decision),
+            check_pod_stopped(decision, recovery, "etcd"),
+            _check_survivor_data(decision),
         ),
-        verify=Goal(ran_through(decided, releases.QUORUM_RESTORE), 1.0),
-        already_done=started_already(decided),
-        cancel=warn_of_stop(),
+        goal=Goal(check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME), 1.0),
+        already_done=check_restored_etcd_started(decision),
+        cancel_note=describe_script_cancellation(),
         skippable=False,
-        estimate=script_estimate(decided),
-        changes=script_changes(decided),
-        changed=changed_by_script(decided),
+        estimate=estimate_script_seconds(decision),
+        changes=list_script_changes(decision),
+        derive_changes=make_script_change_reporter(decision),
     )
 
 
 @precheck(Refusal.DATA_MISSING)
-def _has_data(world: StepContext, decided: QuorumDecision) -> CheckResult:
+def _check_survivor_data(context: StepContext, decision: QuorumDecision) -> CheckResult:
     """Check that the data directory exists and is readable.
 
     Without it, the pod would start an empty cluster.
     """
-    recovery = decided.recovery
-    if not state_of(decided, recovery, world).data:
+    recovery = decision.recovery
+    if not read_restore_host_state(decision, recovery, context).has_data:
         return CheckResult(
             False,
-            f"{recovery.host} has no {recovery.data}, so etcd would start empty. {advise_new_plan()}",
+            f"{recovery.host} has no {recovery.member_directory}, so etcd would start empty. "
+            f"{advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
-    runner, sudo = world.runner(recovery.host), recovery.layout.sudo
+    runner, sudo = context.runner(recovery.host), recovery.layout.sudo
     try:
-        found = read_position(runner, sudo, recovery.layout.at(recovery.layout.data)).position
+        position = read_database_position(
+            runner, sudo, recovery.layout.resolve(recovery.layout.data)
+        ).position
     except EtcdTuiError as exc:
         return CheckResult(
             False,
             f"The data on {recovery.host} cannot be read: {exc.message} {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
-    at = grouped(found.revision)
-    if found.revision < decided.revision:
+    revision_text = format_number(position.revision)
+    if position.revision < decision.revision:
         return CheckResult(
             False,
-            f"The data on {recovery.host} is at revision {at}, but was at {grouped(decided.revision)}, "
+            f"The data on {recovery.host} is at revision {revision_text}, "
+            f"but was at {format_number(decision.revision)}, "
             f"so it is not the same data. {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
-    return CheckResult(True, f"The data on {recovery.host} is at revision {at}.")
+    return CheckResult(True, f"The data on {recovery.host} is at revision {revision_text}.")
 
 
-def _etcd(decided: QuorumDecision) -> Step:
-    host = decided.recovery.host
+def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
+    host = decision.recovery.host
 
-    def check(world: StepContext) -> CheckResult:
-        status = alone(decided, world, access_of(decided, world))
+    def check_etcd_has_data(context: StepContext) -> CheckResult:
+        status = read_single_member_status(decision, context, find_recovery_etcd_access(decision, context))
         if isinstance(status, CheckResult):
             return status
-        if status.revision < decided.revision:
+        if status.revision < decision.revision:
             return CheckResult(
                 False,
-                f"etcd on {host} is at revision {grouped(status.revision)}, but its data was at "
-                f"{grouped(decided.revision)}. This is not the same data.",
+                f"etcd on {host} is at revision {format_number(status.revision)}, but its data was at "
+                f"{format_number(decision.revision)}. This is not the same data.",
             )
-        lost = f"Lost: {decided.lost.rstrip('.')}." if decided.accept else "No data is lost."
+        loss_message = f"Lost: {decision.lost.rstrip('.')}." if decision.accept else "No data is lost."
         return CheckResult(
             True,
-            f"etcd on {host} is healthy and the only member, at revision {grouped(status.revision)} (before: "
-            f"{grouped(decided.revision)}). {lost}",
+            f"etcd on {host} is healthy and the only member, "
+            f"at revision {format_number(status.revision)} (before: "
+            f"{format_number(decision.revision)}). {loss_message}",
             {"revision": status.revision},
         )
 
     return Step(
         key="etcd",
         title=f"Wait for etcd on {host}",
-        why="It must be the only member and hold all its data.",
+        explanation="It must be the only member and hold all its data.",
         host=host,
-        verify=Goal(check, ETCD_WITHIN),
+        goal=Goal(check_etcd_has_data, ETCD_START_TIMEOUT),
         skippable=False,
         estimate=60.0,
     )

@@ -6,26 +6,26 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdtui.config.user import state_directory
+from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.backup.choose_host import RESERVE
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.backup.host_selection import RESERVE_BYTES
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace import backup_steps
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps.final_checks import report_remaining, what_is_left
+from etcdtui.procedures.restore.steps.final_checks import list_remaining_tasks, report_remaining_tasks
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
-from etcdtui.procedures.restore.steps.run_script import READ_RATE, UPLOAD_RATE
-from etcdtui.procedures.restore.steps.stale_watches import lost_by_now, past_of
-from etcdtui.text import clean, grouped, listed
+from etcdtui.procedures.restore.steps.run_script import READ_BYTES_PER_SECOND, UPLOAD_BYTES_PER_SECOND
+from etcdtui.procedures.restore.steps.stale_watches import assess_stale_watches, describe_current_loss
+from etcdtui.text import format_number, join_with_and, sanitize
 
-OWNERS = (
+APPLICATION_OWNER_CHECKLIST = (
     "Databases and queues whose operators keep state in the API: does that state match their volumes?",
     "Volumes and claims created or deleted since the backup: is any storage orphaned or missing?",
     "Deployments, routes, secrets and config maps changed since the backup: reapply them from your source.",
@@ -36,55 +36,62 @@ OWNERS = (
 """Checks that only the owners of applications can make."""
 
 
-def report_steps(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ...]:
+def make_backup_and_report_steps(procedure_id: str, decision: RestoreDecision) -> tuple[Step, ...]:
     # While a host is off, the rollout of the etcd operator never ends, and cluster-backup.sh refuses.
-    taken = () if decided.off else _backup(procedure_id, decided)
-    return (*taken, _report(decided))
+    new_backup_steps = () if decision.powered_off_others else _make_new_backup_steps(procedure_id, decision)
+    return (*new_backup_steps, _make_report_step(decision))
 
 
-def _backup(procedure_id: str, decided: RestoreDecision) -> tuple[Step, ...]:
+def _make_new_backup_steps(procedure_id: str, decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the optional steps of a new backup.
 
     They keep their usual keys, except for "prove", which the restore itself uses.
     """
-    recovery, expected = decided.recovery, decided.backup.snapshot.size
-    made = BackupDecision(
+    recovery, expected_bytes = decision.recovery, decision.backup.snapshot.size
+    backup_decision = BackupDecision(
         host=recovery.host,
         layout=recovery.layout,
-        need=2 * expected + RESERVE,
-        expected=expected,
+        need=2 * expected_bytes + RESERVE_BYTES,
+        expected=expected_bytes,
         in_use=0,
-        newest=decided.newest,
-        stores=decided.stores,
+        newest=decision.newest,
+        stores=decision.stores,
     )
     prompt = "Take a backup now? Older ones are from before the restore."
-    steps = backup_steps.taken(procedure_id, decided.cluster, made, prompt, done=None)
-    return tuple(_declared(step, decided) for step in steps)
+    steps = backup_steps.make_optional_backup_steps(
+        procedure_id, decision.cluster, backup_decision, prompt, has_backup=None
+    )
+    return tuple(_adapt_backup_step(step, decision) for step in steps)
 
 
-def _declared(step: Step, decided: RestoreDecision) -> Step:
+def _adapt_backup_step(step: Step, decision: RestoreDecision) -> Step:
     """Return the backup step with the changes and the time estimate that apply in a restore."""
-    recovery, upload = decided.recovery, decided.size / UPLOAD_RATE
+    recovery, upload_seconds = decision.recovery, decision.upload_bytes / UPLOAD_BYTES_PER_SECOND
     match step.key:
         case "take":
-            folder = recovery.layout.at(recovery.layout.backups)
-            made = Change(f"a new backup is in {folder}", host=recovery.host)
-            return replace(step, estimate=20.0 + upload, changes=(made,))
+            directory = recovery.layout.resolve(recovery.layout.backups)
+            change = StepChange(f"a new backup is in {directory}", host=recovery.host)
+            return replace(step, estimate=20.0 + upload_seconds, changes=(change,))
         case "bring":
-            return replace(step, estimate=5.0 + upload, changes=())
+            return replace(step, estimate=5.0 + upload_seconds, changes=())
         case "prove":  # The step that verifies the restored backup already has this key.
-            return replace(step, key="prove anew", estimate=5.0 + decided.size / READ_RATE, changes=())
+            return replace(
+                step,
+                key="prove anew",
+                estimate=5.0 + decision.upload_bytes / READ_BYTES_PER_SECOND,
+                changes=(),
+            )
         case "verify" | "manifest":
             return replace(step, estimate=5.0, changes=())
-    return replace(step, estimate=5.0 + upload, changes=())
+    return replace(step, estimate=5.0 + upload_seconds, changes=())
 
 
-def _report(decided: RestoreDecision) -> Step:
+def _make_report_step(decision: RestoreDecision) -> Step:
     return Step(
         key="report",
         title="Write the report",
-        why="It lists what was restored, what was lost, and what application owners must check.",
-        action=LocalWork(_told(decided)),
+        explanation="It lists what was restored, what was lost, and what application owners must check.",
+        action=LocalWork(_write_report(decision)),
         skippable=False,
         estimate=5.0,
         changes=(),
@@ -92,61 +99,71 @@ def _report(decided: RestoreDecision) -> Step:
 
 
 @deferred_work
-def _told(world: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
-    view = world.look_again(REFRESH_TIMEOUT)
-    lines = list(_lines(decided, view, world))
+def _write_report(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
+    view = context.refresh_view(REFRESH_TIMEOUT)
+    lines = list(_format_report_lines(decision, view, context))
     for line in lines:
-        report.say(line)
+        report.log(line)
     try:
-        folder = state_directory() / "reports"
-        path = report_files.keep(folder, f"restore-{decided.cluster}", "\n".join(lines) + "\n", world.now())
-        kept = f"The report is in {path}."
+        directory = get_state_directory() / "reports"
+        path = report_files.save_report(
+            directory, f"restore-{decision.cluster}", "\n".join(lines) + "\n", context.now()
+        )
+        saved_message = f"The report is in {path}."
     except EtcdTuiError as exc:
-        kept = f"The report could not be saved: {exc.message}"
-    owners = f"Have application owners check what was written after the backup. {kept}"
-    said = f"{decided.cluster} is restored to {decided.backup.when}. {judge(view).sentence}"
-    return CheckResult(True, said, report_remaining(decided, view, owners))
+        saved_message = f"The report could not be saved: {exc.message}"
+    owner_advice = f"Have application owners check what was written after the backup. {saved_message}"
+    message = (
+        f"{decision.cluster} is restored to {decision.backup.when}. {assess_cluster_health(view).summary}"
+    )
+    return CheckResult(True, message, report_remaining_tasks(decision, view, owner_advice))
 
 
-def _clock(at: float) -> str:
+def _format_time_with_zone(timestamp: float) -> str:
     """Format a time with its zone, because the report is also read in other places."""
-    return time.strftime("%Y-%m-%d %H:%M:%S %z", time.localtime(at))
+    return time.strftime("%Y-%m-%d %H:%M:%S %z", time.localtime(timestamp))
 
 
-def _lines(decided: RestoreDecision, view: ClusterView, world: StepContext) -> Iterator[str]:
-    backup, recovery = decided.backup, decided.recovery
-    yield f"# {clean(decided.cluster)} was restored to {backup.when}"
+def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: StepContext) -> Iterator[str]:
+    backup, recovery = decision.backup, decision.recovery
+    yield f"# {sanitize(decision.cluster)} was restored to {backup.when}"
     yield ""
-    yield f"- written {_clock(world.now())}"
-    yield f"- from the backup {backup.stamp}, taken {_clock(backup.taken)}"
-    yield f"- with revision {grouped(backup.revision)} and {backup.live_keys} keys"
+    yield f"- written {_format_time_with_zone(context.now())}"
+    yield f"- from the backup {backup.stamp}, taken {_format_time_with_zone(backup.taken)}"
+    yield f"- with revision {format_number(backup.revision)} and {backup.live_keys} keys"
     yield f"- on {recovery.host}, using its own cluster-restore.sh"
-    yield f"- lost: {lost_by_now(decided, world)}"
-    for ack in decided.accept:
-        yield f"- accepted by typing “{ack.phrase}”: {clean(ack.sentence, 1000)}"
-    past = past_of(decided, world)
-    if not past.behind:  # otherwise it is listed among the remaining tasks
-        yield f"- {past.sentence}: {past.because}."
-    yield f"- {judge(view).sentence}"
+    yield f"- lost: {describe_current_loss(decision, context)}"
+    for risk in decision.accept:
+        yield f"- accepted by typing “{risk.phrase}”: {sanitize(risk.sentence, 1000)}"
+    watch_risk = assess_stale_watches(decision, context)
+    if not watch_risk.clients_may_be_stale:  # otherwise it is listed among the remaining tasks
+        yield f"- {watch_risk.summary}: {watch_risk.explanation}."
+    yield f"- {assess_cluster_health(view).summary}"
     members = view.members.value
     if members is not None:
-        yield f"- members: {listed([f'{m.label} ({m.hex_id})' for m in members.members])}"
+        yield (
+            f"- members: {join_with_and([f'{member.label} ({member.hex_id})' for member in members.members])}"
+        )
     yield ""
     yield "## What is kept"
     yield ""
-    if decided.fresh.host:
-        yield f"- {decided.fresh.host}: {decided.fresh_folder}, the backup taken before the restore"
-    yield f"- {recovery.host}: {decided.safety_copy}, a copy of its old data"
-    yield f"- {recovery.host}: {decided.moved_data} and {decided.moved_manifests}, what the script moved away"
-    for master in decided.reached:
-        yield f"- {master.host}: {decided.data_aside(master)}, its old data"
+    if decision.fresh.host:
+        yield (
+            f"- {decision.fresh.host}: {decision.fresh_backup_directory}, the backup taken before the restore"
+        )
+    yield f"- {recovery.host}: {decision.safety_copy}, a copy of its old data"
+    yield (
+        f"- {recovery.host}: {decision.moved_data} and {decision.moved_manifests}, what the script moved away"
+    )
+    for node in decision.reachable_others:
+        yield f"- {node.host}: {decision.get_moved_data_path(node)}, its old data"
     yield ""
     yield "## What is left to do"
     yield ""
-    for sentence in what_is_left(decided, world):
-        yield f"- {sentence}"
+    for task in list_remaining_tasks(decision, context):
+        yield f"- {task}"
     yield ""
     yield "## What application owners must check"
     yield ""
-    for sentence in OWNERS:
-        yield f"- [ ] {sentence}"
+    for task in APPLICATION_OWNER_CHECKLIST:
+        yield f"- [ ] {task}"

@@ -10,14 +10,13 @@ from contextlib import suppress
 from functools import partial
 
 from etcdtui.errors import Conflict, EtcdTuiError, NotFound
-from etcdtui.etcd.commands import etcdctl
+from etcdtui.etcd.commands import make_etcdctl_command
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import ovn
-from etcdtui.openshift.api_objects import NODES, parse_nodes
-from etcdtui.openshift.releases import Ovn
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.openshift.releases import OvnCleanup
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
@@ -28,70 +27,77 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     Work,
 )
-from etcdtui.procedures.restore.decision import Master, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import right_host
-from etcdtui.procedures.restore.steps.check_etcd import ASK, access_of
-from etcdtui.procedures.restore.steps.rollout import expected_of
+from etcdtui.procedures.engine.retry import retry_while_unreachable
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.host_state import make_host_identity_check
+from etcdtui.procedures.restore.steps.check_etcd import REQUEST_TIMEOUT, find_recovery_etcd_access
+from etcdtui.procedures.restore.steps.rollout import get_expected_node_names
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import clean, listed
+from etcdtui.text import join_with_and, sanitize
 
-RESET = 120.0  # seconds for the services of one node to restart
-READY_WITHIN = 600.0
-PAUSE = 2.0
-RESTARTED = "OVN-Kubernetes was restarted"
-DOCUMENT = "“Restoring to a previous cluster state”"
-_WHY = "Its databases are newer than the backup."
+NODE_RESET_TIMEOUT = 120.0  # seconds for the services of one node to restart
+POD_READY_TIMEOUT = 600.0
+POLL_INTERVAL = 2.0
+RESTARTED_MESSAGE = "OVN-Kubernetes was restarted"
+OPENSHIFT_DOC_TITLE = "“Restoring to a previous cluster state”"
+_RESTART_REASON = "Its databases are newer than the backup."
 
 
-def ovn_steps(decided: RestoreDecision) -> tuple[Step, ...]:
+def make_ovn_restart_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps in the documented order.
 
     That is the control plane pods, the recovery host, the other control plane hosts, then all other nodes.
     The steps are skipped if the cluster uses another network.
     """
-    if not decided.ovn:
+    if not decision.ovn:
         return ()
-    if decided.ovn != Ovn.PER_NODE or not decided.api:
-        return (_by_hand(decided),)
-    masters = (decided.recovery, *decided.reached)
-    return (_control(decided), *(_node(decided, master) for master in masters), _workers(decided))
-
-
-def was_restarted(decided: RestoreTargets, world: StepContext) -> bool:
-    """Return whether this run restarted OVN-Kubernetes on every node."""
-    steps = ovn_steps(decided) if isinstance(decided, RestoreDecision) else ()
-    return bool(steps) and all(world.fact(step.key, "restarted") is True for step in steps)
-
-
-def _control(decided: RestoreDecision) -> Step:
-    return Step(
-        key="ovn",
-        title="Restart the OVN-Kubernetes control plane",
-        why=f"OpenShift {decided.ovn} needs this after every restore.",
-        action=LocalWork(
-            lambda world, report: _replaced(world, report, ovn.CONTROL, expected_of(decided)),
-            argv=("oc", "-n", ovn.NAMESPACE, "delete", "pod", "-l", f"app={ovn.CONTROL}"),
-        ),
-        gate=Gate(
-            GateKind.CONFIRM,
-            prompt=f"Restart the {ovn.CONTROL} pods? OpenShift needs it after a restore.",
-            optional=True,
-            action="Restart",
-        ),
-        already_done=other_network(decided),
-        cancel="The new pods start anyway.",
-        estimate=60.0,
-        changes=(Change(RESTARTED),),
+    if decision.ovn != OvnCleanup.PER_NODE or not decision.api:
+        return (_make_manual_ovn_step(decision),)
+    nodes = (decision.recovery, *decision.reachable_others)
+    return (
+        _make_ovn_control_plane_step(decision),
+        *(_make_ovn_node_step(decision, node) for node in nodes),
+        _make_ovn_workers_step(decision),
     )
 
 
-def _node(decided: RestoreDecision, master: Master) -> Step:
-    host = master.host
+def was_ovn_restarted(decision: RestoreTargets, context: StepContext) -> bool:
+    """Return whether this run restarted OVN-Kubernetes on every node."""
+    steps = make_ovn_restart_steps(decision) if isinstance(decision, RestoreDecision) else ()
+    return bool(steps) and all(context.get_fact(step.key, "restarted") is True for step in steps)
+
+
+def _make_ovn_control_plane_step(decision: RestoreDecision) -> Step:
+    return Step(
+        key="ovn",
+        title="Restart the OVN-Kubernetes control plane",
+        explanation=f"OpenShift {decision.ovn} needs this after every restore.",
+        action=LocalWork(
+            lambda context, report: _recreate_pods(
+                context, report, ovn.CONTROL_PLANE_APP, get_expected_node_names(decision)
+            ),
+            argv=("oc", "-n", ovn.NAMESPACE, "delete", "pod", "-l", f"app={ovn.CONTROL_PLANE_APP}"),
+        ),
+        gate=Gate(
+            GateKind.CONFIRM,
+            prompt=f"Restart the {ovn.CONTROL_PLANE_APP} pods? OpenShift needs it after a restore.",
+            optional=True,
+            action="Restart",
+        ),
+        already_done=check_network_is_not_ovn(decision),
+        cancel_note="The new pods start anyway.",
+        estimate=60.0,
+        changes=(StepChange(RESTARTED_MESSAGE),),
+    )
+
+
+def _make_ovn_node_step(decision: RestoreDecision, node: ControlPlaneNode) -> Step:
+    host = node.host
     return Step(
         key=f"ovn {host}",
         title=f"Restart OVN-Kubernetes on {host}",
-        why=_WHY,
-        action=LocalWork(_restart(master), argv=ovn.reset(master.layout)),
+        explanation=_RESTART_REASON,
+        action=LocalWork(_make_node_restart_work(node), argv=ovn.build_reset_command(node.layout)),
         host=host,
         gate=Gate(
             GateKind.CONFIRM,
@@ -99,139 +105,165 @@ def _node(decided: RestoreDecision, master: Master) -> Step:
             optional=True,
             action="Restart",
         ),
-        prechecks=(right_host(master),),
-        already_done=other_network(decided),
+        prechecks=(make_host_identity_check(node),),
+        already_done=check_network_is_not_ovn(decision),
         estimate=60.0,
-        changes=(Change(RESTARTED, host=host),),
+        changes=(StepChange(RESTARTED_MESSAGE, host=host),),
     )
 
 
-def _restart(master: Master) -> Work:
-    argv = ovn.reset(master.layout)
+def _make_node_restart_work(node: ControlPlaneNode) -> Work:
+    argv = ovn.build_reset_command(node.layout)
 
-    def work(world: StepContext, report: Reporter) -> CheckResult:
+    def restart_ovn_on_node(context: StepContext, report: Reporter) -> CheckResult:
         # This may drop the host's network, and the connection with it. ``before_change`` is left out on
         # purpose: starting the work again after that outage would only cause the next one.
-        done = patiently(report, lambda: world.runner(master.host).run(argv, timeout=RESET), master.host)
-        if not done.ok:
-            return CheckResult(False, f"Open vSwitch on {master.host} failed to restart: {done.reason}.")
-        report.say(f"Removed the OVN databases on {master.host} and restarted Open vSwitch.")
-        return _replaced(world, report, ovn.NODE, frozenset({master.node}))
+        result = retry_while_unreachable(
+            report, lambda: context.runner(node.host).run(argv, timeout=NODE_RESET_TIMEOUT), node.host
+        )
+        if not result.ok:
+            return CheckResult(False, f"Open vSwitch on {node.host} failed to restart: {result.reason}.")
+        report.log(f"Removed the OVN databases on {node.host} and restarted Open vSwitch.")
+        return _recreate_pods(context, report, ovn.NODE_APP, frozenset({node.node}))
 
-    return work
+    return restart_ovn_on_node
 
 
-def _replaced(world: StepContext, report: Reporter, app: str, nodes: frozenset[str]) -> CheckResult:
+def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: frozenset[str]) -> CheckResult:
     """Delete the pods of ``app`` on ``nodes``, and wait until new ones are ready there.
 
     Control plane pods on hosts that are off are replaced elsewhere, so this does not wait for them to
     terminate.
     """
 
-    def pods() -> tuple[ovn.Pod, ...]:
-        return ovn.parse_pods(patiently(report, lambda: world.objects().get_list(ovn.PODS)), app)
+    def list_pods() -> tuple[ovn.OvnPod, ...]:
+        return ovn.parse_pods(
+            retry_while_unreachable(report, lambda: context.get_api_client().get_list(ovn.PODS_PATH)), app
+        )
 
-    where = f" on {listed(sorted(nodes))}"
-    old = [pod for pod in pods() if pod.node in nodes or app == ovn.CONTROL]
-    if not old:
-        return CheckResult(False, f"The API lists no {app} pod{where}.")
-    gone = {pod.uid for pod in old}
-    wanted = min(len(old), len(nodes))
-    for pod in old:
-        patiently(report, partial(_delete, world, pod))
-    end = world.now() + READY_WITHIN
+    nodes_text = f" on {join_with_and(sorted(nodes))}"
+    old_pods = [pod for pod in list_pods() if pod.node in nodes or app == ovn.CONTROL_PLANE_APP]
+    if not old_pods:
+        return CheckResult(False, f"The API lists no {app} pod{nodes_text}.")
+    old_uids = {pod.uid for pod in old_pods}
+    wanted_count = min(len(old_pods), len(nodes))
+    for pod in old_pods:
+        retry_while_unreachable(report, partial(_delete_pod, context, pod))
+    deadline = context.now() + POD_READY_TIMEOUT
     while True:
-        ready = [pod for pod in pods() if pod.uid not in gone and pod.ready and pod.node in nodes]
-        said = f"{len(ready)} of {wanted} new {app} pods{where} are ready."
-        if len(ready) >= wanted:
-            return CheckResult(True, said, {"restarted": True})
-        if world.now() > end:
-            return CheckResult(False, f"{said} Check with “oc -n {ovn.NAMESPACE} get pods -o wide”.")
-        if report.cancelled.wait(PAUSE):
-            return CheckResult(False, f"Stopped watching. {said}")
+        ready_pods = [
+            pod for pod in list_pods() if pod.uid not in old_uids and pod.ready and pod.node in nodes
+        ]
+        message = f"{len(ready_pods)} of {wanted_count} new {app} pods{nodes_text} are ready."
+        if len(ready_pods) >= wanted_count:
+            return CheckResult(True, message, {"restarted": True})
+        if context.now() > deadline:
+            return CheckResult(False, f"{message} Check with “oc -n {ovn.NAMESPACE} get pods -o wide”.")
+        if report.cancelled.wait(POLL_INTERVAL):
+            return CheckResult(False, f"Stopped watching. {message}")
 
 
-def _delete(world: StepContext, pod: ovn.Pod) -> None:
+def _delete_pod(context: StepContext, pod: ovn.OvnPod) -> None:
     """Delete the pod, unless it is already gone or has been replaced."""
     with suppress(NotFound, Conflict):
-        world.objects().delete(pod.path, {"preconditions": {"uid": pod.uid}})
+        context.get_api_client().delete(pod.path, {"preconditions": {"uid": pod.uid}})
 
 
-def _workers(decided: RestoreDecision) -> Step:
+def _make_ovn_workers_step(decision: RestoreDecision) -> Step:
     return Step(
         key="ovn workers",
         title="Restart OVN-Kubernetes on worker nodes",
-        why="etcdtui has no SSH access to these nodes. Run the command where oc and ssh can reach them.",
-        action=ManualTask(argv=("sh", "-c", ovn.by_hand(ovn.OTHERS))),
-        already_done=restarted(decided),
-        verify=Goal(restarted(decided), READY_WITHIN),
+        explanation="etcdtui has no SSH access to these nodes. "
+        "Run the command where oc and ssh can reach them.",
+        action=ManualTask(argv=("sh", "-c", ovn.format_manual_cleanup_command(ovn.WORKER_NODES_EXPRESSION))),
+        already_done=check_workers_restarted(decision),
+        goal=Goal(check_workers_restarted(decision), POD_READY_TIMEOUT),
     )
 
 
 @deferred
-def restarted(world: StepContext, decided: RestoreDecision) -> CheckResult:
+def check_workers_restarted(context: StepContext, decision: RestoreDecision) -> CheckResult:
     """Check that every worker node has a pod that was created after the restore.
 
     In the restored cluster, all earlier pods are older than the backup.
     """
-    other = other_network(decided)(world)
-    if other.allowed:
-        return other
-    items = world.objects().get_list(NODES)
-    masters = {node.name for node in parse_nodes(items)}
-    workers = {str((item.get("metadata") or {}).get("name")) for item in items} - masters
-    pods = ovn.parse_pods(world.objects().get_list(ovn.PODS), ovn.NODE)
-    new = {pod.node for pod in pods if pod.ready and pod.created > decided.backup.taken}
-    left = sorted(workers - new)
-    if left:
-        return CheckResult(False, f"OVN-Kubernetes has not been restarted yet on {clean(listed(left), 300)}.")
-    said = "Every other node has a new OVN-Kubernetes pod." if workers else "There are no other nodes."
-    return CheckResult(True, said, {"restarted": True})
+    network_check = check_network_is_not_ovn(decision)(context)
+    if network_check.allowed:
+        return network_check
+    node_objects = context.get_api_client().get_list(NODES_PATH)
+    control_plane_nodes = {node.name for node in parse_nodes(node_objects)}
+    workers = {str((item.get("metadata") or {}).get("name")) for item in node_objects} - control_plane_nodes
+    pods = ovn.parse_pods(context.get_api_client().get_list(ovn.PODS_PATH), ovn.NODE_APP)
+    restarted_nodes = {pod.node for pod in pods if pod.ready and pod.created > decision.backup.taken}
+    remaining_workers = sorted(workers - restarted_nodes)
+    if remaining_workers:
+        return CheckResult(
+            False,
+            "OVN-Kubernetes has not been restarted yet on "
+            f"{sanitize(join_with_and(remaining_workers), 300)}.",
+        )
+    message = "Every other node has a new OVN-Kubernetes pod." if workers else "There are no other nodes."
+    return CheckResult(True, message, {"restarted": True})
 
 
 @deferred
-def other_network(world: StepContext, decided: RestoreDecision) -> CheckResult:
+def check_network_is_not_ovn(context: StepContext, decision: RestoreDecision) -> CheckResult:
     """Check whether the restored cluster uses a network other than OVN-Kubernetes."""
     try:
-        network = _network(decided, world)
+        network = _read_network_type(decision, context)
     except EtcdTuiError as exc:
         return CheckResult(False, f"The cluster's network type is unknown: {exc.message}")
-    if network and network != ovn.OVN:
-        return CheckResult(True, f"The network is {clean(network, 60)}, so nothing needs to be restarted.")
+    if network and network != ovn.OVN_NETWORK_TYPE:
+        return CheckResult(True, f"The network is {sanitize(network, 60)}, so nothing needs to be restarted.")
     return CheckResult(False, f"The network is {network or 'unknown'}.")
 
 
-def _network(decided: RestoreDecision, world: StepContext) -> str:
+def _read_network_type(decision: RestoreDecision, context: StepContext) -> str:
     """Return the network type from the API or, without an API, from the restored etcd.
 
     Raises the errors of either.
     """
-    if decided.api:
-        return ovn.network_of(world.objects().get(ovn.NETWORK))
-    access, where = access_of(decided, world), (decided.recovery.client_url,)
-    argv = etcdctl(access, "get", ovn.NETWORK_KEY, "--print-value-only", endpoints=where, timeout="10s")
-    return ovn.parse_network(world.runner(decided.recovery.host).run(argv, timeout=ASK).out())
+    if decision.api:
+        return ovn.get_network_type(context.get_api_client().get(ovn.NETWORK_PATH))
+    access, endpoints = find_recovery_etcd_access(decision, context), (decision.recovery.client_url,)
+    argv = make_etcdctl_command(
+        access, "get", ovn.NETWORK_KEY, "--print-value-only", endpoints=endpoints, timeout="10s"
+    )
+    return ovn.parse_network_type(
+        context.runner(decision.recovery.host).run(argv, timeout=REQUEST_TIMEOUT).stdout_text()
+    )
 
 
-def _by_hand(decided: RestoreDecision) -> Step:
+def _make_manual_ovn_step(decision: RestoreDecision) -> Step:
     """Return the manual step, used without an API or for a release that is not automated."""
-    if decided.ovn == Ovn.PER_NODE:
-        nodes = " ".join(shlex.quote(master.node) for master in (decided.recovery, *decided.reached))
-        pods = f"oc -n {ovn.NAMESPACE} delete pod -l app={ovn.CONTROL}"
-        why = f"{_WHY} No kubeconfig is configured. Run the command where oc and ssh can reach the nodes."
-        argv: tuple[str, ...] = ("sh", "-c", f"{pods}; {ovn.by_hand(f'{nodes} {ovn.OTHERS}')}")
+    if decision.ovn == OvnCleanup.PER_NODE:
+        node_names = " ".join(
+            shlex.quote(node.node) for node in (decision.recovery, *decision.reachable_others)
+        )
+        delete_pods_command = f"oc -n {ovn.NAMESPACE} delete pod -l app={ovn.CONTROL_PLANE_APP}"
+        explanation = (
+            f"{_RESTART_REASON} No kubeconfig is configured. "
+            "Run the command where oc and ssh can reach the nodes."
+        )
+        argv: tuple[str, ...] = (
+            "sh",
+            "-c",
+            f"{delete_pods_command}; "
+            f"{ovn.format_manual_cleanup_command(f'{node_names} {ovn.WORKER_NODES_EXPRESSION}')}",
+        )
     else:
-        why = (
-            f"{_WHY} Before the other members join, follow {DOCUMENT} in the OpenShift {decided.ovn} "
+        explanation = (
+            f"{_RESTART_REASON} Before the other members join, "
+            f"follow {OPENSHIFT_DOC_TITLE} in the OpenShift {decision.ovn} "
             "documentation, starting at “OVN-Kubernetes”."
         )
         argv = ()
     return Step(
         key="ovn by hand",
         title="Restart OVN-Kubernetes",
-        why=why,
+        explanation=explanation,
         action=ManualTask(argv=argv),
-        already_done=other_network(decided),
+        already_done=check_network_is_not_ovn(decision),
         gate=Gate(GateKind.CONFIRM, prompt="Has OVN-Kubernetes been restarted on every node?"),
-        prechecks=(lambda world: CheckResult(True, "You confirmed it.", {"restarted": True}),),
+        prechecks=(lambda context: CheckResult(True, "You confirmed it.", {"restarted": True}),),
     )

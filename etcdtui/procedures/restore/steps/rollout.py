@@ -9,17 +9,15 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
-from etcdtui.model.cluster.health import Level, in_words, judge
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health, describe_member_state
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.openshift import oc_command as oc
-from etcdtui.openshift import operators
+from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
-from etcdtui.procedures.engine.patience import patiently
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
@@ -31,81 +29,99 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.operator.wait import OperatorWait
-from etcdtui.procedures.replace.operator_steps import guard_off, guard_on
-from etcdtui.procedures.restore.decision import OTHERS, RestoreTargets
+from etcdtui.procedures.replace.operator_steps import make_disable_guard_step, make_enable_guard_step
+from etcdtui.procedures.restore.decision import RESTORED_OVERRIDES_PLACEHOLDER, RestoreTargets
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import listed
+from etcdtui.text import join_with_and
 
-JOINED_WITHIN = 900.0  # seconds
+MEMBER_JOIN_TIMEOUT = 900.0  # seconds
 REFRESH_TIMEOUT = 20.0  # seconds; after a resume the view may still be empty
-CONTINUES = "The operator continues on its own."
+OPERATOR_CONTINUES_NOTE = "The operator continues on its own."
 
-_FROM = re.compile(r"-from-(\d{1,9})\Z")
+_PREVIOUS_REVISION_PATTERN = re.compile(r"-from-(\d{1,9})\Z")
 
 
-def rollout_steps(decided: RestoreTargets) -> tuple[Step, ...]:
+def make_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that redeploy etcd, and then the other three static pods.
 
     The quorum guard is turned on again in between, once etcd's members have joined.
     """
-    if not decided.api:
-        return (_by_hand(decided),)
-    others = (_rollout(decided, name) for name in operators.OPERATORS if name != "etcd")
-    return (*without_guard(decided, _rollout(decided, "etcd"), members_step(decided)), *others)
+    if not decision.api:
+        return (_make_manual_redeploy_step(decision),)
+    other_rollouts = (
+        _make_redeploy_step(decision, name) for name in operators.OPERATOR_PATHS if name != "etcd"
+    )
+    return (
+        *wrap_with_guard_steps(
+            decision, _make_redeploy_step(decision, "etcd"), make_wait_for_members_step(decision)
+        ),
+        *other_rollouts,
+    )
 
 
-def without_guard(decision: RestoreTargets, *steps: Step) -> tuple[Step, ...]:
+def wrap_with_guard_steps(decision: RestoreTargets, *steps: Step) -> tuple[Step, ...]:
     """Return ``steps``, with the quorum guard turned off before and on after them if it would block them."""
     if not decision.turns_guard_off:
         return steps
     # Releases up to 37de8766 planned an etcd-only restore without these steps, and it could not finish.
-    off, on = (
+    guard_off_step, guard_on_step = (
         replace(step, added_on_resume=decision.etcd_only)
         for step in (
-            _guard_off(decision),
-            replace(guard_on(OTHERS), skip_if=_check_guard_stays_off(decision)),
+            _make_guard_off_step(decision),
+            replace(
+                make_enable_guard_step(RESTORED_OVERRIDES_PLACEHOLDER),
+                skip_if=_check_guard_stays_off(decision),
+            ),
         )
     )
-    return (off, *steps, on)
+    return (guard_off_step, *steps, guard_on_step)
 
 
-def members_step(decided: RestoreTargets) -> Step:
+def make_wait_for_members_step(decision: RestoreTargets) -> Step:
     title = "Wait for the members to join"
-    why = "The operator adds them one at a time."
-    if not decided.reached:  # no other member will join
-        title = f"Check the member on {decided.recovery.host}"
-        why = f"It is the only member{' until the other hosts are rebuilt' if decided.off else ''}."
+    explanation = "The operator adds them one at a time."
+    if not decision.reachable_others:  # no other member will join
+        title = f"Check the member on {decision.recovery.host}"
+        explanation = (
+            "It is the only "
+            f"member{' until the other hosts are rebuilt' if decision.powered_off_others else ''}."
+        )
     return Step(
         key="members",
         title=title,
-        why=why,
-        verify=Goal(
-            OperatorWait(members=joined(decided)),
-            JOINED_WITHIN,
+        explanation=explanation,
+        goal=Goal(
+            OperatorWait(members=make_members_joined_check(decision)),
+            MEMBER_JOIN_TIMEOUT,
             usual_seconds=300.0,
             alternatives=f"Keep waiting, or read the operator's log ({LOG_COMMAND}). On a host where etcd "
             "does not start, the data directory must not contain a member directory.",
         ),
-        estimate=120.0 * (1 + len(decided.reached)),
+        estimate=120.0 * (1 + len(decision.reachable_others)),
     )
 
 
-def _guard_off(decision: RestoreTargets) -> Step:
+def _make_guard_off_step(decision: RestoreTargets) -> Step:
     """Return the step that turns the quorum guard off.
 
     It does not prompt, because the restore was already confirmed.
     """
-    later = "Turn it on when all hosts are rebuilt." if decision.off else "A later step turns it on again."
+    follow_up = (
+        "Turn it on when all hosts are rebuilt."
+        if decision.powered_off_others
+        else "A later step turns it on again."
+    )
     return replace(
-        guard_off(),
-        why=f"With one member, the etcd operator refuses every rollout. {later}",
+        make_disable_guard_step(),
+        explanation=f"With one member, the etcd operator refuses every rollout. {follow_up}",
         gate=Gate(),
-        ask=None,
+        make_gate=None,
         skip_if=_check_all_vote(),
         estimate=5.0,
         changes=(
-            Change(
+            StepChange(
                 "the quorum guard was turned off",
                 f"{WriteKey.QUORUM_GUARD} turns it on again, as does a later start",
             ),
@@ -116,76 +132,81 @@ def _guard_off(decision: RestoreTargets) -> Step:
 @deferred
 def _check_all_vote(context: StepContext) -> CheckResult:
     """Check whether all members vote already, as a resumed run may find, even for hosts that were off."""
-    health = judge(context.look_again(REFRESH_TIMEOUT))
+    health = assess_cluster_health(context.refresh_view(REFRESH_TIMEOUT))
     # Without the API's nodes, one healthy member would pass for the whole cluster.
-    return CheckResult(health.level is Level.HEALTHY and health.quorum.voters > 1, health.sentence)
+    return CheckResult(health.level is HealthLevel.HEALTHY and health.quorum.voters > 1, health.summary)
 
 
 @deferred
 def _check_guard_stays_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    if not decision.off or _check_all_vote()(context).allowed:
+    if not decision.powered_off_others or _check_all_vote()(context).allowed:
         return CheckResult(False, "No host is left to be rebuilt.")
-    hosts = listed([master.host for master in decision.off])
+    hosts = join_with_and([node.host for node in decision.powered_off_others])
     return CheckResult(True, f"it stays off so that the operator can add {hosts} after the rebuild.")
 
 
-def _rollout(decided: RestoreTargets, name: str) -> Step:
-    path = operators.OPERATORS[name]
+def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
+    path = operators.OPERATOR_PATHS[operator_name]
     # The reason contains the previous revision, so that a resumed run knows it.
-    shown = operators.redeployment(f"recovery-{decided.stamp}-from-REVISION")
+    displayed_patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION")
     return Step(
-        key=f"redeploy {name}",
-        title=f"Redeploy {name}",
-        why="Its pods on the other hosts are gone, or older than the restore.",
-        action=LocalWork(_redeploy(decided, path), argv=oc.command("patch", path, shown)),
-        verify=OperatorWait(partial(_check_redeployed, decided), path=path).as_goal(),
-        cancel=CONTINUES,
-        estimate=300.0 if name == "etcd" else 240.0 * (1 + len(decided.reached)),
-        changes=(redeployed(name),),
+        key=f"redeploy {operator_name}",
+        title=f"Redeploy {operator_name}",
+        explanation="Its pods on the other hosts are gone, or older than the restore.",
+        action=LocalWork(
+            _run_redeployment(decision, path),
+            argv=oc_command.build_oc_command("patch", path, displayed_patch),
+        ),
+        goal=OperatorWait(partial(_check_redeployed, decision), path=path).as_goal(),
+        cancel_note=OPERATOR_CONTINUES_NOTE,
+        estimate=300.0 if operator_name == "etcd" else 240.0 * (1 + len(decision.reachable_others)),
+        changes=(make_redeploy_change(operator_name),),
     )
 
 
-def redeployed(name: str) -> Change:
-    return Change(f"{name} was told to redeploy, and continues on its own")
+def make_redeploy_change(name: str) -> StepChange:
+    return StepChange(f"{name} was told to redeploy, and continues on its own")
 
 
 @deferred_work
-def _redeploy(world: StepContext, report: Reporter, decided: RestoreTargets, path: str) -> CheckResult:
-    ask_for(decided, world, report, path)
+def _run_redeployment(
+    context: StepContext, report: Reporter, decision: RestoreTargets, path: str
+) -> CheckResult:
+    request_redeployment(decision, context, report, path)
     return CheckResult(True, "The operator was asked to redeploy.")
 
 
-def read_revision_before(decision: RestoreTargets, resource: Mapping[str, Any]) -> int | None:
+def read_revision_before_request(decision: RestoreTargets, resource: Mapping[str, Any]) -> int | None:
     """Return the revision that was latest when this restore requested the rollout, or None if it has not."""
-    reason = operators.redeployment_reason(resource)
+    reason = operators.get_redeployment_reason(resource)
     if not reason.startswith(f"recovery-{decision.stamp}-from-"):
         return None
-    match = _FROM.search(reason)
+    match = _PREVIOUS_REVISION_PATTERN.search(reason)
     return int(match[1]) if match else 0
 
 
-def ask_for(decided: RestoreTargets, world: StepContext, report: Reporter, path: str) -> None:
+def request_redeployment(decision: RestoreTargets, context: StepContext, report: Reporter, path: str) -> None:
     """Request a rollout from one operator, unless this restore has already done so."""
-    resource = patiently(report, lambda: world.objects().get(path))
-    if read_revision_before(decided, resource) is None:
-        before = operators.parse_rollout(resource).latest
-        body = operators.redeployment(f"recovery-{decided.stamp}-from-{before}")
-        patiently(report, lambda: world.objects().patch(path, body))
+    resource = retry_while_unreachable(report, lambda: context.get_api_client().get(path))
+    if read_revision_before_request(decision, resource) is None:
+        previous_revision = operators.parse_rollout(resource).latest
+        body = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-{previous_revision}")
+        retry_while_unreachable(report, lambda: context.get_api_client().patch(path, body))
 
 
-def lacking(decided: RestoreTargets, operator: OperatorFacts) -> str:
+def describe_operator_problem(decision: RestoreTargets, operator: OperatorFacts) -> str:
     """Return why an operator is not stable, or "" if it is."""
     if not operator.available:
         return "is not available"
-    if decided.off:
+    if decision.powered_off_others:
         return ""  # a host that is off keeps operators progressing or degraded
     if operator.progressing:
         return "is progressing"
     return "is degraded" if operator.degraded else ""
 
 
-def expected_of(decided: RestoreTargets) -> frozenset[str]:
-    return frozenset(m.node for m in (decided.recovery, *decided.reached))
+def get_expected_node_names(decision: RestoreTargets) -> frozenset[str]:
+    return frozenset(node.node for node in (decision.recovery, *decision.reachable_others))
 
 
 def _check_redeployed(
@@ -196,15 +217,17 @@ def _check_redeployed(
     While a host is off, only the nodes that the restore stopped can have one.
     """
     rollout = operators.parse_rollout(resource)
-    before = read_revision_before(decision, resource) or 0
-    if rollout.latest <= before:
+    previous_revision = read_revision_before_request(decision, resource) or 0
+    if rollout.latest <= previous_revision:
         return CheckResult(False, "The operator has not created a new revision yet.")
-    if not decision.off:
+    if not decision.powered_off_others:
         return check_installed(decision, context, resource)
     # Nodes without a pod come first. Then the installer waits for the host that is off until its Node is
     # deleted.
-    updated = {node.name for node in rollout.nodes if node.current > before}
-    return CheckResult({master.node for master in decision.reached} <= updated, rollout.sentence)
+    updated = {node.name for node in rollout.nodes if node.current > previous_revision}
+    return CheckResult(
+        {reached_node.node for reached_node in decision.reachable_others} <= updated, rollout.description
+    )
 
 
 def check_installed(
@@ -213,66 +236,85 @@ def check_installed(
     """Check that every host that the restore reached is at the latest revision."""
     rollout = operators.parse_rollout(resource)
     updated = {node.name for node in rollout.nodes if node.current == rollout.latest}
-    return CheckResult(expected_of(decision) <= updated, rollout.sentence)
+    return CheckResult(get_expected_node_names(decision) <= updated, rollout.description)
 
 
-def joined(decided: RestoreTargets) -> Check:
-    wanted = expected_of(decided)
+def make_members_joined_check(decision: RestoreTargets) -> Check:
+    expected_names = get_expected_node_names(decision)
 
-    def check(world: StepContext) -> CheckResult:
-        rows = {row.member.name or row.member.label: row for row in judge(world.view()).members}
-        vote = sorted(n for n in wanted if n in rows and rows[n].well and not rows[n].member.learner)
-        if len(vote) == len(wanted):
-            are = "is a healthy voting member" if len(vote) == 1 else "are healthy voting members"
-            off = listed([m.host for m in decided.off])
-            later = f" Rebuild {off} before it can join." if off else ""
-            return CheckResult(True, f"{listed(vote)} {are}.{later}")
-        missing = []
-        for name in sorted(wanted - set(vote)):
-            row = rows.get(name)
-            if row is None:
-                missing.append(f"{name} is not in the member list yet")
-            elif row.member.learner:
-                missing.append(f"{name} is a learner that is catching up")
+    def check(context: StepContext) -> CheckResult:
+        members_by_name = {
+            member_health.member.name or member_health.member.label: member_health
+            for member_health in assess_cluster_health(context.view()).members
+        }
+        voter_names = sorted(
+            node_name
+            for node_name in expected_names
+            if node_name in members_by_name
+            and members_by_name[node_name].is_healthy
+            and not members_by_name[node_name].member.learner
+        )
+        if len(voter_names) == len(expected_names):
+            predicate = (
+                "is a healthy voting member" if len(voter_names) == 1 else "are healthy voting members"
+            )
+            powered_off_hosts = join_with_and([node.host for node in decision.powered_off_others])
+            rebuild_advice = f" Rebuild {powered_off_hosts} before it can join." if powered_off_hosts else ""
+            return CheckResult(True, f"{join_with_and(voter_names)} {predicate}.{rebuild_advice}")
+        problems = []
+        for name in sorted(expected_names - set(voter_names)):
+            member_health = members_by_name.get(name)
+            if member_health is None:
+                problems.append(f"{name} is not in the member list yet")
+            elif member_health.member.learner:
+                problems.append(f"{name} is a learner that is catching up")
             else:
-                missing.append(f"{name} {in_words(row.state)}")
-        return CheckResult(False, f"{len(vote)} of {len(wanted)} members are healthy; {listed(missing)}.")
+                problems.append(f"{name} {describe_member_state(member_health.state)}")
+        return CheckResult(
+            False,
+            f"{len(voter_names)} of {len(expected_names)} members are healthy; {join_with_and(problems)}.",
+        )
 
     return check
 
 
-def _by_hand(decided: RestoreTargets) -> Step:
-    patches = [write_redeployment(decided, path) for path in operators.OPERATORS.values()]
+def _make_manual_redeploy_step(decision: RestoreTargets) -> Step:
+    patches = [format_redeploy_command(decision, path) for path in operators.OPERATOR_PATHS.values()]
     return Step(
         key="by hand",
         title="Redeploy the control plane",
-        why="No kubeconfig is configured. Run these in order. After each redeployment, wait until "
+        explanation="No kubeconfig is configured. Run these in order. After each redeployment, wait until "
         "NodeInstallerProgressing says AllNodesAtLatestRevision for a new revision.",
-        action=make_manual_task(decided, *patches),
+        action=make_manual_task(decision, *patches),
         gate=Gate(
-            GateKind.CONFIRM, prompt=ask_about_manual_task(decided, "Are all four redeployed on every node?")
+            GateKind.CONFIRM,
+            prompt=choose_manual_task_prompt(decision, "Are all four redeployed on every node?"),
         ),
     )
 
 
-def write_redeployment(decision: RestoreTargets, path: str) -> str:
-    return shlex.join(oc.command("patch", path, operators.redeployment(f"recovery-{decision.stamp}")))
+def format_redeploy_command(decision: RestoreTargets, path: str) -> str:
+    return shlex.join(
+        oc_command.build_oc_command(
+            "patch", path, operators.build_redeployment_patch(f"recovery-{decision.stamp}")
+        )
+    )
 
 
 def make_manual_task(decision: RestoreTargets, *commands: str) -> ManualTask:
     """Return a manual task with ``commands``, and the commands around them that let the operator roll out."""
-    first = [f"oc delete node {shlex.quote(master.node)}" for master in decision.off]
-    last = []
+    commands_before = [f"oc delete node {shlex.quote(node.node)}" for node in decision.powered_off_others]
+    commands_after = []
     if decision.turns_guard_off:
-        first.append(GUARD_OFF_COMMAND)
-        if not decision.off:
-            last.append(GUARD_ON_COMMAND)
-    return ManualTask(tuple(map(ManualCommand, (*first, *commands, *last))))
+        commands_before.append(GUARD_OFF_COMMAND)
+        if not decision.powered_off_others:
+            commands_after.append(GUARD_ON_COMMAND)
+    return ManualTask(tuple(map(ManualCommand, (*commands_before, *commands, *commands_after))))
 
 
-def ask_about_manual_task(decision: RestoreTargets, question: str) -> str:
+def choose_manual_task_prompt(decision: RestoreTargets, question: str) -> str:
     """Return the question to ask after a manual task.
 
     While a host is off, the cluster cannot become stable, so only ask whether the commands were run.
     """
-    return "Have you run these commands?" if decision.off else question
+    return "Have you run these commands?" if decision.powered_off_others else question

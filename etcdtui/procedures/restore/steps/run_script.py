@@ -7,17 +7,18 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from etcdtui.errors import NotFound
-from etcdtui.etcd.snapshot.bbolt import Damaged, Unreadable
-from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.etcd.snapshot.verify_resources import prove_resources
-from etcdtui.local_files import Moved
-from etcdtui.model.backups.origin import RunningCluster, identify
-from etcdtui.model.backups.time_taken import age_of
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
+from etcdtui.etcd.snapshot.resources_archive import verify_resources
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.local_files import TransferProgress
+from etcdtui.model.backups.origin import RunningCluster, identify_origin
+from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.write_keys import WriteKey
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
-from etcdtui.procedures.backup.manifests import correct
-from etcdtui.procedures.engine.changes import Change, Changed
+from etcdtui.procedures.backup.manifests import correct_stored_manifest
+from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import (
@@ -32,166 +33,178 @@ from etcdtui.procedures.engine.procedure import (
     keep_ages_current,
 )
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import all_stopped, pod_stopped, right_host, silent, state_of
-from etcdtui.procedures.restore.revision_bump import command
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP, heard
-from etcdtui.procedures.restore.script_progress import watch
-from etcdtui.procedures.restore.steps.failed_script import examine, left, started_already
+from etcdtui.procedures.restore.host_state import (
+    check_host_is_off,
+    check_other_hosts_stopped,
+    check_pod_stopped,
+    make_host_identity_check,
+    read_restore_host_state,
+)
+from etcdtui.procedures.restore.revision_bump import build_restore_command
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, parse_script_progress
+from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.steps.failed_script import (
+    check_restored_etcd_started,
+    make_failure_diagnoser,
+    report_state_after_cancel,
+)
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.restore.steps.script_changes import (
-    COPY_RATE,
-    changed_by_script,
-    script_changes,
-    script_estimate,
-    warn_of_stop,
+    COPY_BYTES_PER_SECOND,
+    describe_script_cancellation,
+    estimate_script_seconds,
+    list_script_changes,
+    make_script_change_reporter,
 )
-from etcdtui.procedures.restore.steps.stale_watches import describe_loss, lost_by_now
-from etcdtui.procedures.restore.steps.stop_hosts import list_stop_checks, stop_pod
+from etcdtui.procedures.restore.steps.stale_watches import describe_current_loss, describe_loss
+from etcdtui.procedures.restore.steps.stop_hosts import list_stop_checks, make_stop_pod_step
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
-from etcdtui.remote.download import Source, fetch, host_digest
-from etcdtui.remote.etcd_data import read_position
-from etcdtui.shell import script
-from etcdtui.text import age, grouped, size
+from etcdtui.remote.etcd_data import read_database_position
+from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
+from etcdtui.shell import load_script
+from etcdtui.text import format_duration, format_number, format_size
 
-ASK = 60.0  # seconds
-COPY = 900.0
-UPLOAD_RATE = 20 << 20  # for time estimates
-READ_RATE = 200 << 20
+HOST_COMMAND_TIMEOUT = 60.0  # seconds
+HOST_COPY_TIMEOUT = 900.0
+UPLOAD_BYTES_PER_SECOND = 20 << 20  # for time estimates
+READ_BYTES_PER_SECOND = 200 << 20
 
-_COPY = script("restore/copy")
-_LIST = 'ls -A -- "$1"'
+_COPY_FILE_SCRIPT = load_script("restore/copy")
+_LIST_DIRECTORY_SCRIPT = 'ls -A -- "$1"'
 
-_SAFE = script("restore/safety_copy")
+_SAFETY_COPY_SCRIPT = load_script("restore/safety_copy")
 
 
-def copy_to_host_steps(decided: RestoreDecision) -> tuple[Step, ...]:
+def make_copy_to_host_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that verify the backup and copy it to the host, before anything is stopped."""
-    recovery, host = decided.recovery, decided.recovery.host
-    upload = decided.size / UPLOAD_RATE
+    recovery, host = decision.recovery, decision.recovery.host
+    upload_seconds = decision.upload_bytes / UPLOAD_BYTES_PER_SECOND
     return (
         Step(
             key="prove",
             title="Verify the backup again",
-            why="Its files may have changed since they were last verified.",
-            action=LocalWork(_prove(decided)),
+            explanation="Its files may have changed since they were last verified.",
+            action=LocalWork(_verify_backup_again(decision)),
             skippable=False,
-            estimate=5.0 + upload + decided.size / READ_RATE,
+            estimate=5.0 + upload_seconds + decision.upload_bytes / READ_BYTES_PER_SECOND,
             changes=(),
         ),
         Step(
             key="deliver",
             title=f"Copy the backup to {host}",
-            why="The script restores from a directory that holds only these two files.",
-            action=LocalWork(_deliver(decided)),
+            explanation="The script restores from a directory that holds only these two files.",
+            action=LocalWork(_copy_backup_to_recovery_host(decision)),
             host=host,
-            prechecks=(right_host(recovery),),
-            cancel=f"What was copied stays in {decided.folder} on {host}.",
+            prechecks=(make_host_identity_check(recovery),),
+            cancel_note=f"What was copied stays in {decision.restore_directory} on {host}.",
             skippable=False,
-            estimate=5.0 + upload,
-            changes=(Change(f"the two files of the backup are in {decided.folder}", host=host),),
+            estimate=5.0 + upload_seconds,
+            changes=(
+                StepChange(f"the two files of the backup are in {decision.restore_directory}", host=host),
+            ),
         ),
     )
 
 
-def safe_steps(decided: RestoreTargets) -> tuple[Step, ...]:
+def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that stop etcd on the recovery host and copy its data."""
-    recovery, host = decided.recovery, decided.recovery.host
-    data, safe = recovery.layout.at(recovery.layout.data), decided.safety_copy
-    words = (
+    recovery, host = decision.recovery, decision.recovery.host
+    data_directory, safety_copy_path = recovery.layout.resolve(recovery.layout.data), decision.safety_copy
+    args = (
         "sh",
         "-c",
-        _SAFE,
+        _SAFETY_COPY_SCRIPT,
         "etcdtui-safety-copy",
-        data,
-        safe,
-        decided.moved_data,
-        decided.file_left_in_data_dir,
+        data_directory,
+        safety_copy_path,
+        decision.moved_data,
+        decision.file_left_in_data_dir,
     )
     return (
-        stop_pod(decided, recovery, "etcd", *list_stop_checks(decided, recovery)),
+        make_stop_pod_step(decision, recovery, "etcd", *list_stop_checks(decision, recovery)),
         Step(
             key="safe",
             title=f"Copy the data of {host}",
-            why=f"If the restore fails, this copy is used to undo it ({size(decided.data_size)}).",
+            explanation="If the restore fails, this copy is used to undo it "
+            f"({format_size(decision.data_size)}).",
             action=HostJob(
-                (*recovery.layout.sudo, *words),
-                directory=recovery.layout.at(recovery.layout.jobs),
-                measure=ProgressFiles(safe, "member.part"),
-                expected=decided.data_size or None,
+                (*recovery.layout.sudo, *args),
+                directory=recovery.layout.resolve(recovery.layout.jobs),
+                progress_files=ProgressFiles(safety_copy_path, "member.part"),
+                expected_bytes=decision.data_size or None,
             ),
             host=host,
-            prechecks=(right_host(recovery), pod_stopped(decided, recovery, "etcd")),
-            already_done=safety_copy_matches(decided),
-            verify=Goal(safety_copy_matches(decided), 10.0),
-            cancel=f"The copy stops; {data} stays as it is.",
+            prechecks=(make_host_identity_check(recovery), check_pod_stopped(decision, recovery, "etcd")),
+            already_done=check_safety_copy(decision),
+            goal=Goal(check_safety_copy(decision), 10.0),
+            cancel_note=f"The copy stops; {data_directory} stays as it is.",
             skippable=False,
-            estimate=5.0 + decided.data_size / COPY_RATE,
-            changes=(Change(f"a copy of its data is in {safe}", host=host),),
-            changed=_copied(decided),
+            estimate=5.0 + decision.data_size / COPY_BYTES_PER_SECOND,
+            changes=(StepChange(f"a copy of its data is in {safety_copy_path}", host=host),),
+            derive_changes=_make_safety_copy_reporter(decision),
         ),
     )
 
 
-def run_steps(decided: RestoreDecision) -> tuple[Step, ...]:
+def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that run once the other hosts have been stopped."""
-    recovery, host = decided.recovery, decided.recovery.host
+    recovery, host = decision.recovery, decision.recovery.host
     return (
-        *safe_steps(decided),
+        *make_safety_copy_steps(decision),
         Step(
-            key=SCRIPT_STEP,
+            key=SCRIPT_STEP_KEY,
             title=f"Restore etcd on {host}",
-            why="OpenShift's own script starts etcd from the backup, as its only member.",
+            explanation="OpenShift's own script starts etcd from the backup, as its only member.",
             action=HostJob(
-                command(decided),
-                directory=recovery.layout.at(recovery.layout.jobs),
-                examine=examine(decided),
-                watch=watch(decided),
-                after_cancel=left(decided),
+                build_restore_command(decision),
+                directory=recovery.layout.resolve(recovery.layout.jobs),
+                diagnose=make_failure_diagnoser(decision),
+                watch=make_script_watcher(decision),
+                after_cancel=report_state_after_cancel(decision),
             ),
             host=host,
-            gate=_gate(decided, describe_loss(decided, decided.highest_revision)),
-            ask=_ask_to_restore(decided),
+            gate=_make_restore_gate(decision, describe_loss(decision, decision.highest_revision)),
+            make_gate=_make_current_restore_gate(decision),
             prechecks=(
-                right_host(recovery),
-                check_no_installer(decided),
-                all_stopped(decided),
-                *(silent(decided, master) for master in decided.off),
-                safety_copy_matches(decided),
-                pod_stopped(decided, recovery, "etcd"),
-                exactly_the_pair(decided),
+                make_host_identity_check(recovery),
+                check_no_installer(decision),
+                check_other_hosts_stopped(decision),
+                *(check_host_is_off(decision, node) for node in decision.powered_off_others),
+                check_safety_copy(decision),
+                check_pod_stopped(decision, recovery, "etcd"),
+                check_restore_directory(decision),
             ),
-            already_done=started_already(decided),
-            cancel=warn_of_stop(),
-            verify=Goal(ran_through(decided, "cluster-restore.sh"), 1.0),
+            already_done=check_restored_etcd_started(decision),
+            cancel_note=describe_script_cancellation(),
+            goal=Goal(check_script_completed(decision, "cluster-restore.sh"), 1.0),
             skippable=False,
-            estimate=script_estimate(decided),
-            changes=script_changes(decided),
-            changed=changed_by_script(decided),
+            estimate=estimate_script_seconds(decision),
+            changes=list_script_changes(decision),
+            derive_changes=make_script_change_reporter(decision),
         ),
     )
 
 
 @deferred
-def _ask_to_restore(context: StepContext, decision: RestoreDecision) -> Gate:
-    lost = lost_by_now(decision, context)
-    return keep_ages_current(lambda: _gate(decision, lost, context.now()))
+def _make_current_restore_gate(context: StepContext, decision: RestoreDecision) -> Gate:
+    lost = describe_current_loss(decision, context)
+    return keep_ages_current(lambda: _make_restore_gate(decision, lost, context.now()))
 
 
-def _gate(decided: RestoreDecision, lost: str, now: float | None = None) -> Gate:
+def _make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = None) -> Gate:
     """Return the gate before the script. Without ``now``, as in the plan, the backup's age is left out."""
-    backup = decided.backup
-    seconds = None if now is None else age_of(backup.taken or None, now)
-    backup_age = "" if seconds is None else f"{age(seconds)} old, "
+    backup = decision.backup
+    seconds = None if now is None else compute_backup_age(backup.taken or None, now)
+    backup_age = "" if seconds is None else f"{format_duration(seconds)} old, "
     return Gate(
         GateKind.PHRASE,
-        decided.phrase,
-        f"Restore {decided.named} to {backup.when}? You will lose {lost.rstrip('.')}.",
+        decision.phrase,
+        f"Restore {decision.cluster_label} to {backup.when}? You will lose {lost.rstrip('.')}.",
         facts=(
-            ("Backup", f"{backup.stamp}, {backup_age}verified, revision {grouped(backup.revision)}"),
+            ("Backup", f"{backup.stamp}, {backup_age}verified, revision {format_number(backup.revision)}"),
             ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
         ),
-        command=shlex.join(command(decided)),
+        command=shlex.join(build_restore_command(decision)),
         action="Restore",
     )
 
@@ -199,176 +212,202 @@ def _gate(decided: RestoreDecision, lost: str, now: float | None = None) -> Gate
 # -- backup
 
 
-def locate_backup(decided: RestoreDecision, context: StepContext) -> Path:
+def locate_local_backup(decision: RestoreDecision, context: StepContext) -> Path:
     """Return the local directory of the backup's files, where they are now or will be after the download."""
-    backup = decided.backup
-    return context.backup_locations.locate(backup.home) if backup.host else Path(backup.directory)
+    backup = decision.backup
+    return (
+        context.backup_locations.get_backup_directory(backup.local_directory_name)
+        if backup.host
+        else Path(backup.directory)
+    )
 
 
 @deferred_work
-def _prove(context: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
-    backup, folder = decided.backup, locate_backup(decided, context)
+def _verify_backup_again(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
+    backup, directory = decision.backup, locate_local_backup(decision, context)
     if backup.host:
-        fetch(
+        download_from_host(
             context.runner(backup.host),
-            [Source(f"{backup.directory}/{f.name}", f.size, f.sha256) for f in backup.files],
-            folder,
-            sudo=context.layout_of(backup.host).sudo,
-            progress=report.moved,
+            [
+                HostFileSpec(f"{backup.directory}/{file.name}", file.size, file.sha256)
+                for file in backup.files
+            ],
+            directory,
+            sudo=context.get_layout(backup.host).sudo,
+            progress=report.report_progress,
             cancelled=report.cancelled,
         )
-    proof = prove(
-        folder / backup.snapshot.name,
-        progress=lambda done, total: report.moved(Moved(f"the verification of {backup.stamp}", done, total)),
+    snapshot_result = verify_snapshot(
+        directory / backup.snapshot.name,
+        progress=lambda done, total: report.report_progress(
+            TransferProgress(f"the verification of {backup.stamp}", done, total)
+        ),
         cancelled=report.cancelled.is_set,
     )
-    resources = prove_resources(folder / backup.resources.name, cancelled=report.cancelled.is_set)
-    for check in (*proof.checks, *resources.checks):
-        report.say(f"{check.name}: {check.sentence}")
-    if not proof.good:
-        return CheckResult(False, f"{proof.verdict} It will not be restored.")
-    if not resources.good:
-        return CheckResult(False, f"{resources.verdict} It will not be restored.")
-    told = (backup.snapshot.sha256, backup.resources.sha256)
-    if (proof.sha256, resources.sha256) != told:
-        return CheckResult(False, f"The SHA-256 of the files in {folder} does not match the manifest.")
-    whose = identify(proof.facts, RunningCluster(openshift=context.view().openshift))
-    if whose.foreign:
-        correct(folder / backup.snapshot.name, proof)  # so that no other plan uses it
-        return CheckResult(False, f"{backup.snapshot.name} will not be restored. {whose.sentence}")
-    return CheckResult(True, f"{proof.verdict} {resources.verdict}")
+    resources_result = verify_resources(directory / backup.resources.name, cancelled=report.cancelled.is_set)
+    for check in (*snapshot_result.checks, *resources_result.checks):
+        report.log(f"{check.name}: {check.message}")
+    if not snapshot_result.is_good:
+        return CheckResult(False, f"{snapshot_result.verdict} It will not be restored.")
+    if not resources_result.is_good:
+        return CheckResult(False, f"{resources_result.verdict} It will not be restored.")
+    expected_checksums = (backup.snapshot.sha256, backup.resources.sha256)
+    if (snapshot_result.sha256, resources_result.sha256) != expected_checksums:
+        return CheckResult(False, f"The SHA-256 of the files in {directory} does not match the manifest.")
+    origin = identify_origin(snapshot_result.facts, RunningCluster(openshift=context.view().openshift))
+    if origin.is_foreign:
+        correct_stored_manifest(
+            directory / backup.snapshot.name, snapshot_result
+        )  # so that no other plan uses it
+        return CheckResult(False, f"{backup.snapshot.name} will not be restored. {origin.evidence}")
+    return CheckResult(True, f"{snapshot_result.verdict} {resources_result.verdict}")
 
 
 @deferred_work
-def _deliver(context: StepContext, report: Reporter, decided: RestoreDecision) -> CheckResult:
-    backup, recovery = decided.backup, decided.recovery
+def _copy_backup_to_recovery_host(
+    context: StepContext, report: Reporter, decision: RestoreDecision
+) -> CheckResult:
+    backup, recovery = decision.backup, decision.recovery
     runner = context.runner(recovery.host)
     sudo = recovery.layout.sudo
-    folder = locate_backup(decided, context)
+    directory = locate_local_backup(decision, context)
     if backup.host == recovery.host:
         for file in backup.files:
-            words = ("sh", "-c", _COPY, "etcdtui-copy", f"{backup.directory}/{file.name}", decided.folder)
-            runner.run((*sudo, *words), timeout=COPY)
-    copy_to_host(runner, sudo, backup.files, folder, decided.folder, report)
-    return exactly_the_pair(decided)(context)
+            args = (
+                "sh",
+                "-c",
+                _COPY_FILE_SCRIPT,
+                "etcdtui-copy",
+                f"{backup.directory}/{file.name}",
+                decision.restore_directory,
+            )
+            runner.run((*sudo, *args), timeout=HOST_COPY_TIMEOUT)
+    copy_to_host(runner, sudo, backup.files, directory, decision.restore_directory, report)
+    return check_restore_directory(decision)(context)
 
 
 @precheck(Refusal.FILE_CHANGED)
-def exactly_the_pair(context: StepContext, decided: RestoreDecision) -> CheckResult:
+def check_restore_directory(context: StepContext, decision: RestoreDecision) -> CheckResult:
     """Check that the directory on the recovery host holds the two verified files, unchanged, and nothing
     else.
     """
-    recovery, host = decided.recovery, decided.recovery.host
+    recovery, host = decision.recovery, decision.recovery.host
     runner, sudo = context.runner(host), recovery.layout.sudo
-    done = runner.run((*sudo, "sh", "-c", _LIST, "etcdtui-list", decided.folder), timeout=ASK)
-    there = set(done.out().splitlines())
-    wanted = {file.name for file in decided.backup.files}
-    if not done.ok or there != wanted:
+    result = runner.run(
+        (*sudo, "sh", "-c", _LIST_DIRECTORY_SCRIPT, "etcdtui-list", decision.restore_directory),
+        timeout=HOST_COMMAND_TIMEOUT,
+    )
+    present_names = set(result.stdout_text().splitlines())
+    expected_names = {file.name for file in decision.backup.files}
+    if not result.ok or present_names != expected_names:
         return CheckResult(
             False,
-            f"{decided.folder} on {host} must hold exactly the two files of the backup. "
+            f"{decision.restore_directory} on {host} must hold exactly the two files of the backup. "
             "Fix that, then try again.",
             code=Refusal.FILE_CHANGED,
         )
-    for file in decided.backup.files:
-        if host_digest(runner, sudo, f"{decided.folder}/{file.name}") != file.sha256:
+    for file in decision.backup.files:
+        if compute_digest_on_host(runner, sudo, f"{decision.restore_directory}/{file.name}") != file.sha256:
             return CheckResult(
                 False,
-                f"{decided.folder}/{file.name} on {host} is not the verified file. Copy it there again.",
+                f"{decision.restore_directory}/{file.name} on {host} is not the verified file. "
+                "Copy it there again.",
                 code=Refusal.FILE_CHANGED,
             )
-    return CheckResult(True, f"The verified backup is in {decided.folder} on {host}.")
+    return CheckResult(True, f"The verified backup is in {decision.restore_directory} on {host}.")
 
 
 # -- current data
 
 
-def _copied(decided: RestoreTargets) -> Changed:
+def _make_safety_copy_reporter(decision: RestoreTargets) -> ChangesFromHistory:
     """Return a function that reports the changes of the safety copy step.
 
     The copy itself changes nothing, but the script moves stray files out of the data directory and prints
     each move.
     """
-    host = decided.recovery.host
+    host = decision.recovery.host
 
-    def changed(past: StepHistory) -> Iterable[Change]:
-        part = "" if past.succeeded else ", possibly incomplete,"
-        yield Change(f"a copy of its data{part} is in {decided.safety_copy}", host=host)
-        for line in past.printed.splitlines():
-            stray, to, folder = line.removeprefix("moving ").partition(" to ")
-            if line.startswith("moving ") and to:
-                yield Change(f"{stray} was moved to {folder}", host=host)
+    def list_changes(history: StepHistory) -> Iterable[StepChange]:
+        incomplete_note = "" if history.succeeded else ", possibly incomplete,"
+        yield StepChange(f"a copy of its data{incomplete_note} is in {decision.safety_copy}", host=host)
+        for line in history.all_output.splitlines():
+            stray_file, separator, destination = line.removeprefix("moving ").partition(" to ")
+            if line.startswith("moving ") and separator:
+                yield StepChange(f"{stray_file} was moved to {destination}", host=host)
 
-    return changed
+    return list_changes
 
 
 @precheck(Refusal.FILE_CHANGED)
-def safety_copy_matches(context: StepContext, decided: RestoreTargets) -> CheckResult:
+def check_safety_copy(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the safety copy exists, and that it matches the original data if that still exists."""
-    recovery, host = decided.recovery, decided.recovery.host
-    state = state_of(decided, recovery, context)
-    if any(stray != decided.file_left_in_data_dir for stray in state.strays):
+    recovery, host = decision.recovery, decision.recovery.host
+    state = read_restore_host_state(decision, recovery, context)
+    if any(stray != decision.file_left_in_data_dir for stray in state.stray_files):
         return CheckResult(
             False,
-            f"{recovery.layout.at(recovery.layout.data)} on {host} contains files other than member. "
+            f"{recovery.layout.resolve(recovery.layout.data)} on {host} contains files other than member. "
             "Move them elsewhere, then try again.",
             code=Refusal.FILE_CHANGED,
         )
-    if state.data and heard(context.output_of(SCRIPT_STEP)).restoring:
+    if state.has_data and parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY)).restore_pod_started:
         return CheckResult(
             False,
-            f"{recovery.data} on {host} already holds the restored data, so the script will not run again. "
+            f"{recovery.member_directory} on {host} already holds the restored data, "
+            "so the script will not run again. "
             f"Stop here, then {WriteKey.UNDO_RESTORE} restores the old data.",
         )
-    if state.kept and (state.data or not state.safe):
+    if state.has_earlier_old_data and (state.has_data or not state.has_safety_copy):
         # The script would delete it, and an undo would mistake it for the data from before this restore.
         return CheckResult(
             False,
-            f"{decided.moved_data}/member on {host} is left over from an earlier restore and is in the way. "
+            f"{decision.moved_data}/member on {host} is left over from an earlier restore and is in the way. "
             "Move it elsewhere, then try again.",
             code=Refusal.FILE_CHANGED,
         )
-    if not state.safe:
-        if state.data:
+    if not state.has_safety_copy:
+        if state.has_data:
             return CheckResult(
                 False,
-                f"There is no copy in {decided.safety_copy} on {host}. {advise_new_plan()}",
+                f"There is no copy in {decision.safety_copy} on {host}. {advise_new_plan()}",
                 code=Refusal.FILE_CHANGED,
             )
         return CheckResult(True, f"{host} has no etcd data to copy.", {"no_data": True})
     runner, sudo = context.runner(host), recovery.layout.sudo
-    if not state.data:
-        return CheckResult(True, f"The data of {host} is kept in {decided.safety_copy}.")
+    if not state.has_data:
+        return CheckResult(True, f"The data of {host} is kept in {decision.safety_copy}.")
     try:
-        copy = read_position(runner, sudo, decided.safety_copy)
-        data = read_position(runner, sudo, recovery.layout.at(recovery.layout.data))
-    except (NotFound, Damaged, Unreadable) as exc:
+        copy = read_database_position(runner, sudo, decision.safety_copy)
+        original = read_database_position(runner, sudo, recovery.layout.resolve(recovery.layout.data))
+    except (NotFound, DamagedDatabase, UnreadableDatabase) as exc:
         # Unreadable data was copied as it is, and does not prevent a restore.
         return CheckResult(
-            True, f"A copy is in {decided.safety_copy}, but its contents cannot be read: {exc.message}"
+            True, f"A copy is in {decision.safety_copy}, but its contents cannot be read: {exc.message}"
         )
-    if copy.position != data.position or copy.size != data.size:
+    if copy.position != original.position or copy.size != original.size:
         return CheckResult(
             False,
-            f"The copy in {decided.safety_copy} on {host} differs from the data. {advise_new_plan()}",
+            f"The copy in {decision.safety_copy} on {host} differs from the data. {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
     return CheckResult(
         True,
-        f"The data of {host} is kept in {decided.safety_copy}, revision {grouped(copy.position.revision)}.",
+        f"The data of {host} is kept in {decision.safety_copy}, "
+        f"revision {format_number(copy.position.revision)}.",
         {"revision": copy.position.revision},
     )
 
 
 @deferred
-def ran_through(context: StepContext, decided: RestoreTargets, script: str) -> CheckResult:
+def check_script_completed(context: StepContext, decision: RestoreTargets, script: str) -> CheckResult:
     """Check that the script's output shows that it completed. Exit code 0 alone is not enough."""
-    told = heard(context.output_of(SCRIPT_STEP))
-    host = decided.recovery.host
-    if not told.restoring or told.trouble:
-        why = told.trouble or "it never started the restore pod"
-        return CheckResult(False, f"{script} on {host} exited with code 0, but {why}. {told.sentence}")
-    return CheckResult(True, f"{script} on {host} is done. {told.sentence} etcd is not responding yet.")
+    progress = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY))
+    host = decision.recovery.host
+    if not progress.restore_pod_started or progress.error:
+        problem = progress.error or "it never started the restore pod"
+        return CheckResult(False, f"{script} on {host} exited with code 0, but {problem}. {progress.message}")
+    return CheckResult(True, f"{script} on {host} is done. {progress.message} etcd is not responding yet.")
 
 
 def advise_new_plan() -> str:

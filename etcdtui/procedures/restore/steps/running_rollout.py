@@ -9,93 +9,101 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from etcdtui.errors import Unreachable
-from etcdtui.model.cluster.health import judge
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.view import FRESH_API, ClusterView
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_for_now
-from etcdtui.procedures.restore.decision import Master, RestoreTargets
-from etcdtui.procedures.restore.host_state import state_of
-from etcdtui.refusals import Refusal
-from etcdtui.text import clean, listed
+from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.host_state import read_restore_host_state
+from etcdtui.text import join_with_and, sanitize
 
-KEY = "no rollout"
-WAS_IDLE = "was_idle"  # missing if the step was skipped, or an older run lacks it
-ASK_AFTER_SECONDS = 60.0  # soon, because a rollout that never ends may be the reason for the restore
-USUAL_SECONDS = 600.0
+WAIT_STEP_KEY = "no rollout"
+WAS_IDLE_FACT = "was_idle"  # missing if the step was skipped, or an older run lacks it
+PROMPT_AFTER_SECONDS = 60.0  # soon, because a rollout that never ends may be the reason for the restore
+USUAL_WAIT_SECONDS = 600.0
 
 
-def make_wait_step(decision: RestoreTargets) -> Step:
+def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
     return Step(
-        key=KEY,
+        key=WAIT_STEP_KEY,
         title="Wait until no rollout is running",
-        why="An installer of the etcd operator would start a stopped member again.",
-        verify=Goal(
+        explanation="An installer of the etcd operator would start a stopped member again.",
+        goal=Goal(
             _check_no_rollout(decision),
-            ASK_AFTER_SECONDS,
-            USUAL_SECONDS,
+            PROMPT_AFTER_SECONDS,
+            USUAL_WAIT_SECONDS,
             "Keep waiting. If the rollout is stuck, skip this; etcdtui still checks for a running installer.",
         ),
         added_later=True,
     )
 
 
-def _list_hosts(decision: RestoreTargets) -> list[Master]:
+def _list_hosts_in_stop_order(decision: RestoreTargets) -> list[ControlPlaneNode]:
     """List the hosts in the order in which they are stopped. In an undo, the others include the recovery
     host.
     """
-    return list(dict.fromkeys((*decision.reached, decision.recovery)))
+    return list(dict.fromkeys((*decision.reachable_others, decision.recovery)))
 
 
 @deferred
 def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    hosts = _list_hosts(decision)
+    hosts = _list_hosts_in_stop_order(decision)
     try:
         pending = _describe_rollout(context.view(), hosts) or _describe_installers(context, decision, hosts)
     # Waiting would not help. The checks before each stop will refuse.
     except Unreachable as error:
         return CheckResult(True, f"etcdtui checks for installers again before each stop. {error.message}")
     return CheckResult(
-        not pending, pending or "No etcd operator installer is running or about to run.", {WAS_IDLE: True}
+        not pending,
+        pending or "No etcd operator installer is running or about to run.",
+        {WAS_IDLE_FACT: True},
     )
 
 
 @precheck(Refusal.ROLLOUT_RUNNING)
 def check_no_installer(
-    context: StepContext, decision: RestoreTargets, host: Master | None = None
+    context: StepContext, decision: RestoreTargets, host: ControlPlaneNode | None = None
 ) -> CheckResult:
     """Check that no installer can start etcd again.
 
     This runs right before etcd on ``host`` is stopped or, without a host, for all hosts before the script.
     """
-    hosts = _list_hosts(decision)
-    if host is not None and context.fact(KEY, WAS_IDLE):
+    hosts = _list_hosts_in_stop_order(decision)
+    if host is not None and context.get_fact(WAIT_STEP_KEY, WAS_IDLE_FACT):
         # A rollout that waits for an already stopped host would never finish.
         rollout = _describe_rollout(context.view(), hosts[hosts.index(host) :])
         if rollout:
-            return refuse_for_now(
+            return refuse_during_rollout(
                 f"{rollout} It could start etcd again, so it must finish first. If it is stuck, abandon this "
                 "run and plan again: the new run lets you skip the wait."
             )
     installers = _describe_installers(context, decision, [host] if host else hosts)
     if installers:
-        return refuse_for_now(f"{installers} It writes etcd's manifest, so it must finish first.")
+        return refuse_during_rollout(f"{installers} It writes etcd's manifest, so it must finish first.")
     return CheckResult(True, "No etcd operator installer is running.")
 
 
-def _describe_rollout(view: ClusterView, hosts: Sequence[Master]) -> str:
+def _describe_rollout(view: ClusterView, hosts: Sequence[ControlPlaneNode]) -> str:
     """Describe a rollout that is about to reach one of these hosts, or return "".
 
     No installer starts without quorum, or while the operator is waiting for another node.
     """
-    facts = view.api.current(view.now, FRESH_API)
-    if facts is None or not judge(view).quorum.present:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if facts is None or not assess_cluster_health(view).quorum.has_majority:
         return ""
-    next_nodes = (facts.installing,) if facts.installing else facts.nodes_behind
-    affected = [clean(host.node) for host in hosts if host.node in next_nodes]
-    return f"The etcd operator is rolling out a revision to {listed(affected)}." if affected else ""
+    next_nodes = (facts.installing_node,) if facts.installing_node else facts.nodes_behind
+    affected = [sanitize(host.node) for host in hosts if host.node in next_nodes]
+    return f"The etcd operator is rolling out a revision to {join_with_and(affected)}." if affected else ""
 
 
-def _describe_installers(context: StepContext, decision: RestoreTargets, hosts: Sequence[Master]) -> str:
-    busy = [host.host for host in hosts if state_of(decision, host, context).installer_running]
-    return f"An installer of the etcd operator is running on {listed(busy)}." if busy else ""
+def _describe_installers(
+    context: StepContext, decision: RestoreTargets, hosts: Sequence[ControlPlaneNode]
+) -> str:
+    busy_hosts = [
+        host.host for host in hosts if read_restore_host_state(decision, host, context).installer_running
+    ]
+    return (
+        f"An installer of the etcd operator is running on {join_with_and(busy_hosts)}." if busy_hosts else ""
+    )

@@ -9,35 +9,39 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd import stderr_causes as causes
-from etcdtui.model.advice.surviving_data import best
+from etcdtui.etcd import stderr_causes
+from etcdtui.model.advice.surviving_data import find_newest_survivor
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.backup import verify_on_host as proof
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.backup import verify_on_host
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, ProgressFiles, Step, StepContext
-from etcdtui.procedures.restore.decision import FreshBackup, Master, RestoreDecision
-from etcdtui.procedures.restore.host_state import right_host
-from etcdtui.procedures.restore.survey import Survey, report
+from etcdtui.procedures.restore.decision import ControlPlaneNode, FreshBackup, RestoreDecision
+from etcdtui.procedures.restore.host_state import make_host_identity_check
+from etcdtui.procedures.restore.survey import Survey, fetch_host_report
 from etcdtui.procedures.states import GateKind
-from etcdtui.shell import script
-from etcdtui.text import clean, size
+from etcdtui.shell import load_script
+from etcdtui.text import format_size, sanitize
 
-KEY, WITHOUT = "fresh", "without"
-LONGEST = 900  # seconds; a snapshot from a hung member would never finish
-LOOK = 10.0  # seconds for querying every source again
-RESERVE = 64 << 20  # free space required beyond the snapshot
+FRESH_BACKUP_STEP_KEY, CONTINUE_WITHOUT_STEP_KEY = "fresh", "without"
+BACKUP_TIMEOUT = 900  # seconds; a snapshot from a hung member would never finish
+REFRESH_TIMEOUT = 10.0  # seconds for querying every source again
+RESERVE_BYTES = 64 << 20  # free space required beyond the snapshot
 
-_TAKE = script("restore/take_backup")
+_TAKE_BACKUP_SCRIPT = load_script("restore/take_backup")
 
 
-def fresh_backup(looked: Survey) -> FreshBackup:
+def choose_fresh_backup_host(survey: Survey) -> FreshBackup:
     """Choose the reachable, running member with the newest data. The result has no host if there is none."""
-    view = looked.view
-    reached = {h.name for h in view.hosts if h.link.problem is None and h.link.at is not None}
-    living = [s for s in looked.survivors if s.running and s.host in reached]
-    newest = best(living)
+    view = survey.view
+    reachable_hosts = {
+        host.name for host in view.hosts if host.link.problem is None and host.link.read_at is not None
+    }
+    running_members = [
+        survivor for survivor in survey.survivors if survivor.running and survivor.host in reachable_hosts
+    ]
+    newest = find_newest_survivor(running_members)
     if newest is None:
         return FreshBackup(
             why="No etcd member responds, so no snapshot can be taken. The data on the disks is kept."
@@ -45,129 +49,163 @@ def fresh_backup(looked: Survey) -> FreshBackup:
     return FreshBackup(newest.host, newest.size)
 
 
-def fresh_steps(decided: RestoreDecision) -> tuple[Step, ...]:
-    step = _fresh(decided)
-    return (step, _without()) if isinstance(step.action, HostJob) else (step,)
+def make_fresh_backup_steps(decision: RestoreDecision) -> tuple[Step, ...]:
+    step = _make_fresh_backup_step(decision)
+    return (step, _make_continue_without_backup_step()) if isinstance(step.action, HostJob) else (step,)
 
 
-def _fresh(decided: RestoreDecision) -> Step:
+def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
     title = "Back up the current state"
-    fresh, master = decided.fresh, _master(decided)
-    if master is None:
-        why = "It may be needed if the restore fails."
+    fresh, node = decision.fresh, _find_fresh_backup_node(decision)
+    if node is None:
+        explanation = "It may be needed if the restore fails."
         result = CheckResult(True, fresh.why or "No etcd member responds.")
-        return Step(key=KEY, title=title, why=why, skip_if=lambda world: result)
-    folder, layout = decided.fresh_folder, master.layout
-    script = layout.at(layout.backup_script)
-    words = ("timeout", "-k", "10", str(LONGEST), "sh", "-c", _TAKE, "etcdtui-fresh", script, folder)
+        return Step(
+            key=FRESH_BACKUP_STEP_KEY, title=title, explanation=explanation, skip_if=lambda context: result
+        )
+    directory, layout = decision.fresh_backup_directory, node.layout
+    script = layout.resolve(layout.backup_script)
+    args = (
+        "timeout",
+        "-k",
+        "10",
+        str(BACKUP_TIMEOUT),
+        "sh",
+        "-c",
+        _TAKE_BACKUP_SCRIPT,
+        "etcdtui-fresh",
+        script,
+        directory,
+    )
     return Step(
-        key=KEY,
+        key=FRESH_BACKUP_STEP_KEY,
         title=title,
-        why=f"It may be needed if the restore fails ({size(fresh.size)}).",
+        explanation=f"It may be needed if the restore fails ({format_size(fresh.size)}).",
         action=HostJob(
-            (*layout.sudo, *words),
-            directory=layout.at(layout.jobs),
-            measure=ProgressFiles(folder, "snapshot_"),
-            expected=fresh.size or None,
-            explain=_explain(master),
+            (*layout.sudo, *args),
+            directory=layout.resolve(layout.jobs),
+            progress_files=ProgressFiles(directory, "snapshot_"),
+            expected_bytes=fresh.size or None,
+            explain=_make_failure_explainer(node),
         ),
-        host=master.host,
-        prechecks=(right_host(master),),
-        skip_if=_cannot(decided, master),
-        verify=Goal(taken(decided, master), 10.0),
-        cancel=f"The script stops. What it left in {folder} is not a usable backup.",
+        host=node.host,
+        prechecks=(make_host_identity_check(node),),
+        skip_if=_check_backup_impossible(decision, node),
+        goal=Goal(check_fresh_backup_taken(decision, node), 10.0),
+        cancel_note=f"The script stops. What it left in {directory} is not a usable backup.",
         estimate=10.0 + fresh.size / (50 << 20),
-        changes=(Change(f"a fresh backup is in {folder}", host=master.host),),
-        changed=lambda past: (_left(master, folder, past),),
+        changes=(StepChange(f"a fresh backup is in {directory}", host=node.host),),
+        derive_changes=lambda history: (_make_fresh_backup_change(node, directory, history),),
     )
 
 
-def _left(master: Master, folder: str, past: StepHistory) -> Change:
-    part = "" if past.succeeded else ", possibly incomplete,"
-    return Change(f"a fresh backup{part} is in {folder}", host=master.host)
+def _make_fresh_backup_change(node: ControlPlaneNode, directory: str, history: StepHistory) -> StepChange:
+    incomplete_note = "" if history.succeeded else ", possibly incomplete,"
+    return StepChange(f"a fresh backup{incomplete_note} is in {directory}", host=node.host)
 
 
-def _without() -> Step:
+def _make_continue_without_backup_step() -> Step:
     """Return the step that asks for confirmation if the planned backup was impossible.
 
     This way, the user reads why before the cluster goes down.
     """
 
-    def tried(world: StepContext) -> CheckResult:
-        passed = world.fact(KEY, "not_needed") is True
+    def check_prompt_not_needed(context: StepContext) -> CheckResult:
+        was_passed_over = context.get_fact(FRESH_BACKUP_STEP_KEY, "not_needed") is True
         return CheckResult(
-            not passed, "none was tried." if passed else "it was taken, or skipped with a reason."
+            not was_passed_over,
+            "none was tried." if was_passed_over else "it was taken, or skipped with a reason.",
         )
 
-    def ask(world: StepContext) -> Gate:
-        return Gate(GateKind.CONFIRM, prompt=f"{world.sentence_of(KEY)} Continue without a fresh backup?")
+    def make_gate(context: StepContext) -> Gate:
+        return Gate(
+            GateKind.CONFIRM,
+            prompt=f"{context.get_step_message(FRESH_BACKUP_STEP_KEY)} Continue without a fresh backup?",
+        )
 
     return Step(
-        key=WITHOUT,
+        key=CONTINUE_WITHOUT_STEP_KEY,
         title="Continue without a fresh backup",
-        why="You are asked only if none could be taken.",
+        explanation="You are asked only if none could be taken.",
         gate=Gate(GateKind.CONFIRM, prompt="You are asked only if none could be taken."),
-        ask=ask,
-        skip_if=tried,
+        make_gate=make_gate,
+        skip_if=check_prompt_not_needed,
         skippable=False,
     )
 
 
-def _master(decided: RestoreDecision) -> Master | None:
-    masters = (decided.recovery, *decided.reached)
-    return next((m for m in masters if m.host == decided.fresh.host), None)
+def _find_fresh_backup_node(decision: RestoreDecision) -> ControlPlaneNode | None:
+    nodes = (decision.recovery, *decision.reachable_others)
+    return next((node for node in nodes if node.host == decision.fresh.host), None)
 
 
 @deferred
-def _cannot(world: StepContext, decided: RestoreDecision, master: Master) -> CheckResult:
+def _check_backup_impossible(
+    context: StepContext, decision: RestoreDecision, node: ControlPlaneNode
+) -> CheckResult:
     """Pass, with the reason, if no backup is possible now. The step is then skipped."""
-    kept = "No fresh backup is taken; the data on every host is kept."
-    view = world.look_again(LOOK)
-    endpoint = next((e for e in view.endpoints if e.url == master.client_url), None)
-    if endpoint is None or endpoint.status.current(view.now, endpoint.fresh) is None:
-        return CheckResult(True, f"etcd on {master.host} has stopped responding. {kept}")
-    host = next((h for h in view.hosts if h.name == master.host), None)
+    consequence = "No fresh backup is taken; the data on every host is kept."
+    view = context.refresh_view(REFRESH_TIMEOUT)
+    endpoint = next((candidate for candidate in view.endpoints if candidate.url == node.client_url), None)
+    if endpoint is None or endpoint.status.get_if_fresh(view.now, endpoint.max_age) is None:
+        return CheckResult(True, f"etcd on {node.host} has stopped responding. {consequence}")
+    host = next((candidate for candidate in view.hosts if candidate.name == node.host), None)
     try:
-        host_report = report(world, host) if host is not None else None
+        host_report = fetch_host_report(context, host) if host is not None else None
     except EtcdTuiError as exc:
-        return CheckResult(True, f"{master.host} cannot be checked: {exc.message} {kept}")
-    free = host_report.disks.get("folder", (0, ""))[0] if host_report is not None else 0
-    need = decided.fresh.size + RESERVE
-    if master == decided.recovery:
+        return CheckResult(True, f"{node.host} cannot be checked: {exc.message} {consequence}")
+    free_bytes = host_report.disks.get("folder", (0, ""))[0] if host_report is not None else 0
+    required_bytes = decision.fresh.size + RESERVE_BYTES
+    if node == decision.recovery:
         # The restore itself has priority.
-        need += decided.backup.size + decided.data_size + decided.backup.snapshot.size
-    if free < need:
-        folder = decided.fresh_folder
-        return CheckResult(True, f"{folder} needs {size(need)}, but only {size(free)} is free. {kept}")
-    return CheckResult(False, f"{master.host} is responding, and has enough space for a fresh backup.")
+        required_bytes += decision.backup.size + decision.data_size + decision.backup.snapshot.size
+    if free_bytes < required_bytes:
+        directory = decision.fresh_backup_directory
+        return CheckResult(
+            True,
+            f"{directory} needs {format_size(required_bytes)}, but only {format_size(free_bytes)} is free. "
+            f"{consequence}",
+        )
+    return CheckResult(False, f"{node.host} is responding, and has enough space for a fresh backup.")
 
 
 @deferred
-def taken(world: StepContext, decided: RestoreDecision, master: Master) -> CheckResult:
+def check_fresh_backup_taken(
+    context: StepContext, decision: RestoreDecision, node: ControlPlaneNode
+) -> CheckResult:
     """Check that both files exist, and that the snapshot matches its checksum."""
-    runner, sudo, folder = world.runner(master.host), master.layout.sudo, decided.fresh_folder
-    sets = proof.list_folder(runner, sudo, folder).sets
-    if not sets:
-        return CheckResult(False, f"{folder} on {master.host} holds no backup.")
-    made = sets[0]  # an earlier attempt may have left files
-    bad = proof.complaint(made, 0)
-    if bad:
-        return CheckResult(False, bad)
-    verification = proof.prove(runner, sudo, made)
-    if verification.checksum is False or verification.broken or not verification.entries:
-        return CheckResult(False, f"The fresh backup in {folder} on {master.host} is damaged.")
-    held = made.snapshot.size if made.snapshot else 0
-    fits = "checksum verified" if verification.checksum else "checksum could not be computed there"
-    return CheckResult(True, f"A fresh backup of {master.host} is in {folder}: {size(held)}, {fits}.")
+    runner, sudo, directory = context.runner(node.host), node.layout.sudo, decision.fresh_backup_directory
+    backup_sets = verify_on_host.list_backup_directory(runner, sudo, directory).backups
+    if not backup_sets:
+        return CheckResult(False, f"{directory} on {node.host} holds no backup.")
+    backup_set = backup_sets[0]  # an earlier attempt may have left files
+    problem = verify_on_host.describe_file_problem(backup_set, 0)
+    if problem:
+        return CheckResult(False, problem)
+    verification = verify_on_host.verify_files(runner, sudo, backup_set)
+    if (
+        verification.checksum_matches is False
+        or verification.archive_error
+        or not verification.archive_entries
+    ):
+        return CheckResult(False, f"The fresh backup in {directory} on {node.host} is damaged.")
+    snapshot_bytes = backup_set.snapshot.size if backup_set.snapshot else 0
+    checksum_text = (
+        "checksum verified" if verification.checksum_matches else "checksum could not be computed there"
+    )
+    return CheckResult(
+        True,
+        f"A fresh backup of {node.host} is in {directory}: {format_size(snapshot_bytes)}, {checksum_text}.",
+    )
 
 
-def _explain(master: Master) -> Callable[[int, str], str]:
-    def words(status: int, said: str) -> str:
-        begin = f"No fresh backup could be taken on {master.host}: "
-        end = " Nothing has been stopped. Try again, or skip it: the data on every host is kept."
-        if status == 124:
-            return f"{begin}it did not finish within {LONGEST // 60} min.{end}"
-        why = clean(causes.last_words(said), 200) or "the script printed nothing"
-        return f"{begin}{why} (exit code {status}).{end}"
+def _make_failure_explainer(node: ControlPlaneNode) -> Callable[[int, str], str]:
+    def explain_failure(exit_code: int, output: str) -> str:
+        prefix = f"No fresh backup could be taken on {node.host}: "
+        advice = " Nothing has been stopped. Try again, or skip it: the data on every host is kept."
+        if exit_code == 124:
+            return f"{prefix}it did not finish within {BACKUP_TIMEOUT // 60} min.{advice}"
+        reason = sanitize(stderr_causes.find_last_error_line(output), 200) or "the script printed nothing"
+        return f"{prefix}{reason} (exit code {exit_code}).{advice}"
 
-    return words
+    return explain_failure

@@ -7,89 +7,112 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from etcdtui.model.write_keys import WriteKey
-from etcdtui.procedures.engine.changes import Change, Changed
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
-from etcdtui.procedures.restore.script_output import ScriptProgress, heard
-from etcdtui.procedures.restore.steps.moved_files import DATA, data_moved, manifest_moved
+from etcdtui.procedures.restore.script_output import ScriptProgress, parse_script_progress
+from etcdtui.procedures.restore.steps.moved_files import (
+    UNDO_ORDER_DATA,
+    make_data_move_change,
+    make_manifest_move_change,
+)
 
-COPY_RATE = 100 << 20  # for a copy within one host; used for time estimates
+COPY_BYTES_PER_SECOND = 100 << 20  # for a copy within one host; used for time estimates
 
 
-def script_estimate(decided: RestoreTargets) -> float:
+def estimate_script_seconds(decision: RestoreTargets) -> float:
     """Return how long the script usually takes, in seconds."""
-    return 180.0 + decided.data_size / COPY_RATE
+    return 180.0 + decision.data_size / COPY_BYTES_PER_SECOND
 
 
-def script_changes(decided: RestoreTargets) -> tuple[Change, ...]:
+def list_script_changes(decision: RestoreTargets) -> tuple[StepChange, ...]:
     """Return the changes that the script makes if it completes."""
-    if isinstance(decided, QuorumDecision):
-        said = f"etcd keeps using the old data; a copy from before the restore is in {decided.previous_data}"
-        undo = f"only {WriteKey.UNDO_RESTORE} can move the copy back"
-        recovery = decided.recovery
-        places = (decided.previous_data,)
-        return (Change(said, undo, recovery.host, turn=DATA, path=recovery.data, places=places),)
-    return (_data(decided), *_manifests(decided))
-
-
-def _data(decided: RestoreTargets) -> Change:
-    """Declare the move of the old data. A later restore may move it again, but the safety copy stays."""
-    return data_moved(decided.recovery, decided.previous_data, "etcd's old data", later=decided.copied_data)
-
-
-def _manifests(decided: RestoreTargets) -> Iterator[Change]:
-    for pod in decided.pods:
-        if pod != "etcd":  # etcd's manifest is moved before the script runs
-            kept = decided.stopped_manifest(pod)
-            yield manifest_moved(decided.recovery, pod, kept, f"the old manifest of {pod}")
-
-
-def changed_by_script(decided: RestoreTargets) -> Changed:
-    """Return a function that reports the script's changes, as far as its output shows them."""
-
-    def changed(past: StepHistory) -> Iterable[Change]:
-        progress, host = heard(past.printed), decided.recovery.host
-        name = f"the script {decided.script.rpartition('/')[2]}"
-        if not past.statuses or (past.announced and past.status is None):
-            yield _running(decided, name)
-            return
-        ok = 0 in past.statuses
-        moved = ok or bool(progress.stopped) or progress.destroyed
-        how = "was run" if ok else f"exited with code {past.statuses[-1]}"
-        if moved:
-            words = f": {progress.sentence[0].lower()}{progress.sentence[1:-1]}"
-        else:
-            words = ", without changing anything"
-        yield Change(f"{name} {how}{words}", host=host)
-        if moved:
-            yield from _moved(decided, progress, ok=ok)
-
-    return changed
-
-
-def _running(decided: RestoreTargets, name: str) -> Change:
-    said = f"{name} was started and may still be running"
-    if not isinstance(decided, QuorumDecision):
-        said += (
-            f"; it moves manifests to {decided.moved_manifests} and the old data to {decided.previous_data}"
+    if isinstance(decision, QuorumDecision):
+        description = (
+            f"etcd keeps using the old data; a copy from before the restore is in {decision.previous_data}"
         )
-    return Change(
-        said,
-        f"first resume this restore ({WriteKey.RESUME}) and let the script finish",
-        decided.recovery.host,
+        undo = f"only {WriteKey.UNDO_RESTORE} can move the copy back"
+        recovery = decision.recovery
+        locations = (decision.previous_data,)
+        return (
+            StepChange(
+                description,
+                undo,
+                recovery.host,
+                undo_order=UNDO_ORDER_DATA,
+                path=recovery.member_directory,
+                undo_sources=locations,
+            ),
+        )
+    return (_make_old_data_change(decision), *_iter_manifest_changes(decision))
+
+
+def _make_old_data_change(decision: RestoreTargets) -> StepChange:
+    """Declare the move of the old data. A later restore may move it again, but the safety copy stays."""
+    return make_data_move_change(
+        decision.recovery, decision.previous_data, "etcd's old data", later_destination=decision.copied_data
     )
 
 
-def _moved(decided: RestoreTargets, progress: ScriptProgress, *, ok: bool) -> Iterable[Change]:
-    if isinstance(decided, QuorumDecision):
-        yield from script_changes(decided)
+def _iter_manifest_changes(decision: RestoreTargets) -> Iterator[StepChange]:
+    for pod in decision.pods_to_stop:
+        if pod != "etcd":  # etcd's manifest is moved before the script runs
+            destination = decision.get_script_manifest_path(pod)
+            yield make_manifest_move_change(decision.recovery, pod, destination, f"the old manifest of {pod}")
+
+
+def make_script_change_reporter(decision: RestoreTargets) -> ChangesFromHistory:
+    """Return a function that reports the script's changes, as far as its output shows them."""
+
+    def list_changes(history: StepHistory) -> Iterable[StepChange]:
+        progress, host = parse_script_progress(history.all_output), decision.recovery.host
+        script_label = f"the script {decision.script_path.rpartition('/')[2]}"
+        if not history.statuses or (history.announced and history.status is None):
+            yield _make_still_running_change(decision, script_label)
+            return
+        succeeded = 0 in history.statuses
+        moved_files = succeeded or bool(progress.moved_manifests) or progress.old_data_moved
+        outcome = "was run" if succeeded else f"exited with code {history.statuses[-1]}"
+        if moved_files:
+            detail = f": {progress.message[0].lower()}{progress.message[1:-1]}"
+        else:
+            detail = ", without changing anything"
+        yield StepChange(f"{script_label} {outcome}{detail}", host=host)
+        if moved_files:
+            yield from _iter_moves_from_progress(decision, progress, succeeded=succeeded)
+
+    return list_changes
+
+
+def _make_still_running_change(decision: RestoreTargets, script_label: str) -> StepChange:
+    description = f"{script_label} was started and may still be running"
+    if not isinstance(decision, QuorumDecision):
+        description += (
+            f"; it moves manifests to {decision.moved_manifests} and the old data to {decision.previous_data}"
+        )
+    return StepChange(
+        description,
+        f"first resume this restore ({WriteKey.RESUME}) and let the script finish",
+        decision.recovery.host,
+    )
+
+
+def _iter_moves_from_progress(
+    decision: RestoreTargets, progress: ScriptProgress, *, succeeded: bool
+) -> Iterable[StepChange]:
+    if isinstance(decision, QuorumDecision):
+        yield from list_script_changes(decision)
         return
-    if ok or progress.destroyed:
-        yield replace(_data(decided), sure=progress.destroyed)
-    for pod, change in zip((p for p in decided.pods if p != "etcd"), _manifests(decided), strict=True):
-        yield replace(change, sure=progress.destroyed or pod in progress.stopped)
+    if succeeded or progress.old_data_moved:
+        yield replace(_make_old_data_change(decision), is_certain=progress.old_data_moved)
+    for pod, change in zip(
+        (name for name in decision.pods_to_stop if name != "etcd"),
+        _iter_manifest_changes(decision),
+        strict=True,
+    ):
+        yield replace(change, is_certain=progress.old_data_moved or pod in progress.moved_manifests)
 
 
-def warn_of_stop() -> str:
+def describe_script_cancellation() -> str:
     return f"The script stops halfway. To undo what it did: {WriteKey.UNDO_RESTORE}."

@@ -8,25 +8,25 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.revision_bump import in_revisions
 from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.steps.check_etcd import seen_before
-from etcdtui.text import grouped
+from etcdtui.procedures.restore.steps.check_etcd import get_highest_revision_before_restore
+from etcdtui.text import format_number
 
-LEAP = 200  # more than the restored etcd can write by itself before it is checked
-LISTEN = 3  # how long to wait for the API to respond
-KEY: Final = "past"
+MIN_BUMP_REVISIONS = 200  # more than the restored etcd can write by itself before it is checked
+TEST_WATCH_SECONDS = 3  # how long to wait for the API to respond
+WATCH_STEP_KEY: Final = "past"
 
-RELIST = "clients relist automatically, or have missed nothing"
+CLIENTS_UP_TO_DATE_NOTE = "clients relist automatically, or have missed nothing"
 
 
 @dataclass(frozen=True, slots=True)
-class StaleWatches:
+class StaleWatchRisk:
     """The revisions that decide whether clients may keep stale objects after the restore.
 
     ``start_revision`` is the revision right after the restore, before any rollout. ``highest_revision`` is
@@ -34,79 +34,92 @@ class StaleWatches:
     watch, without a full stop.
     """
 
-    began: int
-    highest: int
-    behind: bool
-    raised: bool = False
-    answer: WatchResult | None = None
-    tried: str = ""
+    start_revision: int
+    highest_revision: int
+    clients_may_be_stale: bool
+    was_bumped: bool = False
+    watch_result: WatchResult | None = None
+    watch_message: str = ""
 
     @property
-    def sentence(self) -> str:
-        began = f"revision {grouped(self.began)}" if self.began else "an unknown revision"
-        return f"etcd restarted at {began}, and clients had seen {grouped(self.highest)}"
+    def summary(self) -> str:
+        start_text = (
+            f"revision {format_number(self.start_revision)}" if self.start_revision else "an unknown revision"
+        )
+        return f"etcd restarted at {start_text}, and clients had seen {format_number(self.highest_revision)}"
 
     @property
-    def because(self) -> str:
+    def explanation(self) -> str:
         """Why clients may hold stale watches, or why not."""
-        if not self.behind:
-            if self.raised and self.answer is WatchResult.GONE:
-                return f"{self.tried}, so clients relist"
-            return RELIST + (f"; {self.tried}" if self.answer is WatchResult.UNTRIED else "")
-        if self.raised:
-            return f"it was raised above that, but {self.tried}, so clients do not relist"
-        if self.began > self.highest:
-            why = "new writes may reuse old revisions"
+        if not self.clients_may_be_stale:
+            if self.was_bumped and self.watch_result is WatchResult.GONE:
+                return f"{self.watch_message}, so clients relist"
+            return CLIENTS_UP_TO_DATE_NOTE + (
+                f"; {self.watch_message}" if self.watch_result is WatchResult.UNTRIED else ""
+            )
+        if self.was_bumped:
+            return f"it was raised above that, but {self.watch_message}, so clients do not relist"
+        if self.start_revision > self.highest_revision:
+            reason = "new writes may reuse old revisions"
         else:
-            why = "it was not raised above that"
-        if self.answer is WatchResult.GONE:
-            return f"{why}; {self.tried}, which does not help clients that reconnected earlier"
-        return f"{why}; {self.tried}" if self.tried else why
+            reason = "it was not raised above that"
+        if self.watch_result is WatchResult.GONE:
+            return f"{reason}; {self.watch_message}, which does not help clients that reconnected earlier"
+        return f"{reason}; {self.watch_message}" if self.watch_message else reason
 
 
-def past_of(decided: RestoreTargets, world: StepContext) -> StaleWatches:
+def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> StaleWatchRisk:
     """Assess whether clients may have stale watches.
 
     This uses facts recorded by earlier steps, because rollouts eventually write past every old revision.
     """
-    began, kept = (world.fact(key, "revision") or 0 for key in ("etcd", "safe"))
-    highest = seen_before(decided, world)
-    if isinstance(decided, RestoreDecision):
-        given, whole = decided.backup.revision, False
+    start_revision, copied_revision = (context.get_fact(key, "revision") or 0 for key in ("etcd", "safe"))
+    highest_revision = get_highest_revision_before_restore(decision, context)
+    if isinstance(decision, RestoreDecision):
+        restored_revision, nothing_lost = decision.backup.revision, False
     else:  # A survivor's data is complete if it is the newest.
-        given = kept or decided.highest_revision
-        whole = 0 < highest <= given and not decided.accept
-    raised = began > highest and began - given >= LEAP
-    recorded = world.fact(KEY, "answer")
-    answer = WatchResult[recorded] if recorded else None
-    sentence = world.sentence_of(KEY)
-    tried = f"{sentence[:1].lower()}{sentence[1:].rstrip('.')}" if answer else ""
-    heard = raised and not (answer is not None and answer.untold)
-    return StaleWatches(began, highest, not (heard or whole), raised, answer, tried)
+        restored_revision = copied_revision or decision.highest_revision
+        nothing_lost = 0 < highest_revision <= restored_revision and not decision.accept
+    was_bumped = (
+        start_revision > highest_revision and start_revision - restored_revision >= MIN_BUMP_REVISIONS
+    )
+    recorded_result = context.get_fact(WATCH_STEP_KEY, "answer")
+    watch_result = WatchResult[recorded_result] if recorded_result else None
+    step_message = context.get_step_message(WATCH_STEP_KEY)
+    watch_message = f"{step_message[:1].lower()}{step_message[1:].rstrip('.')}" if watch_result else ""
+    clients_will_relist = was_bumped and not (watch_result is not None and watch_result.missed_relist)
+    return StaleWatchRisk(
+        start_revision,
+        highest_revision,
+        not (clients_will_relist or nothing_lost),
+        was_bumped,
+        watch_result,
+        watch_message,
+    )
 
 
-def lost_by_now(decided: RestoreDecision, world: StepContext) -> str:
+def describe_current_loss(decision: RestoreDecision, context: StepContext) -> str:
     """Describe what is lost, including anything written between planning and stopping etcd."""
-    return describe_loss(decided, seen_before(decided, world))
+    return describe_loss(decision, get_highest_revision_before_restore(decision, context))
 
 
 def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
     """Describe the writes up to ``last_revision`` that are lost. The text gives no age, so it stays true."""
-    since = f"everything written since {decision.backup.when}"
+    period_text = f"everything written since {decision.backup.when}"
     if not decision.counted or last_revision <= decision.backup.revision:
-        return since
-    return f"{in_revisions(last_revision - decision.backup.revision)}: {since}"
+        return period_text
+    return f"{format_revision_count(last_revision - decision.backup.revision)}: {period_text}"
 
 
-def watch_step(decided: RestoreTargets) -> tuple[Step, ...]:
+def make_test_watch_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the step that tests a watch from before the restore, or no step without an API."""
-    if not decided.api:
+    if not decision.api:
         return ()
     step = Step(
-        key=KEY,
+        key=WATCH_STEP_KEY,
         title="Test a pre-restore watch",
-        why="410 Gone makes clients relist. Silence leaves them with stale objects.",
-        action=LocalWork(_listen(decided)),
+        explanation="410 Gone makes clients relist. Silence leaves them with stale objects.",
+        action=LocalWork(_test_old_watch(decision)),
         estimate=5.0,
         changes=(),
         added_later=True,
@@ -114,27 +127,33 @@ def watch_step(decided: RestoreTargets) -> tuple[Step, ...]:
     return (step,)
 
 
-def _fact(answer: WatchResult) -> dict[str, str]:
-    return {"answer": answer.name}
+def _make_watch_result_facts(result: WatchResult) -> dict[str, str]:
+    return {"answer": result.name}
 
 
 @deferred_work
-def _listen(world: StepContext, report: Reporter, decided: RestoreTargets) -> CheckResult:
-    highest = past_of(decided, world).highest
-    if not highest:
-        why = "no earlier revision is known"
+def _test_old_watch(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
+    highest_revision = assess_stale_watches(decision, context).highest_revision
+    if not highest_revision:
+        reason = "no earlier revision is known"
         return CheckResult(
-            True, f"A watch from before {WatchResult.UNTRIED}: {why}.", _fact(WatchResult.UNTRIED)
+            True,
+            f"A watch from before {WatchResult.UNTRIED}: {reason}.",
+            _make_watch_result_facts(WatchResult.UNTRIED),
         )
-    begin = f"A watch from revision {grouped(highest)}"
+    subject = f"A watch from revision {format_number(highest_revision)}"
     try:
-        events = world.objects().watch(watches.PATH, highest, LISTEN)
-        result, words = watches.answer(events)
+        events = context.get_api_client().watch(watches.TEST_WATCH_PATH, highest_revision, TEST_WATCH_SECONDS)
+        result, detail = watches.classify_watch_events(events)
     except EtcdTuiError as exc:
-        return CheckResult(True, f"{begin} {WatchResult.UNTRIED}: {exc.message}", _fact(WatchResult.UNTRIED))
-    more = ""
+        return CheckResult(
+            True,
+            f"{subject} {WatchResult.UNTRIED}: {exc.message}",
+            _make_watch_result_facts(WatchResult.UNTRIED),
+        )
+    suffix = ""
     if result is WatchResult.SILENT:
-        more = f" for {LISTEN} s"
-    elif words:
-        more = f" ({words})"
-    return CheckResult(True, f"{begin} {result}{more}.", _fact(result))
+        suffix = f" for {TEST_WATCH_SECONDS} s"
+    elif detail:
+        suffix = f" ({detail})"
+    return CheckResult(True, f"{subject} {result}{suffix}.", _make_watch_result_facts(result))

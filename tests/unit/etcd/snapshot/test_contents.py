@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import Cancelled, NotAllowed
-from etcdtui.etcd.snapshot.bbolt import Damaged
-from etcdtui.etcd.snapshot.contents import Contents, Entry
-from etcdtui.etcd.snapshot.diff import compare, compare_entries
-from etcdtui.etcd.snapshot.samples import sampled
-from etcdtui.model.backups.contents import KeyName, key_name, singular
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
+from etcdtui.etcd.snapshot.diff import compare_entries, compare_snapshots
+from etcdtui.etcd.snapshot.samples import read_samples
+from etcdtui.model.backups.contents import ObjectName, parse_object_name, singularize
 from tests.recorded import VERSIONS
 from tests.snapshotfiles import RAISED, REAL, with_page, written
 
@@ -23,29 +23,29 @@ def path(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
 
 
 def test_live_keys_come_once_in_the_order_of_their_changes(path: Path) -> None:
-    with Contents(path) as contents:
-        entries = list(contents.live())
+    with SnapshotReader(path) as contents:
+        entries = list(contents.iter_live_keys())
     assert [entry.revision for entry in entries] == sorted(entry.revision for entry in entries)
     assert max(Counter(entry.key for entry in entries).values()) == 1
     assert len(entries) == 74
     assert b"/kubernetes.io/configmaps/space-1/name-00008" not in {entry.key for entry in entries}
-    with Contents(path, limit=10) as contents:
-        assert list(contents.live()) == entries
+    with SnapshotReader(path, limit=10) as contents:
+        assert list(contents.iter_live_keys()) == entries
 
 
 def test_the_mark_of_a_raised_revision_is_no_key(tmp_path: Path) -> None:
     path = written(tmp_path, RAISED)
-    with Contents(path) as contents:
-        assert [entry.text for entry in contents.live()] == ["/k/1", "/k/3", "/k/4", "/k/5"]
-        assert contents.summary().keys == 4
-    with Contents(path, limit=1) as contents:  # in shares
-        assert len(list(contents.live())) == 4
-    assert [sample.text for sample in sampled(path, 10)] == ["/k/1", "/k/3", "/k/4", "/k/5"]
+    with SnapshotReader(path) as contents:
+        assert [entry.text for entry in contents.iter_live_keys()] == ["/k/1", "/k/3", "/k/4", "/k/5"]
+        assert contents.summarize().keys == 4
+    with SnapshotReader(path, limit=1) as contents:  # in shares
+        assert len(list(contents.iter_live_keys())) == 4
+    assert [sample.text for sample in read_samples(path, 10)] == ["/k/1", "/k/3", "/k/4", "/k/5"]
 
 
 def test_summary(path: Path) -> None:
-    with Contents(path) as contents:
-        summary = contents.summary()
+    with SnapshotReader(path) as contents:
+        summary = contents.summarize()
     assert (summary.keys, summary.tombstones) == (74, 1)
     assert {tally.name: tally.keys for tally in summary.kinds} == {
         "configmaps": 69,
@@ -65,19 +65,29 @@ def test_summary(path: Path) -> None:
     ["deployment prod/web", "deploy prod/web", "Deployments web", "/kubernetes.io/deployments/prod/web"],
 )
 def test_find(path: Path, wanted: str) -> None:
-    with Contents(path) as contents:
-        (found,) = contents.find(wanted)
+    with SnapshotReader(path) as contents:
+        (found,) = contents.find_keys(wanted)
         assert found.text == "/kubernetes.io/deployments/prod/web"
-        assert not contents.find("deployment stage/web")
-        assert not contents.find("pod prod/web")
-        assert not contents.find("")
-        assert [e.text for e in contents.find("ns prod")] == ["/kubernetes.io/namespaces/prod"]
+        assert not contents.find_keys("deployment stage/web")
+        assert not contents.find_keys("pod prod/web")
+        assert not contents.find_keys("")
+        assert [e.text for e in contents.find_keys("ns prod")] == ["/kubernetes.io/namespaces/prod"]
 
 
 def test_compare(path: Path) -> None:
-    assert compare(path, path).same and compare(path, path).unchanged == 74
-    before = [Entry(b"a", (2, 0), 1), Entry(b"b", (3, 0), 1), Entry(b"c", (4, 0), 1), Entry(b"d", (5, 0), 1)]
-    after = [Entry(b"a", (2, 0), 1), Entry(b"x", (3, 0), 1), Entry(b"d", (5, 1), 1), Entry(b"c", (9, 0), 1)]
+    assert compare_snapshots(path, path).is_identical and compare_snapshots(path, path).unchanged == 74
+    before = [
+        LiveKey(b"a", (2, 0), 1),
+        LiveKey(b"b", (3, 0), 1),
+        LiveKey(b"c", (4, 0), 1),
+        LiveKey(b"d", (5, 0), 1),
+    ]
+    after = [
+        LiveKey(b"a", (2, 0), 1),
+        LiveKey(b"x", (3, 0), 1),
+        LiveKey(b"d", (5, 1), 1),
+        LiveKey(b"c", (9, 0), 1),
+    ]
     found = compare_entries(before, after)
     assert [change.key for change in found.added] == ["x"]
     assert [(c.key, c.before, c.after) for c in found.changed] == [
@@ -85,44 +95,44 @@ def test_compare(path: Path) -> None:
         ("d", (5, 0), (5, 1)),
     ]
     assert [change.key for change in found.removed] == ["b"]  # another key at the same revision
-    assert found.unchanged == 1 and not found.same
+    assert found.unchanged == 1 and not found.is_identical
     with pytest.raises(NotAllowed, match="More than 3 keys differ"):
-        compare_entries(before, after, most=3)
+        compare_entries(before, after, max_keys=3)
 
 
 def test_cancelled_and_damaged(path: Path) -> None:
-    with Contents(path, cancelled=lambda: True) as contents, pytest.raises(Cancelled):
-        contents.summary()
+    with SnapshotReader(path, cancelled=lambda: True) as contents, pytest.raises(Cancelled):
+        contents.summarize()
     path.write_bytes(b"nothing")
-    with pytest.raises(Damaged):
-        Contents(path)
+    with pytest.raises(DamagedDatabase):
+        SnapshotReader(path)
     path.write_bytes(with_page(REAL[VERSIONS[0]].replace(b"key", b"kez"), 3, b""))
-    with pytest.raises(Damaged, match="bucket of keys"):
-        Contents(path)
+    with pytest.raises(DamagedDatabase, match="bucket of keys"):
+        SnapshotReader(path)
 
 
 @pytest.mark.parametrize(
     ("key", "name"),
     [
-        ("/kubernetes.io/pods/prod/web-1", KeyName("", "pods", "prod", "web-1")),
-        ("/registry/namespaces/prod", KeyName("", "namespaces", "prod", "prod")),
-        ("/registry/minions/masternode1", KeyName("", "nodes", "", "masternode1")),
-        ("/registry/services/specs/prod/web", KeyName("", "services", "prod", "web")),
-        ("/registry/services/endpoints/prod/web", KeyName("", "endpoints", "prod", "web")),
-        ("/registry/ranges/serviceips", KeyName("", "ranges", "", "serviceips")),
+        ("/kubernetes.io/pods/prod/web-1", ObjectName("", "pods", "prod", "web-1")),
+        ("/registry/namespaces/prod", ObjectName("", "namespaces", "prod", "prod")),
+        ("/registry/minions/masternode1", ObjectName("", "nodes", "", "masternode1")),
+        ("/registry/services/specs/prod/web", ObjectName("", "services", "prod", "web")),
+        ("/registry/services/endpoints/prod/web", ObjectName("", "endpoints", "prod", "web")),
+        ("/registry/ranges/serviceips", ObjectName("", "ranges", "", "serviceips")),
         ("/kubernetes.io/operator.openshift.io/etcds/cluster",
-         KeyName("operator.openshift.io", "etcds", "", "cluster")),
+         ObjectName("operator.openshift.io", "etcds", "", "cluster")),
         ("/kubernetes.io/machine.openshift.io/machines/openshift-machine-api/m-0",
-         KeyName("machine.openshift.io", "machines", "openshift-machine-api", "m-0")),
-        ("/openshift.io/routes/prod/web", KeyName("", "routes", "prod", "web")),
-        ("/openshift.io/oauth/clients/console", KeyName("oauth", "clients", "", "console")),
-        ("compact_rev_key", KeyName("", "", "", "compact_rev_key")),
-        ("/calico/ipam/v2/x", KeyName("", "calico", "", "ipam/v2/x")),
-        ("/", KeyName("", "", "", "")),
+         ObjectName("machine.openshift.io", "machines", "openshift-machine-api", "m-0")),
+        ("/openshift.io/routes/prod/web", ObjectName("", "routes", "prod", "web")),
+        ("/openshift.io/oauth/clients/console", ObjectName("oauth", "clients", "", "console")),
+        ("compact_rev_key", ObjectName("", "", "", "compact_rev_key")),
+        ("/calico/ipam/v2/x", ObjectName("", "calico", "", "ipam/v2/x")),
+        ("/", ObjectName("", "", "", "")),
     ],
 )  # fmt: skip
-def test_names_of_keys(key: str, name: KeyName) -> None:
-    assert key_name(key) == name
+def test_names_of_keys(key: str, name: ObjectName) -> None:
+    assert parse_object_name(key) == name
 
 
 def test_kinds_in_one_and_many() -> None:
@@ -130,20 +140,20 @@ def test_kinds_in_one_and_many() -> None:
         "pod": "pods", "ingress": "ingresses", "networkpolicy": "networkpolicies",
         "storageclass": "storageclasses", "endpoints": "endpoints",
     }.items():  # fmt: skip
-        assert singular(one) == singular(many)
-    assert str(key_name("/registry/pods/prod/\x1b[31m")) == "pods prod/\\x1b[31m"
+        assert singularize(one) == singularize(many)
+    assert str(parse_object_name("/registry/pods/prod/\x1b[31m")) == "pods prod/\\x1b[31m"
 
 
 @pytest.mark.parametrize("version", REAL)
 def test_samples_are_what_is_stored_at_the_last_change_of_their_keys(version: str, tmp_path: Path) -> None:
     path = written(tmp_path, REAL[version])
-    with Contents(path) as contents:
-        live = {entry.key: entry.revision[0] for entry in contents.live()}
-    everything = sampled(path, 10_000)
+    with SnapshotReader(path) as contents:
+        live = {entry.key: entry.revision[0] for entry in contents.iter_live_keys()}
+    everything = read_samples(path, 10_000)
     assert {sample.key: sample.modified for sample in everything} == live
     assert [sample.key for sample in everything] == sorted(live)
     assert all(0 < sample.created <= sample.modified and sample.version for sample in everything)
-    some = sampled(path, 5, seed=3)
+    some = read_samples(path, 5, seed=3)
     assert 5 <= len(some) <= 8 and set(some) <= set(everything)
     assert {min(live), max(live), max(live, key=lambda key: live[key])} & {s.key for s in some} >= {
         min(live),

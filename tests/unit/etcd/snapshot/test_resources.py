@@ -16,10 +16,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdtui.errors import Cancelled
-from etcdtui.etcd.snapshot import verify_resources as resources
-from etcdtui.etcd.snapshot.bbolt import Unreadable
-from etcdtui.etcd.snapshot.verify_resources import PODS, escapes, prove_resources
-from etcdtui.model.backups.verification import Outcome, ResourcesProof
+from etcdtui.etcd.snapshot import resources_archive
+from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
+from etcdtui.etcd.snapshot.resources_archive import STATIC_PODS, is_outside_target, verify_resources
+from etcdtui.model.backups.verification import CheckOutcome, ResourcesVerification
 
 NUMBERS = {"etcd": 9, "kube-apiserver": 12, "kube-controller-manager": 7, "kube-scheduler": 6}
 
@@ -59,21 +59,21 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "static_kuberesources_2026-11-23_020000.tar.gz"
 
 
-def proven(path: Path, data: bytes) -> ResourcesProof:
+def proven(path: Path, data: bytes) -> ResourcesVerification:
     path.write_bytes(data)
-    return prove_resources(path)
+    return verify_resources(path)
 
 
-def failed(proof: ResourcesProof) -> str:
-    assert not proof.good
-    return next(check.sentence for check in proof.checks if check.outcome is Outcome.FAILED)
+def failed(proof: ResourcesVerification) -> str:
+    assert not proof.is_good
+    return next(check.message for check in proof.checks if check.outcome is CheckOutcome.FAILED)
 
 
 def test_good(path: Path) -> None:
     proof = proven(path, GOOD)
-    assert proof.good and dict(proof.revisions) == NUMBERS and proof.restore_pod
+    assert proof.is_good and dict(proof.revisions) == NUMBERS and proof.has_restore_pod
     assert "kube-scheduler 6" in proof.verdict
-    assert (proof.size, len(proof.sha256)) == (len(GOOD), 64) and proof.unpacked > 2800
+    assert (proof.size, len(proof.sha256)) == (len(GOOD), 64) and proof.unpacked_bytes > 2800
 
 
 def test_without_the_restore_pod_it_is_still_good_and_says_so(path: Path) -> None:
@@ -86,16 +86,16 @@ def test_without_the_restore_pod_it_is_still_good_and_says_so(path: Path) -> Non
             if "restore-etcd-pod" not in member.name:
                 new.addfile(member, old.extractfile(member))
     proof = proven(path, buffer.getvalue())
-    assert proof.good and not proof.restore_pod
+    assert proof.is_good and not proof.has_restore_pod
     assert "the host must have it" in " ".join(detail for check in proof.checks for detail in check.details)
 
 
-@pytest.mark.parametrize("pod", PODS)
+@pytest.mark.parametrize("pod", STATIC_PODS)
 def test_each_pod_must_be_there(path: Path, pod: str) -> None:
     assert failed(proven(path, packed(leave=pod))) == f"The resources of {pod} are missing."
 
 
-@pytest.mark.parametrize("pod", PODS)
+@pytest.mark.parametrize("pod", STATIC_PODS)
 def test_a_folder_without_the_manifest_of_its_pod_does_not_count(path: Path, pod: str) -> None:
     name = f"static-pod-resources/{pod}-pod-{NUMBERS[pod]}/{pod}-pod.yaml"
     for instead in ({name: b""}, link(name, "configmaps/config"), {name: tarfile.TarInfo("elsewhere.yaml")}):
@@ -107,7 +107,7 @@ def test_empty_folders_and_links_are_no_pods(path: Path) -> None:
     for kind in (tarfile.DIRTYPE, tarfile.SYMTYPE):
         buffer = io.BytesIO()
         with tarfile.open(mode="w:gz", fileobj=buffer) as archive:
-            for pod in PODS:
+            for pod in STATIC_PODS:
                 info = tarfile.TarInfo(f"static-pod-resources/{pod}-pod-3")
                 info.type, info.linkname = kind, "x" if kind == tarfile.SYMTYPE else ""
                 archive.addfile(info)
@@ -126,7 +126,7 @@ def test_a_broken_header_is_not_the_end_wherever_it_is(path: Path) -> None:
 def test_two_blocks_of_zeros_are_the_end(path: Path) -> None:
     plain = gzip.decompress(GOOD)
     end = len(plain.rstrip(b"\0")) // 512 * 512 + 512
-    assert proven(path, gzip.compress(plain[:end] + bytes(1024))).good
+    assert proven(path, gzip.compress(plain[:end] + bytes(1024))).is_good
     for short in (0, 100, 512, 1000):
         said = failed(proven(path, gzip.compress(plain[:end] + bytes(short))))
         assert "header in the archive is damaged" in said or said == "The end of the archive is missing."
@@ -157,7 +157,7 @@ def test_no_path_may_escape(path: Path, more: dict[str, bytes | tarfile.TarInfo]
 
 
 def test_links_inside_are_fine_devices_are_not(path: Path) -> None:
-    assert proven(path, packed(link("static-pod-resources/etcd-pod-9/now", "configmaps/config"))).good
+    assert proven(path, packed(link("static-pod-resources/etcd-pod-9/now", "configmaps/config"))).is_good
     device = link("static-pod-resources/dev", "", tarfile.CHRTYPE)
     assert "neither a file nor a folder" in failed(proven(path, packed(device)))
 
@@ -172,30 +172,30 @@ def test_damage(path: Path) -> None:
     assert "no readable gzip tar" in failed(proven(path, wrong))
     assert {check.name: check.outcome for check in proven(path, b"x").checks}[
         "paths"
-    ] is Outcome.NOT_APPLICABLE
+    ] is CheckOutcome.NOT_APPLICABLE
 
 
 def test_bombs(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(resources, "LARGEST", 1 << 20)
+    monkeypatch.setattr(resources_archive, "MAX_UNPACKED_BYTES", 1 << 20)
     said = failed(proven(path, packed({"static-pod-resources/etcd-pod-9/zeros": bytes(2 << 20)})))
     assert said == "It unpacks to more than 1.0M, which no backup needs."
-    monkeypatch.setattr(resources, "MOST", 3)
+    monkeypatch.setattr(resources_archive, "MAX_ARCHIVE_FILES", 3)
     assert "more than 3 files" in failed(proven(path, GOOD))
 
 
 def test_cancelled_and_unreadable(path: Path) -> None:
-    with pytest.raises(Unreadable):
-        prove_resources(path)
+    with pytest.raises(UnreadableDatabase):
+        verify_resources(path)
     path.write_bytes(GOOD)
     with pytest.raises(Cancelled):
-        prove_resources(path, cancelled=lambda: True)
+        verify_resources(path, cancelled=lambda: True)
 
 
 def test_escapes() -> None:
     for bad in ("/x", "../x", "a/../../x", "\\x", "C:\\x", "a\\..\\..\\x", "a\0b"):
-        assert escapes(bad), bad
+        assert is_outside_target(bad), bad
     for fine in ("x", "./x", "a/../x", "a/b/../../x", "..x/y"):
-        assert not escapes(fine), fine
+        assert not is_outside_target(fine), fine
 
 
 @given(seed=st.integers(0, 1 << 48), inside=st.booleans())

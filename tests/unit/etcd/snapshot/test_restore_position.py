@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotFound
-from etcdtui.etcd.snapshot.bbolt import Damaged, PagedFile, Unreadable, fnv64a
-from etcdtui.etcd.snapshot.position import position
-from etcdtui.etcd.snapshot.verify import prove
-from etcdtui.remote.etcd_data import TRIES, read_position
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PagedFile, UnreadableDatabase, fnv64a
+from etcdtui.etcd.snapshot.position import read_position
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.remote.etcd_data import MAX_READ_ATTEMPTS, read_database_position
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.runner import CommandResult
 from tests.snapshotfiles import REAL
 
 
@@ -30,10 +30,10 @@ def database(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
 
 def test_the_few_pages_tell_what_the_whole_file_tells(database: Path) -> None:
     path = database / "member" / "snap" / "db"
-    facts = prove(path).facts
+    facts = verify_snapshot(path).facts
     assert facts is not None
     with PagedFile(path) as file:
-        told = position(file)
+        told = read_position(file)
     assert (told.index, told.term) == (facts.consistent_index, facts.term)
     assert told.revision == facts.last_revision
     assert set(told.members) == {member.id for member in facts.members}
@@ -47,7 +47,7 @@ class Counting(LocalRunner):
         self.bytes = self.number = 0
         self._before = before
 
-    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> Completed:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         self.number += 1
         self._before(self.number)
         done = super().run(argv, timeout=timeout, stdin=stdin)
@@ -60,11 +60,11 @@ def test_over_a_runner_only_pages_are_read_never_the_file(database: Path) -> Non
     with path.open("r+b") as file:
         file.truncate(256 << 20)  # as bbolt grows its file: what lies behind the last page is nothing
     runner = Counting()
-    found = read_position(runner, (), str(database))
+    found = read_database_position(runner, (), str(database))
     with PagedFile(path) as local:
-        assert found.position == position(local)
+        assert found.position == read_position(local)
     assert found.size == 256 << 20
-    assert abs(found.written - path.stat().st_mtime) <= 1
+    assert abs(found.modified_at - path.stat().st_mtime) <= 1
     assert runner.bytes < 200_000
 
 
@@ -72,11 +72,11 @@ def test_a_host_without_data_and_one_with_a_broken_file_are_told_apart(database:
     path = database / "member" / "snap" / "db"
     data = path.read_bytes()
     path.write_bytes(b"\0" * len(data))
-    with pytest.raises(Damaged, match="database on masternode2 is damaged"):
-        read_position(Counting(), (), str(database))
+    with pytest.raises(DamagedDatabase, match="database on masternode2 is damaged"):
+        read_database_position(Counting(), (), str(database))
     shutil.rmtree(database / "member")
     with pytest.raises(NotFound, match=r"no database of etcd in .* on masternode2"):
-        read_position(Counting(), (), str(database))
+        read_database_position(Counting(), (), str(database))
 
 
 def test_a_database_that_is_written_meanwhile_is_read_again(database: Path) -> None:
@@ -97,10 +97,10 @@ def test_a_database_that_is_written_meanwhile_is_read_again(database: Path) -> N
         path.write_bytes(bytes(content))
 
     with PagedFile(path) as local:
-        wanted = position(local)
+        wanted = read_position(local)
     once = Counting(lambda number: commit() if number == 5 else None)
-    assert read_position(once, (), str(database)).position == wanted
+    assert read_database_position(once, (), str(database)).position == wanted
     always = Counting(lambda number: commit())
-    with pytest.raises(Unreadable, match="written faster than it can be read"):
-        read_position(always, (), str(database))
-    assert always.number > TRIES
+    with pytest.raises(UnreadableDatabase, match="written faster than it can be read"):
+        read_database_position(always, (), str(database))
+    assert always.number > MAX_READ_ATTEMPTS

@@ -12,11 +12,11 @@ import pytest
 
 from etcdtui.cli.main import main
 from etcdtui.errors import Cancelled, UnexpectedOutput
-from etcdtui.etcd.snapshot import space as measuring
-from etcdtui.etcd.snapshot.contents import Contents
-from etcdtui.etcd.snapshot.verify import prove
+from etcdtui.etcd.snapshot import space_usage
+from etcdtui.etcd.snapshot.contents import SnapshotReader
+from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.etcd.snapshot_stream import decode_snapshot
-from etcdtui.model.space import Space
+from etcdtui.model.cluster.database_usage import SpaceUsage
 from tests.recorded import VERSIONS
 from tests.snapshotfiles import RAISED, REAL, written
 
@@ -26,26 +26,26 @@ def path(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
     return written(tmp_path, REAL[request.param])
 
 
-def measure(path: Path, limit: int = measuring.LIMIT) -> Space:
-    return measuring.measure_space(path, lambda done, total: None, lambda: False, limit)
+def measure(path: Path, limit: int = space_usage.MAX_ENTRIES_PER_PASS) -> SpaceUsage:
+    return space_usage.measure_space(path, lambda done, total: None, lambda: False, limit)
 
 
 def test_space_agrees_with_contents_and_verification(path: Path) -> None:
-    space, facts = measure(path), prove(path).facts
-    with Contents(path) as contents:
-        live = sorted(((entry.size, entry.text) for entry in contents.live()), reverse=True)
-        stored = sum(sum(page.value_sizes) for page in contents.backwards())
+    space, facts = measure(path), verify_snapshot(path).facts
+    with SnapshotReader(path) as contents:
+        live = sorted(((entry.size, entry.text) for entry in contents.iter_live_keys()), reverse=True)
+        stored = sum(sum(page.value_sizes) for page in contents.iter_leaves_backwards())
     assert facts is not None
     assert (space.keys, space.live) == (facts.live_keys, sum(size for size, _ in live))
     assert space.history == stored - space.live > 0
     assert space.file == path.stat().st_size - 32 and space.overhead > 0 and space.free >= 0
-    assert [one.size for one in space.largest] == [size for size, _ in live[: measuring.TOP]]
+    assert [one.size for one in space.largest] == [size for size, _ in live[: space_usage.MAX_TOP_KEYS]]
     assert sum(one.revisions for one in space.rewritten) == facts.revisions - space.keys - facts.tombstones
     assert (space.kinds[0].name, space.kinds[0].keys) == ("configmaps", 69)
     groups = {group.name: group for group in space.groups}
     assert groups["deployments in prod"].prefix == "/kubernetes.io/deployments/prod/"
     assert (groups["namespaces"].keys, groups["clusterversions.config.openshift.io"].keys) == (2, 1)
-    assert groups[measuring.OTHER].prefix == ""
+    assert groups[space_usage.OTHER_KEYS_LABEL].prefix == ""
 
 
 def test_space_is_the_same_in_shares(path: Path) -> None:
@@ -55,7 +55,7 @@ def test_space_is_the_same_in_shares(path: Path) -> None:
 
 def test_folders_beyond_the_limit_are_counted_together(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     whole = measure(path)
-    monkeypatch.setattr(measuring, "FOLDERS", 2)
+    monkeypatch.setattr(space_usage, "MAX_PREFIXES", 2)
     space = measure(path)
     assert len(space.groups) <= 3 and (space.keys, space.live) == (whole.keys, whole.live)
     assert not any(group.prefix for group in space.groups)
@@ -67,13 +67,13 @@ def test_marker_of_a_raised_revision_is_not_counted(tmp_path: Path) -> None:
 
 def test_prefix_is_withheld_where_it_selects_other_keys() -> None:
     folders = (b"/kubernetes.io/events/", b"/kubernetes.io/events/prod/", b"/kubernetes.io/", b"/", b"/\xff/")
-    groups = measuring._group({folder: [1, 1, 0] for folder in folders})
+    groups = space_usage._group_by_kind({folder: [1, 1, 0] for folder in folders})
     assert [group.prefix for group in groups if group.prefix] == ["/kubernetes.io/events/prod/"]
 
 
 def test_measuring_stops_when_cancelled(path: Path) -> None:
     with pytest.raises(Cancelled):
-        measuring.measure_space(path, lambda done, total: None, lambda: True)
+        space_usage.measure_space(path, lambda done, total: None, lambda: True)
 
 
 def encode_stream(*pieces: bytes) -> bytes:

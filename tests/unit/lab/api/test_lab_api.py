@@ -12,27 +12,27 @@ import pytest
 
 from etcdtui.lab.api import resources, writes
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.object_store import ApiRefusal, Store
+from etcdtui.lab.object_store import LabApiError, LabObjectStore
 from etcdtui.lab.operators.machines import FINALIZER
 
 
-def served(path: str) -> resources.Resource:
+def served(path: str) -> resources.ServedResource:
     """A resource without the state that only a running lab has."""
-    resource = resources.BY_PATH[path]
-    return replace(resource, made=partial(resources.stored, resource.name))
+    resource = resources.RESOURCES_BY_PATH[path]
+    return replace(resource, list_objects=partial(resources.list_stored_objects, resource.name))
 
 
 ETCDS = served("/apis/operator.openshift.io/v1/etcds")
 NODES = served("/api/v1/nodes")
 SECRETS = served("/api/v1/namespaces/openshift-etcd/secrets")
-PODS = resources.BY_PATH["/api/v1/namespaces/openshift-etcd/pods"]
+PODS = resources.RESOURCES_BY_PATH["/api/v1/namespaces/openshift-etcd/pods"]
 MACHINES = served("/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines")
 CSRS = served("/apis/certificates.k8s.io/v1/certificatesigningrequests")
 
 
 @pytest.fixture
 def world() -> Any:
-    store = Store()
+    store = LabObjectStore()
     store.create(ETCDS.name, {"metadata": {"name": "cluster"}, "spec": {"forceRedeploymentReason": ""}})
     store.create(NODES.name, {"metadata": {"name": "masternode1"}, "spec": {"taints": []}})
     store.create(SECRETS.name, {"metadata": {"name": "etcd-peer-masternode1"}, "data": {}})
@@ -50,9 +50,11 @@ def machine(name: str = "lab-master-3", **metadata: Any) -> Document:
     }
 
 
-def change(world: Any, resource: resources.Resource, name: str, body: Any, **more: Any) -> Document:
-    options = {"part": "", "media": writes.MERGE, "dry": False, **more}
-    return writes.change(world, resource, name, options["part"], body, options["media"], dry=options["dry"])
+def change(context: Any, resource: resources.ServedResource, name: str, body: Any, **more: Any) -> Document:
+    options = {"part": "", "media": writes.MERGE_PATCH_TYPE, "dry": False, **more}
+    return writes.update_object(
+        context, resource, name, options["part"], body, options["media"], dry_run=options["dry"]
+    )
 
 
 @pytest.mark.parametrize(
@@ -65,7 +67,7 @@ def change(world: Any, resource: resources.Resource, name: str, body: Any, **mor
     ],
 )
 def test_merge_patches(before: Any, patch: Any, after: Any) -> None:
-    assert writes.merge(before, patch) == after
+    assert writes.apply_merge_patch(before, patch) == after
 
 
 def test_the_guard_goes_off_and_on_again(world: Any) -> None:
@@ -82,7 +84,7 @@ def test_the_guard_goes_off_and_on_again(world: Any) -> None:
 
 
 def test_what_changes_nothing_makes_no_version(world: Any) -> None:
-    before = writes.find(world, ETCDS, "cluster")["metadata"]
+    before = writes.get_object(world, ETCDS, "cluster")["metadata"]
     after = change(world, ETCDS, "cluster", {"spec": {"forceRedeploymentReason": ""}})["metadata"]
     assert before == after
 
@@ -90,16 +92,16 @@ def test_what_changes_nothing_makes_no_version(world: Any) -> None:
 def test_a_dry_run_changes_nothing(world: Any) -> None:
     told = change(world, ETCDS, "cluster", {"spec": {"forceRedeploymentReason": "x"}}, dry=True)
     assert told["spec"]["forceRedeploymentReason"] == "x"
-    assert writes.find(world, ETCDS, "cluster")["spec"]["forceRedeploymentReason"] == ""
-    writes.create(world, MACHINES, machine(), dry=True)
-    writes.delete(world, SECRETS, "etcd-peer-masternode1", None, dry=True)
-    assert world.store.names(MACHINES.name) == () and len(world.store.names(SECRETS.name)) == 1
+    assert writes.get_object(world, ETCDS, "cluster")["spec"]["forceRedeploymentReason"] == ""
+    writes.create_object(world, MACHINES, machine(), dry_run=True)
+    writes.delete_object(world, SECRETS, "etcd-peer-masternode1", None, dry_run=True)
+    assert world.store.list_names(MACHINES.name) == () and len(world.store.list_names(SECRETS.name)) == 1
 
 
 @pytest.mark.parametrize(
     ("resource", "name", "body", "media", "code", "words"),
     [
-        (ETCDS, "other", {}, writes.MERGE, 404, 'etcds.operator.openshift.io "other" not found'),
+        (ETCDS, "other", {}, writes.MERGE_PATCH_TYPE, 404, 'etcds.operator.openshift.io "other" not found'),
         (
             ETCDS,
             "cluster",
@@ -109,18 +111,46 @@ def test_a_dry_run_changes_nothing(world: Any) -> None:
             "accepted media types include",
         ),
         (ETCDS, "cluster", {"spec": {}}, "application/json", 415, "accepted media types include"),
-        (ETCDS, "cluster", {"metadata": {"resourceVersion": "7"}}, writes.MERGE, 409, "has been modified"),
-        (ETCDS, "cluster", {"spec": {"forceRedeploymentReason": 5}}, writes.MERGE, 422, "of type string"),
-        (ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": "x"}}, writes.MERGE, 422, "object"),
-        (ETCDS, "cluster", {"metadata": {"name": "x"}}, writes.MERGE, 400, "does not match the name"),
-        (ETCDS, "cluster", [], writes.MERGE, 400, "must be an object"),
-        (PODS, "etcd-masternode1", {}, writes.MERGE, 405, "does not allow this method"),
+        (
+            ETCDS,
+            "cluster",
+            {"metadata": {"resourceVersion": "7"}},
+            writes.MERGE_PATCH_TYPE,
+            409,
+            "has been modified",
+        ),
+        (
+            ETCDS,
+            "cluster",
+            {"spec": {"forceRedeploymentReason": 5}},
+            writes.MERGE_PATCH_TYPE,
+            422,
+            "of type string",
+        ),
+        (
+            ETCDS,
+            "cluster",
+            {"spec": {"unsupportedConfigOverrides": "x"}},
+            writes.MERGE_PATCH_TYPE,
+            422,
+            "object",
+        ),
+        (
+            ETCDS,
+            "cluster",
+            {"metadata": {"name": "x"}},
+            writes.MERGE_PATCH_TYPE,
+            400,
+            "does not match the name",
+        ),
+        (ETCDS, "cluster", [], writes.MERGE_PATCH_TYPE, 400, "must be an object"),
+        (PODS, "etcd-masternode1", {}, writes.MERGE_PATCH_TYPE, 405, "does not allow this method"),
     ],
 )
 def test_changes_that_are_refused(
     world: Any, resource: Any, name: str, body: Any, media: str, code: int, words: str
 ) -> None:
-    with pytest.raises(ApiRefusal, match=words) as refused:
+    with pytest.raises(LabApiError, match=words) as refused:
         change(world, resource, name, body, media=media)
     assert refused.value.code == code
 
@@ -136,50 +166,54 @@ def test_changes_that_are_refused(
     ],
 )
 def test_machines_that_are_refused(world: Any, body: Any, code: int, words: str) -> None:
-    with pytest.raises(ApiRefusal, match=words) as refused:
-        writes.create(world, MACHINES, body, dry=False)
+    with pytest.raises(LabApiError, match=words) as refused:
+        writes.create_object(world, MACHINES, body, dry_run=False)
     assert refused.value.code == code
 
 
 def test_a_machine_is_made_once_and_stays_until_its_finalizer_goes(world: Any) -> None:
-    made = writes.create(world, MACHINES, machine() | {"status": {"phase": "Running"}}, dry=False)
+    made = writes.create_object(world, MACHINES, machine() | {"status": {"phase": "Running"}}, dry_run=False)
     assert made["metadata"]["finalizers"] == [FINALIZER] and "status" not in made
-    with pytest.raises(ApiRefusal, match="already exists") as refused:
-        writes.create(world, MACHINES, machine(), dry=False)
+    with pytest.raises(LabApiError, match="already exists") as refused:
+        writes.create_object(world, MACHINES, machine(), dry_run=False)
     assert refused.value.code == HTTPStatus.CONFLICT
-    told = writes.delete(world, MACHINES, "lab-master-3", None, dry=False)
+    told = writes.delete_object(world, MACHINES, "lab-master-3", None, dry_run=False)
     assert told["kind"] == "Machine" and told["metadata"]["deletionTimestamp"]
-    assert world.store.names(MACHINES.name) == ("lab-master-3",)
+    assert world.store.list_names(MACHINES.name) == ("lab-master-3",)
 
 
 def test_a_secret_goes_at_once_unless_it_is_another(world: Any) -> None:
-    with pytest.raises(ApiRefusal, match="Precondition failed") as refused:
-        writes.delete(world, SECRETS, "etcd-peer-masternode1", {"preconditions": {"uid": "x"}}, dry=False)
+    with pytest.raises(LabApiError, match="Precondition failed") as refused:
+        writes.delete_object(
+            world, SECRETS, "etcd-peer-masternode1", {"preconditions": {"uid": "x"}}, dry_run=False
+        )
     assert refused.value.code == HTTPStatus.CONFLICT
-    told = writes.delete(world, SECRETS, "etcd-peer-masternode1", {"kind": "DeleteOptions"}, dry=False)
+    told = writes.delete_object(
+        world, SECRETS, "etcd-peer-masternode1", {"kind": "DeleteOptions"}, dry_run=False
+    )
     assert (told["kind"], told["status"]) == ("Status", "Success")
-    with pytest.raises(ApiRefusal, match="not found"):
-        writes.delete(world, SECRETS, "etcd-peer-masternode1", None, dry=False)
+    with pytest.raises(LabApiError, match="not found"):
+        writes.delete_object(world, SECRETS, "etcd-peer-masternode1", None, dry_run=False)
 
 
 def test_a_node_keeps_only_the_taints_that_were_given_to_it(world: Any) -> None:
     given = [{"key": "mine", "effect": "NoSchedule"}]
     told = [*given, {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]
     change(world, NODES, "masternode1", {"spec": {"unschedulable": True, "taints": told}})
-    assert writes.find(world, NODES, "masternode1")["spec"] == {"unschedulable": True, "taints": given}
+    assert writes.get_object(world, NODES, "masternode1")["spec"] == {"unschedulable": True, "taints": given}
 
 
 def test_a_csr_is_approved_under_its_own_path_only(world: Any) -> None:
     approved = {"type": "Approved", "status": "True", "reason": "seen", "message": ""}
-    csr = writes.find(world, CSRS, "csr-1")
+    csr = writes.get_object(world, CSRS, "csr-1")
     csr["status"] = {"conditions": [approved], "certificate": "forged"}
-    with pytest.raises(ApiRefusal, match="does not allow this method"):
+    with pytest.raises(LabApiError, match="does not allow this method"):
         change(world, CSRS, "csr-1", csr, media=None)
     told = change(world, CSRS, "csr-1", csr, media=None, part="approval")
     assert "certificate" not in told["status"]
     assert told["status"]["conditions"][0]["type"] == "Approved"
-    with pytest.raises(ApiRefusal, match="mutually exclusive"):
+    with pytest.raises(LabApiError, match="mutually exclusive"):
         both = {"status": {"conditions": [approved, {**approved, "type": "Denied"}]}}
         change(world, CSRS, "csr-1", both, part="approval")
-    with pytest.raises(ApiRefusal, match="could not find"):
+    with pytest.raises(LabApiError, match="could not find"):
         change(world, CSRS, "csr-1", csr, media=None, part="status")

@@ -6,18 +6,16 @@ from typing import Any
 
 import pytest
 
-from etcdtui.lab.members import Member
-from etcdtui.lab.object_store import LEASES, MACHINE_SETS, MACHINES, SECRETS, Store
-from etcdtui.lab.operators import leader_election
-from etcdtui.lab.operators import machine_set as machineset
-from etcdtui.lab.operators import quorum_guard as guard
+from etcdtui.lab.members import LabMember
+from etcdtui.lab.object_store import LEASES, MACHINE_SETS, MACHINES, SECRETS, LabObjectStore
+from etcdtui.lab.operators import leader_election, machine_set, quorum_guard
 from etcdtui.lab.operators.rollout import RolloutStatus
-from etcdtui.lab.releases import ERAS
-from etcdtui.openshift.api_objects import ETCD
-from etcdtui.openshift.operators import redeployment
+from etcdtui.lab.releases import LAB_RELEASES
+from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.openshift.operators import build_redeployment_patch
 from tests.support.operated_cluster import NAMES, ONE, THREE, TWO, OperatedCluster
 
-M = [Member(id, f"masternode{id}", f"https://127.0.0.1:{id}", False) for id in "12345"]
+M = [LabMember(id, f"masternode{id}", f"https://127.0.0.1:{id}", False) for id in "12345"]
 
 
 @pytest.fixture
@@ -53,7 +51,9 @@ def test_rollout_message_counts_nodes_by_revision(current, latest, message):
 )
 def test_guard_refuses_if_no_failure_is_tolerated(release, members, healthy, message):
     spec = {"observedConfig": {"controlPlane": {"replicas": 3}}}
-    refusal = guard.explain_refusal(ERAS[release], spec, members, lambda member: member.id in healthy)
+    refusal = quorum_guard.explain_refusal(
+        LAB_RELEASES[release], spec, members, lambda member: member.id in healthy
+    )
     assert message in refusal if message else not refusal
 
 
@@ -62,14 +62,14 @@ def test_guard_refuses_if_no_failure_is_tolerated(release, members, healthy, mes
     [
         ({}, False),
         ({"unsupportedConfigOverrides": None}, False),
-        ({"unsupportedConfigOverrides": {guard.OVERRIDE: False}}, False),
-        ({"unsupportedConfigOverrides": {guard.OVERRIDE: True}}, True),
-        ({"unsupportedConfigOverrides": {guard.OVERRIDE: "true"}}, True),
+        ({"unsupportedConfigOverrides": {quorum_guard.OVERRIDE_KEY: False}}, False),
+        ({"unsupportedConfigOverrides": {quorum_guard.OVERRIDE_KEY: True}}, True),
+        ({"unsupportedConfigOverrides": {quorum_guard.OVERRIDE_KEY: "true"}}, True),
         ({"unsupportedConfigOverrides": {"another": True}}, False),
     ],
 )
 def test_the_guard_is_off_by_its_own_word_only(spec: dict[str, Any], off: bool) -> None:
-    assert guard.overridden(spec) is off
+    assert quorum_guard.is_overridden(spec) is off
 
 
 def test_untouched_cluster_gets_no_revision(cluster):
@@ -77,16 +77,16 @@ def test_untouched_cluster_gets_no_revision(cluster):
 
 
 def test_forced_redeployment_restarts_one_node_after_another(cluster):
-    cluster.patch(ETCD, redeployment("test"))
+    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
     cluster.advance_until(
-        lambda: not cluster.members() or (cluster.rollout.latest == 8 and cluster.rollout.done)
+        lambda: not cluster.list_members() or (cluster.rollout.latest == 8 and cluster.rollout.is_done)
     )
     assert cluster.events == [("install", name, 8) for name in NAMES] and cluster.stays_calm()
 
 
 def test_guard_blocks_a_restored_member_even_if_a_redeployment_is_forced(cluster):
     cluster.restore()
-    cluster.patch(ETCD, redeployment("test"))
+    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
     cluster.advance(1800)
     assert (cluster.rollout.latest, cluster.events) == (7, [])
     assert "found 1 healthy member(s)" in cluster.condition("RevisionControllerDegraded")["message"]
@@ -114,13 +114,13 @@ def test_each_change_of_the_voters_makes_a_revision_and_the_installer_precedes_t
 
 
 def test_certificates_are_issued_only_after_a_rollout_and_cause_another(cluster):
-    cluster.patch(ETCD, redeployment("test"))
-    cluster.advance_until(lambda: not cluster.rollout.done)
+    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
+    cluster.advance_until(lambda: not cluster.rollout.is_done)
     cluster.delete_secrets(TWO)
-    cluster.advance_until(lambda: cluster.rollout.done)
-    assert f"etcd-peer-{TWO}" not in cluster.store.names(SECRETS)
+    cluster.advance_until(lambda: cluster.rollout.is_done)
+    assert f"etcd-peer-{TWO}" not in cluster.store.list_names(SECRETS)
     cluster.advance(900)
-    assert cluster.rollout.latest == 9 and f"etcd-peer-{TWO}" in cluster.store.names(SECRETS)
+    assert cluster.rollout.latest == 9 and f"etcd-peer-{TWO}" in cluster.store.list_names(SECRETS)
 
 
 def test_installer_waits_for_a_dead_node_until_its_node_is_deleted(cluster):
@@ -134,7 +134,7 @@ def test_installer_waits_for_a_dead_node_until_its_node_is_deleted(cluster):
 
 
 def test_installer_that_has_started_writes_its_manifest_without_the_api(cluster):
-    cluster.patch(ETCD, redeployment("test"))
+    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
     cluster.advance_until(lambda: cluster.rollout.target)
     cluster.advance(2)
     cluster.api_is_up = False
@@ -151,28 +151,28 @@ def test_failed_member_is_reported_after_a_delay_in_the_revision_controller_too(
 
 
 def test_status_and_lease_stay_as_they_were_for_minutes_after_an_outage(cluster):
-    before = cluster.store.find(LEASES, leader_election.NAME)
+    before = cluster.store.find(LEASES, leader_election.LEASE_NAME)
     cluster.restore()
-    silence = cluster.advance_until(lambda: cluster.store.find(LEASES, leader_election.NAME) != before)
+    silence = cluster.advance_until(lambda: cluster.store.find(LEASES, leader_election.LEASE_NAME) != before)
     assert 150 <= silence <= 180
     assert cluster.condition("EtcdMembersAvailable")["message"] == "3 members are available"
 
 
 def test_a_machine_set_replaces_what_is_deleted_once() -> None:
-    store = Store()
+    store = LabObjectStore()
     labels = {"machine.openshift.io/cluster-api-cluster": "lab"}
     for number in range(3):
         meta = {"name": f"lab-master-{number}", "labels": labels}
         store.create(MACHINES, {"metadata": meta, "spec": {"providerID": "x", "providerSpec": {}}})
-    assert machineset.replacement(store) is None
+    assert machine_set.plan_replacement_machine(store) is None
     going = {"deletionTimestamp": "now"}
-    store.change(MACHINES, "lab-master-1", lambda m: {**m, "metadata": {**m["metadata"], **going}})
-    assert machineset.replacement(store) is None, "there is no set"
-    machineset.make(store, "openshift-machine-api", 3)
-    wanted = machineset.replacement(store)
+    store.update(MACHINES, "lab-master-1", lambda m: {**m, "metadata": {**m["metadata"], **going}})
+    assert machine_set.plan_replacement_machine(store) is None, "there is no set"
+    machine_set.create_machine_set(store, "openshift-machine-api", 3)
+    wanted = machine_set.plan_replacement_machine(store)
     assert wanted is not None
     name, spec = wanted
     assert name.startswith("lab-master-") and name.endswith("-1") and spec == {"providerSpec": {}}
     store.create(MACHINES, {"metadata": {"name": name, "labels": labels}, "spec": spec})
-    assert machineset.replacement(store) is None
-    assert store.names(MACHINE_SETS) == ("cluster",)
+    assert machine_set.plan_replacement_machine(store) is None
+    assert store.list_names(MACHINE_SETS) == ("cluster",)

@@ -11,10 +11,10 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.api import machine_config_pools, objects
 from etcdtui.lab.faults.actions import ACTIONS
-from etcdtui.lab.metadata import condition
-from etcdtui.lab.object_store import NODES, POOLS, Store
+from etcdtui.lab.metadata import build_condition
+from etcdtui.lab.object_store import NODES, POOLS, LabObjectStore
 from etcdtui.lab.operators import machine_config_pools as pools
-from etcdtui.lab.operators.node_joining import register
+from etcdtui.lab.operators.node_joining import register_node
 from etcdtui.model.cluster.platform import NodeUpdate, PoolFacts
 from etcdtui.openshift.api_objects import parse_nodes, parse_pools
 
@@ -25,23 +25,23 @@ class Lab:
     """As much of a lab as the pools need."""
 
     def __init__(self) -> None:
-        self.store = Store()
-        self.maker = SimpleNamespace(born="2026-11-24T00:00:00Z")
-        pools.found(self.store, "master", "worker")
+        self.store = LabObjectStore()
+        self.metadata_factory = SimpleNamespace(created_at="2026-11-24T00:00:00Z")
+        pools.create_pools(self.store, "master", "worker")
         for name in NAMES:
-            register(self.store, name)
+            register_node(self.store, name)
 
     def do(self, action: str, node: str = "") -> None:
         nowhere = Path("/nonexistent")
-        host = SimpleNamespace(node=SimpleNamespace(name=node, at=lambda path: nowhere / path[1:]))
+        host = SimpleNamespace(node=SimpleNamespace(name=node, local_path=lambda path: nowhere / path[1:]))
         ACTIONS[action].run(self, *([host] if node else []))
 
     def nodes(self) -> list[dict[str, Any]]:
-        ready = {"conditions": [condition("Ready", True, "", "", self.maker.born)]}
+        ready = {"conditions": [build_condition("Ready", True, "", "", self.metadata_factory.created_at)]}
         return [{**node, "status": ready} for node in self.store.list(NODES)]
 
     def pools(self) -> tuple[PoolFacts, ...]:
-        return parse_pools(machine_config_pools.pools(self))  # type: ignore[arg-type]
+        return parse_pools(machine_config_pools.list_pools(self))  # type: ignore[arg-type]
 
     def seen(self, name: str) -> tuple[bool, NodeUpdate]:
         return next((n.cordoned, n.update) for n in parse_nodes(self.nodes()) if n.name == name)
@@ -50,7 +50,7 @@ class Lab:
 @pytest.fixture
 def lab(monkeypatch: pytest.MonkeyPatch) -> Lab:
     made = Lab()
-    monkeypatch.setattr(objects, "nodes", lambda world: made.nodes())
+    monkeypatch.setattr(objects, "list_nodes", lambda context: made.nodes())
     return made
 
 
@@ -72,7 +72,7 @@ def test_a_rollout_drains_one_node_and_ends(lab: Lab) -> None:
     assert lab.pools() == (PoolFacts("master", 3, 0, updating=True),)
     assert lab.seen("masternode2") == (True, NodeUpdate.RUNNING)
     assert lab.seen("masternode1") == (False, NodeUpdate.NONE)
-    lab.store.change(POOLS, "master", lambda one: {**one, "spec": {**one["spec"], "paused": True}})
+    lab.store.update(POOLS, "master", lambda one: {**one, "spec": {**one["spec"], "paused": True}})
     assert lab.pools() == (PoolFacts("master", 3, 0, paused=True),)
     lab.do("pool-updated")
     assert lab.pools() == (PoolFacts("master", 3, 3, paused=True),)
@@ -95,7 +95,7 @@ def test_a_host_that_is_no_node(lab: Lab) -> None:
 
 def test_a_new_configuration_that_the_status_does_not_know_yet(lab: Lab) -> None:
     def pool(had: str) -> PoolFacts:
-        (made,) = (one for one in machine_config_pools.pools(lab) if one["metadata"]["name"] == "master")  # type: ignore[arg-type]
+        (made,) = (one for one in machine_config_pools.list_pools(lab) if one["metadata"]["name"] == "master")  # type: ignore[arg-type]
         (found,) = parse_pools([{**made, "status": {**made["status"], "configuration": {"name": had}}}])
         return found
 

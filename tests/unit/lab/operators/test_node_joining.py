@@ -7,12 +7,12 @@ import pytest
 
 from etcdtui.lab import paths
 from etcdtui.lab.faults.disasters import approve_csrs
-from etcdtui.lab.hosts.fleet import Host
+from etcdtui.lab.hosts.fleet import LabHost
 from etcdtui.lab.hosts.kubelet import Kubelet
-from etcdtui.lab.object_store import NODES, Store
-from etcdtui.lab.operators.machine_config_pools import found
-from etcdtui.lab.operators.node_joining import Joining, register
-from etcdtui.lab.timing import Pace
+from etcdtui.lab.object_store import NODES, LabObjectStore
+from etcdtui.lab.operators.machine_config_pools import create_pools
+from etcdtui.lab.operators.node_joining import NodeJoiner, register_node
+from etcdtui.lab.timing import LabDelays
 
 NAME = "masternode3"
 
@@ -21,22 +21,28 @@ class JoiningHost:
     """A host without certificates, and a Node of its name. Every request is approved."""
 
     def __init__(self, directory):
-        node = paths.plan(directory, nodes=3, identity="x", user="core", version="3.5.1").nodes[2]
-        node.at(paths.LAB_MARKS).mkdir(parents=True)
-        self.store = Store()
-        found(self.store, "master")
-        register(self.store, NAME)
+        node = paths.create_layout(
+            directory, node_count=3, identity="x", user="core", etcd_version="3.5.1"
+        ).nodes[2]
+        node.local_path(paths.MARKERS_DIR).mkdir(parents=True)
+        self.store = LabObjectStore()
+        create_pools(self.store, "master")
+        register_node(self.store, NAME)
         kubelet = Kubelet(node, {}, Mock(), 0.0)
         kubelet._sync = Mock()  # it runs no pods
-        self.host = Host(node, kubelet, Mock(), Mock(), registered=False, serving=False, new_install=True)
+        self.host = LabHost(
+            node, kubelet, Mock(), Mock(), registered=False, serving=False, is_new_install=True
+        )
         authority = SimpleNamespace(issue=lambda *args, **named: SimpleNamespace(certificate=b"issued"))
-        self._joining = Joining(SimpleNamespace(hosts=[self.host]), self.store, authority, Pace().scaled(0))
+        self._joining = NodeJoiner(
+            SimpleNamespace(hosts=[self.host]), self.store, authority, LabDelays().scale_by(0)
+        )
 
     def becomes_ready(self):
         for _ in range(20):
             self._joining.step()
             approve_csrs(self)
-        return self.host.ready and NAME in self.store.names(NODES)
+        return self.host.is_ready and NAME in self.store.list_names(NODES)
 
 
 @pytest.fixture
@@ -51,14 +57,14 @@ def test_rebuilt_host_becomes_ready_when_the_old_node_was_deleted_first(joining)
 
 def test_rebuilt_host_under_the_old_node_needs_its_deletion_and_a_kubelet_restart(joining):
     assert not joining.becomes_ready()
-    joining.host.kubelet.hold(False)
+    joining.host.kubelet.set_stopped(False)
     assert not joining.becomes_ready()
     joining.store.delete(NODES, NAME)
     assert not joining.becomes_ready()
-    joining.host.kubelet.hold(False)
+    joining.host.kubelet.set_stopped(False)
     assert joining.becomes_ready()
 
 
 def test_host_with_expired_certificates_becomes_ready_under_its_own_node(joining):
-    joining.host.new_install = False
+    joining.host.is_new_install = False
     assert joining.becomes_ready()

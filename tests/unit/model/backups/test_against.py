@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from etcdtui.cli import main as cli
-from etcdtui.model.backups.grouping import join_places
-from etcdtui.model.backups.locations import HERE, BackupCopy
-from etcdtui.procedures.backup.inspect import ReadProgress, prove_again
-from etcdtui.procedures.backup.manifests import parsed
+from etcdtui.cli import main
+from etcdtui.model.backups.grouping import group_copies_into_backups
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
+from etcdtui.procedures.backup.local_backups import ReadProgress, reverify_backup
+from etcdtui.procedures.backup.manifests import decode_manifest
 from tests.recorded import VERSIONS
 from tests.shelved import placed
 from tests.snapshotfiles import REAL
@@ -90,29 +90,29 @@ def test_a_manifest_that_was_edited_is_named_and_its_backup_not_called_good(
     edit: Edit, sentence: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     copy = placed(tmp_path, STAMP, OLD)
-    folder = Path(copy.set.directory)
+    folder = Path(copy.file_set.directory)
     manifest = edited(folder, edit)
-    assert cli.main(["verify", str(folder)]) == 1
+    assert main.main(["verify", str(folder)]) == 1
     said = capsys.readouterr().out.splitlines()[-1]
     assert said.startswith("NOT good: 1 of 2 files")
     assert sentence in said and said.endswith(EDITED) and said.count(". ") == 0
-    assert cli.main(["verify", "--json", str(folder)]) == 1
+    assert main.main(["verify", "--json", str(folder)]) == 1
     files = json.loads(capsys.readouterr().out)["files"]
     (bad,) = [check for file in files for check in file["checks"] if check["outcome"] == "failed"]
     assert bad["name"] == "manifest" and sentence in bad["sentence"]
     # The same look from the screen: nobody is to rely on it any longer.
-    told = parsed(manifest.read_bytes(), "")
-    (backup,) = join_places([BackupCopy(HERE, copy.set, told)])
-    again = prove_again(backup, ReadProgress())
-    assert not again.good and sentence in " ".join(check.sentence for check in again.against)
+    told = decode_manifest(manifest.read_bytes(), "")
+    (backup,) = group_copies_into_backups([BackupCopy(LOCAL_MACHINE, copy.file_set, told)])
+    again = reverify_backup(backup, ReadProgress())
+    assert not again.is_good and sentence in " ".join(check.message for check in again.manifest_checks)
     assert not manifest.exists()
 
 
 def test_another_file_of_that_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The digest first, then what tells which one it is."""
-    folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
+    folder = Path(placed(tmp_path, STAMP, OLD).file_set.directory)
     (folder / SNAPSHOT).write_bytes(REAL[NEW])
-    assert cli.main(["verify", str(folder / SNAPSHOT)]) == 1
+    assert main.main(["verify", str(folder / SNAPSHOT)]) == 1
     said = capsys.readouterr().out.splitlines()[-1]
     assert (
         f"{SNAPSHOT} is NOT good: {SNAPSHOT} is not the file that was verified then: its SHA-256 is" in said
@@ -123,22 +123,22 @@ def test_another_file_of_that_name(tmp_path: Path, capsys: pytest.CaptureFixture
 def test_of_much_that_differs_the_first_is_named_and_the_rest_counted(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
+    folder = Path(placed(tmp_path, STAMP, OLD).file_set.directory)
 
     def much(told: dict[str, Any]) -> None:
         told.update(revision=120, keys={"live": 1, "entries": 2, "revisions": 3})
         told["cluster"]["members"].clear()
 
     edited(folder, much)
-    assert cli.main(["verify", str(folder / SNAPSHOT)]) == 1
+    assert main.main(["verify", str(folder / SNAPSHOT)]) == 1
     said = capsys.readouterr().out
     assert "and 3 revisions of keys, the snapshot holds 9, 74, 90 and 86 (and 1 more difference): it" in said
 
 
 def test_a_file_that_the_manifest_does_not_name(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    folder = Path(placed(tmp_path, STAMP, OLD).set.directory)
+    folder = Path(placed(tmp_path, STAMP, OLD).file_set.directory)
     edited(folder, without_second_file)
-    assert cli.main(["verify", str(folder)]) == 1
+    assert main.main(["verify", str(folder)]) == 1
     assert f"The manifest does not name {PACKED}" in capsys.readouterr().out
 
 
@@ -146,28 +146,32 @@ def test_a_second_file_that_is_gone_is_not_what_was_proven(tmp_path: Path) -> No
     copy = placed(tmp_path, STAMP, OLD)
     (tmp_path / "half").mkdir()
     half = placed(tmp_path / "half", STAMP, OLD, resources=False)
-    (backup,) = join_places([BackupCopy(HERE, half.set, copy.manifest)])
-    again = prove_again(backup, ReadProgress())
-    assert f"{PACKED}, which the manifest names, is not here." in [check.sentence for check in again.against]
+    (backup,) = group_copies_into_backups([BackupCopy(LOCAL_MACHINE, half.file_set, copy.manifest)])
+    again = reverify_backup(backup, ReadProgress())
+    assert f"{PACKED}, which the manifest names, is not here." in [
+        check.message for check in again.manifest_checks
+    ]
 
 
 def test_a_backup_that_was_copied_here_by_hand_counts_once_it_was_verified(tmp_path: Path) -> None:
     copy = placed(tmp_path, STAMP, OLD)
-    manifest = Path(copy.set.directory) / f"snapshot_{STAMP}.manifest.json"
+    manifest = Path(copy.file_set.directory) / f"snapshot_{STAMP}.manifest.json"
     manifest.unlink()
-    (backup,) = join_places([BackupCopy(HERE, copy.set)])
-    assert prove_again(backup, ReadProgress()).good and not manifest.exists(), "whose it is is not known"
-    assert prove_again(backup, ReadProgress(), healthy(name="prod")).against
-    told = parsed(manifest.read_bytes(), "")
+    (backup,) = group_copies_into_backups([BackupCopy(LOCAL_MACHINE, copy.file_set)])
+    assert reverify_backup(backup, ReadProgress()).is_good and not manifest.exists(), (
+        "whose it is is not known"
+    )
+    assert reverify_backup(backup, ReadProgress(), healthy(name="prod")).manifest_checks
+    told = decode_manifest(manifest.read_bytes(), "")
     assert (told.cluster, told.live_keys) == ("prod", 74)
-    assert told.copies[0].place == HERE.label
+    assert told.copies[0].location_name == LOCAL_MACHINE.label
 
 
 @pytest.mark.parametrize("version", VERSIONS)
 def test_one_that_tells_the_truth_is_told_to_fit(
     version: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    folder = Path(placed(tmp_path, STAMP, version).set.directory)
-    assert cli.main(["verify", str(folder)]) == 0
+    folder = Path(placed(tmp_path, STAMP, version).file_set.directory)
+    assert main.main(["verify", str(folder)]) == 0
     said = capsys.readouterr().out
     assert said.count("✓ manifest: ") == 2 and said.count("is still the file that was verified then.") == 2

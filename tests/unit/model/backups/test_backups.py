@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.backups.host_files import BackupSet, Completeness, FoundFile, join
+from etcdtui.model.backups.host_files import BackupSet, Completeness, ListedFile, group_files_into_sets
 from tests.recorded import NASTY
 
 STAMP = "2026-11-23_020000"
@@ -16,12 +16,12 @@ STAMP = "2026-11-23_020000"
 
 def file(
     name: str, size: int = 544, *, host: str = "m1", directory: str = "/b", at: float = 1.0
-) -> FoundFile:
-    return FoundFile(host, directory, name, size, at)
+) -> ListedFile:
+    return ListedFile(host, directory, name, size, at)
 
 
-def one(*files: FoundFile, writing: bool = False) -> BackupSet:
-    (found,) = join(files, writing=frozenset({("m1", STAMP)}) if writing else frozenset())
+def one(*files: ListedFile, writing: bool = False) -> BackupSet:
+    (found,) = group_files_into_sets(files, writing=frozenset({("m1", STAMP)}) if writing else frozenset())
     return found
 
 
@@ -31,9 +31,9 @@ RESOURCES = file(f"static_kuberesources_{STAMP}.tar.gz", 100, at=7.0)
 
 def test_the_two_files_are_a_backup() -> None:
     found = one(SNAPSHOT, RESOURCES)
-    assert found.complete and found.snapshot == SNAPSHOT and found.resources == RESOURCES
-    assert (found.size, found.finished, found.dirty) == (644, 7.0, False)
-    assert found.taken == datetime(2026, 11, 23, 2, 0, tzinfo=UTC).timestamp()
+    assert found.is_complete and found.snapshot == SNAPSHOT and found.resources == RESOURCES
+    assert (found.size, found.last_modified, found.dirty) == (644, 7.0, False)
+    assert found.taken_at == datetime(2026, 11, 23, 2, 0, tzinfo=UTC).timestamp()
 
 
 @pytest.mark.parametrize(
@@ -49,9 +49,9 @@ def test_the_two_files_are_a_backup() -> None:
         ((SNAPSHOT, file(SNAPSHOT.name + ".part"), RESOURCES), Completeness.HALF_WRITTEN),
     ],
 )
-def test_less_is_none(files: tuple[FoundFile, ...], what: Completeness) -> None:
+def test_less_is_none(files: tuple[ListedFile, ...], what: Completeness) -> None:
     found = one(*files)
-    assert found.completeness is what and not found.complete
+    assert found.completeness is what and not found.is_complete
 
 
 def test_while_it_is_written_it_is_none() -> None:
@@ -63,14 +63,14 @@ def test_forced_ones_are_marked_and_stand_apart() -> None:
         file(f"snapshot_{STAMP}__POSSIBLY_DIRTY__.db"),
         file(f"static_kuberesources_{STAMP}__POSSIBLY_DIRTY__.tar.gz"),
     )
-    sets = join((SNAPSHOT, RESOURCES, *dirty))
-    assert sorted(s.dirty for s in sets) == [False, True] and all(s.complete for s in sets)
+    sets = group_files_into_sets((SNAPSHOT, RESOURCES, *dirty))
+    assert sorted(s.dirty for s in sets) == [False, True] and all(s.is_complete for s in sets)
 
 
 def test_hosts_and_folders_are_not_mixed() -> None:
     other = file(RESOURCES.name, host="m2")
     elsewhere = file(RESOURCES.name, directory="/c")
-    assert {s.completeness for s in join((SNAPSHOT, other, elsewhere))} == {
+    assert {s.completeness for s in group_files_into_sets((SNAPSHOT, other, elsewhere))} == {
         Completeness.ONLY_SNAPSHOT,
         Completeness.ONLY_RESOURCES,
     }
@@ -78,12 +78,12 @@ def test_hosts_and_folders_are_not_mixed() -> None:
 
 def test_newest_first() -> None:
     stamps = ["2025-01-01_000000", "2026-01-01_000000", "2025-12-31_235959"]
-    found = join(file(f"snapshot_{stamp}.db") for stamp in stamps)
+    found = group_files_into_sets(file(f"snapshot_{stamp}.db") for stamp in stamps)
     assert [s.stamp for s in found] == sorted(stamps, reverse=True)
 
 
 def test_a_stamp_that_is_no_date() -> None:
-    assert one(file("snapshot_2026-13-45_999999.db")).taken is None
+    assert one(file("snapshot_2026-13-45_999999.db")).taken_at is None
 
 
 @pytest.mark.parametrize(
@@ -91,10 +91,10 @@ def test_a_stamp_that_is_no_date() -> None:
     ["snapshot.db", "snapshot_2026-11-23.db", f"xsnapshot_{STAMP}.db", f"snapshot_{STAMP}.db\n", *NASTY],
 )
 def test_other_files_are_left_out(name: str) -> None:
-    assert join([file(name)]) == ()
+    assert group_files_into_sets([file(name)]) == ()
 
 
 @given(st.lists(st.tuples(st.text(max_size=40), st.integers(min_value=0)), max_size=5))
 def test_any_names(found: list[tuple[str, int]]) -> None:
-    for backup in join([SNAPSHOT, *(file(name, size) for name, size in found)]):
+    for backup in group_files_into_sets([SNAPSHOT, *(file(name, size) for name, size in found)]):
         assert backup.completeness and backup.size >= 0

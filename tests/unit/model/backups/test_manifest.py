@@ -11,24 +11,34 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdtui.model.backups.manifest import BadManifest, Copy, File, Manifest, from_json, to_json
-from etcdtui.model.backups.verification import Check, Outcome
-from etcdtui.model.members import Member
+from etcdtui.model.backups.manifest import (
+    BadManifest,
+    Manifest,
+    ManifestFile,
+    RecordedCopy,
+    manifest_from_json,
+    manifest_to_json,
+)
+from etcdtui.model.backups.verification import Check, CheckOutcome
+from etcdtui.model.membership.members import Member
 
 WHEN = datetime(2026, 11, 23, 2, 0, 4, tzinfo=UTC)
 FULL = Manifest(
-    etcdtui="0.3.0",
-    taken=WHEN,
-    proven=WHEN,
-    snapshot=File("snapshot_2026-11-23_020004.db", 96468992, "a" * 64),
-    resources=File("static_kuberesources_2026-11-23_020004.tar.gz", 71680, "b" * 64),
+    etcdtui_version="0.3.0",
+    taken_at=WHEN,
+    verified_at=WHEN,
+    snapshot=ManifestFile("snapshot_2026-11-23_020004.db", 96468992, "a" * 64),
+    resources=ManifestFile("static_kuberesources_2026-11-23_020004.tar.gz", 71680, "b" * 64),
     cluster="prod",
     members=(Member(0x6FC1E7C9DB35841D, "masternode1", ("https://m1:2380",), ("https://m1:2379",), True),),
     revision=18442107,
     live_keys=7312,
     entries=9120,
     revisions=9001,
-    checks=(Check("digest", Outcome.OK, "It holds."), Check("structure", Outcome.OK, "Sound.", ("More.",))),
+    checks=(
+        Check("digest", CheckOutcome.OK, "It holds."),
+        Check("structure", CheckOutcome.OK, "Sound.", ("More.",)),
+    ),
     cluster_id="ead669ce1fbfb346",
     openshift_id="8c1f",
     openshift_version="4.16.3",
@@ -37,19 +47,19 @@ FULL = Manifest(
     host="core@masternode1",
     resource_revisions=(("etcd", 9),),
     copies=(
-        Copy("nexus", "https://nexus/x.db", WHEN, "sha256"),
-        Copy("minio", "prod", WHEN, "sha256", (File("x.db.age", 96492744, "c" * 64),)),
+        RecordedCopy("nexus", "https://nexus/x.db", WHEN, "sha256"),
+        RecordedCopy("minio", "prod", WHEN, "sha256", (ManifestFile("x.db.age", 96492744, "c" * 64),)),
     ),
 )
 
 
 def test_there_and_back() -> None:
-    told = json.loads(json.dumps(to_json(FULL)))
-    assert from_json(told) == FULL
+    told = json.loads(json.dumps(manifest_to_json(FULL)))
+    assert manifest_from_json(told) == FULL
     assert told["schema"] == 1 and told["cluster"]["members"][0]["id"] == "6fc1e7c9db35841d"
-    assert FULL.good and FULL.z_stream == "4.16.3"
+    assert FULL.is_good and FULL.z_stream == "4.16.3"
     bare = Manifest("0", WHEN, WHEN, FULL.snapshot, None, "", (), 0, 0, 0, 0, ())
-    assert from_json(json.loads(json.dumps(to_json(bare)))) == bare and not bare.good
+    assert manifest_from_json(json.loads(json.dumps(manifest_to_json(bare)))) == bare and not bare.is_good
 
 
 @pytest.mark.parametrize(
@@ -78,21 +88,21 @@ def test_there_and_back() -> None:
     ],
 )
 def test_what_is_wrong_is_named(place: list[str | int], value: object, said: str) -> None:
-    told = copy.deepcopy(to_json(FULL))
+    told = copy.deepcopy(manifest_to_json(FULL))
     at: Any = told
     for step in place[:-1]:
         at = at[step]
     at[place[-1]] = value
     with pytest.raises(BadManifest) as error:
-        from_json(told)
+        manifest_from_json(told)
     assert said in error.value.message
 
 
 def test_missing() -> None:
-    told = to_json(FULL)
+    told = manifest_to_json(FULL)
     for key in told:
         with pytest.raises(BadManifest, match=f"{key} is missing"):
-            from_json({name: value for name, value in told.items() if name != key})
+            manifest_from_json({name: value for name, value in told.items() if name != key})
 
 
 _JSON = st.recursive(
@@ -102,10 +112,10 @@ _JSON = st.recursive(
 )
 
 
-@given(key=st.sampled_from(sorted(to_json(FULL))), value=_JSON, whole=st.booleans())
+@given(key=st.sampled_from(sorted(manifest_to_json(FULL))), value=_JSON, whole=st.booleans())
 @settings(max_examples=200)
 def test_nothing_but_our_error_comes_out(key: str, value: object, whole: bool) -> None:
     try:
-        from_json(value if whole else {**to_json(FULL), key: value})
+        manifest_from_json(value if whole else {**manifest_to_json(FULL), key: value})
     except BadManifest as error:
         assert error.message.endswith(".")

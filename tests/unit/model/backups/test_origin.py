@@ -8,13 +8,13 @@ from itertools import product
 import pytest
 
 from etcdtui.model.backups.host_files import BackupSet
-from etcdtui.model.backups.locations import HERE, BackupCopy
-from etcdtui.model.backups.manifest import File, Manifest
-from etcdtui.model.backups.origin import Origin, RunningCluster, identify
-from etcdtui.model.backups.verification import IDENTITY, Check, Outcome, SnapshotFacts
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.members import Member
-from etcdtui.procedures.backup.prune_steps import _origin
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
+from etcdtui.model.backups.manifest import Manifest, ManifestFile
+from etcdtui.model.backups.origin import Origin, RunningCluster, identify_origin
+from etcdtui.model.backups.verification import IDENTITY_CHECK, Check, CheckOutcome, SnapshotFacts
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import Member
+from etcdtui.procedures.backup.prune_steps import _determine_origin
 from tests.shelved import TAKEN
 
 THEN = Member(1, "m1", ("https://10.0.0.1:2380",), ("https://10.0.0.1:2379",))
@@ -24,9 +24,9 @@ SILENT = Member(1, "", client_urls=THEN.client_urls, listed=False)  # its number
 SILENT_ELSEWHERE = replace(SILENT, client_urls=("https://10.0.0.9:2379",))
 FACTS = SnapshotFacts(1, 1, 1, 4096, members=(THEN,), removed=(3,), openshift=ClusterVersion("a"))
 MANIFEST = Manifest(
-    "1", TAKEN, TAKEN, File("s", 1, ""), None, "prod", (THEN,), 1, 1, 1, 1, (), "c1", openshift_id="a"
+    "1", TAKEN, TAKEN, ManifestFile("s", 1, ""), None, "prod", (THEN,), 1, 1, 1, 1, (), "c1", openshift_id="a"
 )
-UNCONFIRMED = replace(MANIFEST, checks=(Check(IDENTITY, Outcome.FAILED, ""),))
+UNCONFIRMED = replace(MANIFEST, checks=(Check(IDENTITY_CHECK, CheckOutcome.FAILED, ""),))
 
 
 @pytest.mark.parametrize(
@@ -44,8 +44,8 @@ UNCONFIRMED = replace(MANIFEST, checks=(Check(IDENTITY, Outcome.FAILED, ""),))
     ],
 )
 def test_a_snapshot_is_identified_by_its_members(members: tuple[Member, ...], origin: Origin) -> None:
-    assert identify(FACTS, RunningCluster("prod", members)).origin is origin
-    assert identify(FACTS, RunningCluster("prod", members, ClusterVersion("b"))).origin is Origin.OTHER
+    assert identify_origin(FACTS, RunningCluster("prod", members)).origin is origin
+    assert identify_origin(FACTS, RunningCluster("prod", members, ClusterVersion("b"))).origin is Origin.OTHER
 
 
 @pytest.mark.parametrize(
@@ -69,19 +69,19 @@ def test_a_snapshot_is_identified_by_its_members(members: tuple[Member, ...], or
 def test_a_manifest_adds_the_name_and_etcds_id(
     manifest: Manifest | None, cluster: RunningCluster, origin: Origin
 ) -> None:
-    assert identify(manifest, cluster).origin is origin
+    assert identify_origin(manifest, cluster).origin is origin
 
 
 def test_a_backup_from_before_a_restore_may_be_restored() -> None:
-    found = identify(MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"))
-    assert found.foreign is False and found.check.ok
+    found = identify_origin(MANIFEST, RunningCluster("prod", (RESTORED,), etcd_id="c2"))
+    assert found.is_foreign is False and found.check.ok
 
 
 def test_retention_counts_a_backup_only_with_the_same_known_etcd_id() -> None:
     members = ((), (THEN,), (RESTORED,), (MOVED,), (SILENT,))
     counted = set()
     for then, now, name, live in product(("", "c1"), ("", "c1", "c2"), ("prod", "test"), members):
-        copy = BackupCopy(HERE, BackupSet("", "", "", ()), replace(MANIFEST, cluster_id=then))
-        if _origin(copy, RunningCluster(name, live, etcd_id=now)) is Origin.THIS:
+        copy = BackupCopy(LOCAL_MACHINE, BackupSet("", "", "", ()), replace(MANIFEST, cluster_id=then))
+        if _determine_origin(copy, RunningCluster(name, live, etcd_id=now)) is Origin.THIS:
             counted.add((then, now))
     assert counted == {("c1", "c1")}

@@ -8,19 +8,23 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdtui.model.backups.file_names import folder_name, manifest_name, safe
-from etcdtui.model.backups.grouping import join_places
-from etcdtui.model.backups.host_files import FoundFile, join
-from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.backups.manifest import File, Manifest
+from etcdtui.model.backups.file_names import (
+    format_backup_directory_name,
+    format_manifest_name,
+    make_safe_name,
+)
+from etcdtui.model.backups.grouping import group_copies_into_backups
+from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
+from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.origin import RunningCluster
-from etcdtui.model.backups.verification import Check, Outcome
-from etcdtui.model.cluster.backup_inventory import last_proven, owed
+from etcdtui.model.backups.verification import Check, CheckOutcome
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, find_pending_uploads
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.cluster_version import ClusterVersion
-from etcdtui.model.members import Member, MemberList
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from tests.views import NOW, api, healthy, host, member
 
 STAMP = "2026-09-21_020000"
@@ -28,16 +32,16 @@ WHEN = datetime(2026, 9, 21, 2, 0, tzinfo=UTC)
 SIZE, TAR = 512 * 100 + 32, 70_000
 M1, M2 = Location(LocationKind.HOST, "masternode1"), Location(LocationKind.HOST, "masternode2")
 NEXUS = Location(LocationKind.STORE, "nexus")
-GOOD = (Check("digest", Outcome.OK, "It holds."),)
+GOOD = (Check("digest", CheckOutcome.OK, "It holds."),)
 
 
 def manifest(stamp: str = STAMP, digest: str = "a", **changes: object) -> Manifest:
     base = Manifest(
-        etcdtui="1",
-        taken=datetime.strptime(stamp, "%Y-%m-%d_%H%M%S").replace(tzinfo=UTC),
-        proven=WHEN,
-        snapshot=File(f"snapshot_{stamp}.db", SIZE, digest * 64),
-        resources=File(f"static_kuberesources_{stamp}.tar.gz", TAR, "b" * 64),
+        etcdtui_version="1",
+        taken_at=datetime.strptime(stamp, "%Y-%m-%d_%H%M%S").replace(tzinfo=UTC),
+        verified_at=WHEN,
+        snapshot=ManifestFile(f"snapshot_{stamp}.db", SIZE, digest * 64),
+        resources=ManifestFile(f"static_kuberesources_{stamp}.tar.gz", TAR, "b" * 64),
         cluster="prod",
         members=(member(1), member(2), member(3)),
         revision=900,
@@ -62,20 +66,20 @@ def placed(
     encrypted: bool = False,
 ) -> BackupCopy:
     names = (f"snapshot_{stamp}{mark}.db", f"static_kuberesources_{stamp}{mark}.tar.gz")
-    files = [FoundFile(place.label, "/b", name, size, 1.0) for name, size in zip(names, sizes, strict=False)]
-    (found,) = join(files)
+    files = [ListedFile(place.label, "/b", name, size, 1.0) for name, size in zip(names, sizes, strict=False)]
+    (found,) = group_files_into_sets(files)
     return BackupCopy(place, found, told, trouble, encrypted)
 
 
 def view_of(
     *sets: BackupCopy, problem: Problem | None = None, hosts: tuple[HostView, ...] = ()
 ) -> ClusterView:
-    by_place: dict[Location, list[BackupCopy]] = {HERE: [], NEXUS: []}
+    by_place: dict[Location, list[BackupCopy]] = {LOCAL_MACHINE: [], NEXUS: []}
     for one in sets:
-        by_place.setdefault(one.place, []).append(one)
+        by_place.setdefault(one.location, []).append(one)
     return healthy(
         hosts=hosts,
-        places=tuple(
+        locations=tuple(
             LocationView(place, Reading(tuple(found), NOW - 10, problem if place == NEXUS else None))
             for place, found in by_place.items()
         ),
@@ -83,26 +87,28 @@ def view_of(
 
 
 def test_names_hold_nothing_that_a_store_or_a_file_system_refuses() -> None:
-    assert folder_name(STAMP, "core@[fd00::1]:22") == f"{STAMP}-core__fd00__1__22"
-    assert safe("prod/../x y") == "prod_.._x_y"
-    assert manifest_name(placed(HERE).set) == f"snapshot_{STAMP}.manifest.json"
+    assert format_backup_directory_name(STAMP, "core@[fd00::1]:22") == f"{STAMP}-core__fd00__1__22"
+    assert make_safe_name("prod/../x y") == "prod_.._x_y"
+    assert format_manifest_name(placed(LOCAL_MACHINE).file_set) == f"snapshot_{STAMP}.manifest.json"
 
 
 def test_copies_with_the_same_digest_are_one_backup_named_from_the_cluster_outwards() -> None:
-    (backup,) = join_places([placed(NEXUS, manifest()), placed(HERE, manifest()), placed(M1, manifest())])
-    assert backup.places == ("masternode1", "here", "nexus")
-    assert backup.proven and backup.off_cluster and backup.complete
-    assert (backup.taken, backup.size, backup.revision) == (WHEN.timestamp(), SIZE + TAR, 900)
+    (backup,) = group_copies_into_backups(
+        [placed(NEXUS, manifest()), placed(LOCAL_MACHINE, manifest()), placed(M1, manifest())]
+    )
+    assert backup.location_labels == ("masternode1", "here", "nexus")
+    assert backup.is_verified and backup.is_off_cluster and backup.is_complete
+    assert (backup.taken_at, backup.size, backup.revision) == (WHEN.timestamp(), SIZE + TAR, 900)
 
 
 def test_another_digest_another_stamp_or_the_mark_makes_another_backup() -> None:
     later = "2026-09-22_020000"
-    found = join_places(
+    found = group_copies_into_backups(
         [
-            placed(HERE, manifest()),
+            placed(LOCAL_MACHINE, manifest()),
             placed(NEXUS, manifest(digest="c")),
-            placed(HERE, manifest(later), stamp=later),
-            placed(HERE, mark="__POSSIBLY_DIRTY__"),
+            placed(LOCAL_MACHINE, manifest(later), stamp=later),
+            placed(LOCAL_MACHINE, mark="__POSSIBLY_DIRTY__"),
         ]
     )
     assert len(found) == 4
@@ -111,40 +117,49 @@ def test_another_digest_another_stamp_or_the_mark_makes_another_backup() -> None
 
 
 def test_a_hosts_copy_without_a_manifest_adopts_that_of_an_equal_copy() -> None:
-    (backup,) = join_places([placed(M1), placed(HERE, manifest())])
-    copy = backup.copy_in(M1)
-    assert copy is not None and copy.proven
-    apart = join_places([placed(M1, sizes=(SIZE + 512, TAR)), placed(HERE, manifest())])
-    assert [b.proven for b in apart].count(True) == 1
+    (backup,) = group_copies_into_backups([placed(M1), placed(LOCAL_MACHINE, manifest())])
+    copy = backup.find_copy(M1)
+    assert copy is not None and copy.is_verified
+    apart = group_copies_into_backups(
+        [placed(M1, sizes=(SIZE + 512, TAR)), placed(LOCAL_MACHINE, manifest())]
+    )
+    assert [b.is_verified for b in apart].count(True) == 1
 
 
 def test_a_store_without_a_manifest_is_shown_with_its_backup_but_not_believed() -> None:
-    (backup,) = join_places([placed(NEXUS), placed(HERE, manifest())])
-    copy = backup.copy_in(NEXUS)
-    assert copy is not None and not copy.proven
+    (backup,) = group_copies_into_backups([placed(NEXUS), placed(LOCAL_MACHINE, manifest())])
+    copy = backup.find_copy(NEXUS)
+    assert copy is not None and not copy.is_verified
 
 
 def test_of_two_hosts_with_files_of_one_second_and_size_only_the_named_one_adopts() -> None:
-    (backup,) = join_places([placed(M2), placed(M1), placed(HERE, manifest())])
-    assert [(c.place.label, c.proven) for c in backup.copies] == [
+    (backup,) = group_copies_into_backups([placed(M2), placed(M1), placed(LOCAL_MACHINE, manifest())])
+    assert [(c.location.label, c.is_verified) for c in backup.copies] == [
         ("masternode1", True),
         ("masternode2", False),
         ("here", True),
     ]
     of_two = manifest(digest="c", member="masternode2", host="core@masternode2")
-    two = join_places([placed(M2), placed(M1), placed(HERE, manifest()), placed(NEXUS, of_two)])
-    assert sorted(b.places for b in two) == [("masternode1", "here"), ("masternode2", "nexus")]
-    assert all(b.proven for b in two)
+    two = group_copies_into_backups(
+        [placed(M2), placed(M1), placed(LOCAL_MACHINE, manifest()), placed(NEXUS, of_two)]
+    )
+    assert sorted(b.location_labels for b in two) == [("masternode1", "here"), ("masternode2", "nexus")]
+    assert all(b.is_verified for b in two)
 
 
 def test_a_pair_on_a_host_that_no_manifest_names_adopts_nothing() -> None:
-    (backup,) = join_places([placed(M2), placed(HERE, manifest())])
-    assert [(c.place.label, c.proven) for c in backup.copies] == [("masternode2", False), ("here", True)]
+    (backup,) = group_copies_into_backups([placed(M2), placed(LOCAL_MACHINE, manifest())])
+    assert [(c.location.label, c.is_verified) for c in backup.copies] == [
+        ("masternode2", False),
+        ("here", True),
+    ]
 
 
 def test_half_of_a_backup_joins_nothing() -> None:
-    found = join_places([placed(M1, sizes=(SIZE,)), placed(M2, sizes=(SIZE,)), placed(HERE, manifest())])
-    assert sorted((b.places, b.complete) for b in found) == [
+    found = group_copies_into_backups(
+        [placed(M1, sizes=(SIZE,)), placed(M2, sizes=(SIZE,)), placed(LOCAL_MACHINE, manifest())]
+    )
+    assert sorted((b.location_labels, b.is_complete) for b in found) == [
         (("here",), True),
         (("masternode1",), False),
         (("masternode2",), False),
@@ -152,13 +167,13 @@ def test_half_of_a_backup_joins_nothing() -> None:
 
 
 def test_a_manifest_proves_only_files_of_its_names_and_sizes() -> None:
-    assert placed(HERE, manifest()).proven
-    assert not placed(HERE, manifest(), sizes=(SIZE + 512, TAR)).proven
-    assert not placed(HERE, manifest("2026-09-22_020000")).proven
-    assert not placed(HERE, manifest(resources=None)).proven
-    assert not placed(HERE, manifest(), trouble="It is not JSON.").proven
-    failed = manifest(checks=(Check("digest", Outcome.FAILED, "It does not hold."),))
-    assert not placed(HERE, failed).proven and placed(HERE, failed).fits
+    assert placed(LOCAL_MACHINE, manifest()).is_verified
+    assert not placed(LOCAL_MACHINE, manifest(), sizes=(SIZE + 512, TAR)).is_verified
+    assert not placed(LOCAL_MACHINE, manifest("2026-09-22_020000")).is_verified
+    assert not placed(LOCAL_MACHINE, manifest(resources=None)).is_verified
+    assert not placed(LOCAL_MACHINE, manifest(), trouble="It is not JSON.").is_verified
+    failed = manifest(checks=(Check("digest", CheckOutcome.FAILED, "It does not hold."),))
+    assert not placed(LOCAL_MACHINE, failed).is_verified and placed(LOCAL_MACHINE, failed).matches_manifest
 
 
 def test_encrypted_files_are_larger_by_what_the_encryption_adds() -> None:
@@ -166,19 +181,21 @@ def test_encrypted_files_are_larger_by_what_the_encryption_adds() -> None:
         return 200 + 16 + size + 16 * -(-size // 65536)
 
     whole = placed(NEXUS, manifest(), sizes=(sealed(SIZE), sealed(TAR)), encrypted=True)
-    assert whole.proven and whole.stored_name(whole.set.files[0]) == f"snapshot_{STAMP}.db.age"
-    assert not placed(NEXUS, manifest(), sizes=(sealed(SIZE) - 512, sealed(TAR)), encrypted=True).proven
-    (backup,) = join_places([whole, placed(HERE, manifest()), placed(M1)])
-    assert backup.places == ("masternode1", "here", "nexus") and backup.size == SIZE + TAR
+    assert whole.is_verified and whole.get_stored_name(whole.file_set.files[0]) == f"snapshot_{STAMP}.db.age"
+    assert not placed(NEXUS, manifest(), sizes=(sealed(SIZE) - 512, sealed(TAR)), encrypted=True).is_verified
+    (backup,) = group_copies_into_backups([whole, placed(LOCAL_MACHINE, manifest()), placed(M1)])
+    assert backup.location_labels == ("masternode1", "here", "nexus") and backup.size == SIZE + TAR
     bare = replace(whole, manifest=None)
-    assert len(join_places([bare, placed(HERE, manifest())])) == 2, "its size alone tells nothing"
+    assert len(group_copies_into_backups([bare, placed(LOCAL_MACHINE, manifest())])) == 2, (
+        "its size alone tells nothing"
+    )
 
 
 def test_a_stamp_that_nothing_explains_is_utc_and_one_that_is_no_date_tells_none() -> None:
-    (backup,) = join_places([placed(M1)])
-    assert backup.taken == datetime(2026, 9, 21, 2, 0, tzinfo=UTC).timestamp()
-    (odd,) = join_places([placed(M1, stamp="2026-19-41_020000")])
-    assert odd.taken is None
+    (backup,) = group_copies_into_backups([placed(M1)])
+    assert backup.taken_at == datetime(2026, 9, 21, 2, 0, tzinfo=UTC).timestamp()
+    (odd,) = group_copies_into_backups([placed(M1, stamp="2026-19-41_020000")])
+    assert odd.taken_at is None
 
 
 ELSEWHERE = tuple(
@@ -204,56 +221,62 @@ RENAMED = tuple(replace(m, name=f"masternode{n}") for n, m in enumerate(ELSEWHER
 def test_which_cluster_a_backup_is_of(
     told: Manifest | None, name: str, members: tuple[Member, ...], foreign: bool | None
 ) -> None:
-    (backup,) = join_places([placed(HERE, told)])
-    assert backup.foreign(RunningCluster(name, members)) is foreign
+    (backup,) = group_copies_into_backups([placed(LOCAL_MACHINE, told)])
+    assert backup.is_foreign_to(RunningCluster(name, members)) is foreign
 
 
 def test_one_whose_it_was_not_known_is_ours_only_by_an_id_or_an_address() -> None:
-    open_ = (*GOOD, Check("identity", Outcome.NOT_APPLICABLE, "Nobody can tell."))
-    (backup,) = join_places([placed(HERE, manifest(checks=open_))])
-    assert backup.proven and backup.foreign(RunningCluster("prod", ())) is None
-    assert backup.foreign(RunningCluster("prod", (member(1),))) is False
+    open_ = (*GOOD, Check("identity", CheckOutcome.NOT_APPLICABLE, "Nobody can tell."))
+    (backup,) = group_copies_into_backups([placed(LOCAL_MACHINE, manifest(checks=open_))])
+    assert backup.is_verified and backup.is_foreign_to(RunningCluster("prod", ())) is None
+    assert backup.is_foreign_to(RunningCluster("prod", (member(1),))) is False
 
 
 def test_another_identity_of_openshift_decides_and_the_same_one_does_not() -> None:
-    (backup,) = join_places([placed(HERE, manifest(openshift_id="8c1f"))])
-    assert backup.foreign(RunningCluster("prod", (member(1),), ClusterVersion("77aa"))) is True
-    assert backup.foreign(RunningCluster("prod", (member(1),), ClusterVersion("8c1f"))) is False
-    assert backup.foreign(RunningCluster("prod", ELSEWHERE, ClusterVersion("8c1f"))) is None
-    view = view_of(placed(HERE, manifest(openshift_id="8c1f")))
-    assert last_proven(view) is not None
-    assert last_proven(replace(view, api=api(cluster_id="77aa"))) is None
+    (backup,) = group_copies_into_backups([placed(LOCAL_MACHINE, manifest(openshift_id="8c1f"))])
+    assert backup.is_foreign_to(RunningCluster("prod", (member(1),), ClusterVersion("77aa"))) is True
+    assert backup.is_foreign_to(RunningCluster("prod", (member(1),), ClusterVersion("8c1f"))) is False
+    assert backup.is_foreign_to(RunningCluster("prod", ELSEWHERE, ClusterVersion("8c1f"))) is None
+    view = view_of(placed(LOCAL_MACHINE, manifest(openshift_id="8c1f")))
+    assert find_latest_verified_backup(view) is not None
+    assert find_latest_verified_backup(replace(view, api=api(cluster_id="77aa"))) is None
 
 
 def test_the_last_proven_backup_is_of_this_cluster() -> None:
     newer, newest = "2026-09-22_020000", "2026-09-23_020000"
     foreign = manifest(newer, cluster="test", members=ELSEWHERE)
-    view = view_of(placed(HERE, manifest()), placed(HERE, foreign, stamp=newer), placed(M1, stamp=newest))
-    last = last_proven(view)
+    view = view_of(
+        placed(LOCAL_MACHINE, manifest()),
+        placed(LOCAL_MACHINE, foreign, stamp=newer),
+        placed(M1, stamp=newest),
+    )
+    last = find_latest_verified_backup(view)
     assert last is not None and last.stamp == STAMP
-    assert last_proven(healthy()) is None
+    assert find_latest_verified_backup(healthy()) is None
 
 
 def test_a_backup_on_a_host_and_its_copy_elsewhere_are_one_in_the_view() -> None:
-    view = view_of(placed(HERE, manifest()))
-    seen = view_of(placed(HERE, manifest()), hosts=(host(2),))
+    view = view_of(placed(LOCAL_MACHINE, manifest()))
+    seen = view_of(placed(LOCAL_MACHINE, manifest()), hosts=(host(2),))
     assert len(view.known_backups) == 1
-    assert {b.places for b in seen.known_backups} == {("here",), ("masternode2",)}, "of another size"
+    assert {b.location_labels for b in seen.known_backups} == {("here",), ("masternode2",)}, "of another size"
 
 
 def test_a_manifest_on_a_host_counts_while_the_files_are_those_it_was_read_beside() -> None:
     facts = host(2).facts.value
     assert facts is not None
-    (on_host,) = join(facts.backups)
+    (on_host,) = group_files_into_sets(facts.backups)
     snapshot, resources = on_host.files
     told = manifest(
-        snapshot=File(snapshot.name, snapshot.size, "a" * 64),
-        resources=File(resources.name, resources.size, "b" * 64),
+        snapshot=ManifestFile(snapshot.name, snapshot.size, "a" * 64),
+        resources=ManifestFile(resources.name, resources.size, "b" * 64),
     )
     read = BackupCopy(M2, on_host, told)
-    assert [b.proven for b in view_of(read, hosts=(host(2),)).known_backups] == [True]
+    assert [b.is_verified for b in view_of(read, hosts=(host(2),)).known_backups] == [True]
     older = replace(on_host, files=(replace(snapshot, modified=0.0), resources))
-    assert [b.proven for b in view_of(replace(read, set=older), hosts=(host(2),)).known_backups] == [False]
+    assert [
+        b.is_verified for b in view_of(replace(read, file_set=older), hosts=(host(2),)).known_backups
+    ] == [False]
 
 
 def days(number: int) -> str:
@@ -261,7 +284,7 @@ def days(number: int) -> str:
 
 
 def here(number: int) -> BackupCopy:
-    return placed(HERE, manifest(days(number)), stamp=days(number))
+    return placed(LOCAL_MACHINE, manifest(days(number)), stamp=days(number))
 
 
 def there(number: int) -> BackupCopy:
@@ -269,7 +292,7 @@ def there(number: int) -> BackupCopy:
 
 
 def owed_days(view: ClusterView) -> list[str]:
-    return [backup.stamp for backup, store in owed(view, ("nexus",)) if store == "nexus"]
+    return [backup.stamp for backup, store in find_pending_uploads(view, ("nexus",)) if store == "nexus"]
 
 
 def test_a_store_is_owed_what_is_newer_than_its_newest_and_the_newest_here() -> None:
@@ -282,38 +305,38 @@ def test_a_store_is_owed_what_is_newer_than_its_newest_and_the_newest_here() -> 
 def test_an_upload_without_its_manifest_is_still_owed() -> None:
     broken_off = placed(NEXUS, stamp=days(1))
     assert owed_days(view_of(here(1), broken_off)) == [days(1)]
-    assert owed_days(view_of(here(1), replace(broken_off, trouble="It is not JSON."))) == []
+    assert owed_days(view_of(here(1), replace(broken_off, manifest_error="It is not JSON."))) == []
 
 
 def test_nothing_unproven_or_foreign_is_owed_and_nothing_to_a_store_that_cannot_be_listed() -> None:
-    foreign = placed(HERE, manifest(days(4), cluster="test", members=ELSEWHERE), stamp=days(4))
-    assert owed_days(view_of(foreign, placed(HERE, stamp=days(5)))) == []
+    foreign = placed(LOCAL_MACHINE, manifest(days(4), cluster="test", members=ELSEWHERE), stamp=days(4))
+    assert owed_days(view_of(foreign, placed(LOCAL_MACHINE, stamp=days(5)))) == []
     assert owed_days(view_of(here(1), problem=Problem(Fault.REFUSED, "nexus: refused."))) == []
-    assert owed(view_of(here(1)), ("unheard of",)) == ()
+    assert find_pending_uploads(view_of(here(1)), ("unheard of",)) == ()
 
 
 def test_thousands_of_backups_are_joined_once_for_each_listing(monkeypatch: pytest.MonkeyPatch) -> None:
     joins = 0
-    real = join_places
+    real = group_copies_into_backups
 
     def counting(sets: Sequence[BackupCopy]) -> object:
         nonlocal joins
         joins += 1
         return real(sets)
 
-    monkeypatch.setattr("etcdtui.model.cluster.view.join_places", counting)
+    monkeypatch.setattr("etcdtui.model.cluster.view.group_copies_into_backups", counting)
     first = view_of(*(here(n) for n in range(1000)), *(there(n) for n in range(1000)), hosts=(host(2),))
     frames = [replace(first, now=first.now + n) for n in range(50)]
     assert all(frame.known_backups is first.known_backups for frame in frames)
     assert joins == 1
-    changed = replace(first, places=first.places[:1])
+    changed = replace(first, locations=first.locations[:1])
     assert changed.known_backups != first.known_backups and joins == 2
 
 
 def test_members_supposed_from_a_host_are_known_by_their_addresses() -> None:
     supposed = replace(member(1), id=1, name="", peer_urls=(), listed=False)
     view = replace(view_of(here(0)), members=Reading(MemberList(0, (supposed,)), None))
-    assert last_proven(view) is not None
+    assert find_latest_verified_backup(view) is not None
 
 
 def forced(place: Location, number: int) -> BackupCopy:
@@ -321,15 +344,15 @@ def forced(place: Location, number: int) -> BackupCopy:
     mark = "__POSSIBLY_DIRTY__"
     told = manifest(days(number))
     snapshot = replace(told.snapshot, name=f"snapshot_{days(number)}{mark}.db")
-    resources = File(f"static_kuberesources_{days(number)}{mark}.tar.gz", TAR, "b" * 64)
+    resources = ManifestFile(f"static_kuberesources_{days(number)}{mark}.tar.gz", TAR, "b" * 64)
     return placed(place, replace(told, snapshot=snapshot, resources=resources), stamp=days(number), mark=mark)
 
 
 def test_a_dirty_backup_is_never_the_last_proven_and_hides_no_clean_one_from_a_store() -> None:
-    view = view_of(forced(HERE, 0), here(-1))
-    assert [b.proven for b in view.known_backups] == [True, True]
-    last = last_proven(view)
+    view = view_of(forced(LOCAL_MACHINE, 0), here(-1))
+    assert [b.is_verified for b in view.known_backups] == [True, True]
+    last = find_latest_verified_backup(view)
     assert last is not None and last.stamp == days(-1)
-    assert last_proven(view_of(forced(HERE, 0))) is None
-    assert owed_days(view_of(here(-1), forced(HERE, 0), forced(NEXUS, 0))) == [days(-1)]
-    assert owed_days(view_of(here(-1), there(-1), forced(HERE, 0))) == [days(0)]
+    assert find_latest_verified_backup(view_of(forced(LOCAL_MACHINE, 0))) is None
+    assert owed_days(view_of(here(-1), forced(LOCAL_MACHINE, 0), forced(NEXUS, 0))) == [days(-1)]
+    assert owed_days(view_of(here(-1), there(-1), forced(LOCAL_MACHINE, 0))) == [days(0)]

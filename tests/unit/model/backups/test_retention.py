@@ -11,7 +11,12 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdtui.model.backups.origin import Origin
-from etcdtui.model.backups.retention import Kept, Rule, doomed, rule_of_words
+from etcdtui.model.backups.retention import (
+    RetentionCandidate,
+    RetentionRule,
+    apply_retention_rule,
+    parse_retention_rule,
+)
 from tests.support.records import store
 
 NOW = datetime(2026, 11, 23, 12, tzinfo=UTC).timestamp()
@@ -21,29 +26,29 @@ DAY = 86400.0
 @pytest.mark.parametrize(
     ("text", "rule"),
     [
-        ("7", Rule(count=7)),
-        (" last=7, days=30 ", Rule(count=7, days=30)),
-        ("daily=7,weekly=4,monthly=6", Rule(daily=7, weekly=4, monthly=6)),
-        ("last=2,days=1.5", Rule(count=2, days=1.5)),
+        ("7", RetentionRule(count=7)),
+        (" last=7, days=30 ", RetentionRule(count=7, days=30)),
+        ("daily=7,weekly=4,monthly=6", RetentionRule(daily=7, weekly=4, monthly=6)),
+        ("last=2,days=1.5", RetentionRule(count=2, days=1.5)),
     ],
 )
-def test_a_rule_in_words(text: str, rule: Rule) -> None:
-    assert rule_of_words(text) == rule
+def test_a_rule_in_words(text: str, rule: RetentionRule) -> None:
+    assert parse_retention_rule(text) == rule
 
 
 # As the configuration takes them: counts are any whole numbers, days any number at all.
 counts = st.integers(0, 10**6) | st.floats(0, allow_infinity=False).map(int)
 days = st.none() | st.floats(0, 400) | st.floats(0, allow_infinity=False) | st.integers(0, 400)
-rules = st.builds(Rule, st.none() | counts, days, counts, counts, counts)
+rules = st.builds(RetentionRule, st.none() | counts, days, counts, counts, counts)
 
 
 @given(rules)
-@example(Rule(2, 1.9))  # one that says 1.9 days is not to become one of 1 day: backups would go
-@example(Rule(days=0.25))
-@example(Rule(days=1e-7))
-@example(Rule(days=1e23))
-def test_a_rule_is_the_same_after_it_was_written_down(rule: Rule) -> None:
-    assert msgspec.convert(store(rule), Rule) == rule
+@example(RetentionRule(2, 1.9))  # one that says 1.9 days is not to become one of 1 day: backups would go
+@example(RetentionRule(days=0.25))
+@example(RetentionRule(days=1e-7))
+@example(RetentionRule(days=1e23))
+def test_a_rule_is_the_same_after_it_was_written_down(rule: RetentionRule) -> None:
+    assert msgspec.convert(store(rule), RetentionRule) == rule
 
 
 @pytest.mark.parametrize(
@@ -64,37 +69,40 @@ def test_a_rule_is_the_same_after_it_was_written_down(rule: Rule) -> None:
 )
 def test_words_that_are_no_rule(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
-        rule_of_words(text)
+        parse_retention_rule(text)
 
 
-def daily(count: int, **changes: object) -> list[Kept]:
+def daily(count: int, **changes: object) -> list[RetentionCandidate]:
     """One proven backup at noon of each of the last days."""
-    return [replace(Kept(i, NOW - i * DAY, Origin.THIS, proven=True), **changes) for i in range(count)]
+    return [
+        replace(RetentionCandidate(i, NOW - i * DAY, Origin.THIS, verified=True), **changes)
+        for i in range(count)
+    ]
 
 
 def kept(sets, rule):
-    return [r.backup.key for r in doomed(sets, rule, NOW).keep]
+    return [r.backup.key for r in apply_retention_rule(sets, rule, NOW).keep]
 
 
 @pytest.mark.parametrize(
     ("rule", "stays"),
     [
-        (Rule(), range(40)),
-        (Rule(count=3), [0, 1, 2]),
-        (Rule(days=2.5), [0, 1, 2]),
-        (Rule(daily=4), [0, 1, 2, 3]),
-        (Rule(weekly=3), [0, 1, 8]),  # a Monday; then the Sundays before
-        (Rule(monthly=2), [0, 23]),
-        (Rule(monthly=9), [0, 23]),
-        (Rule(count=2, daily=3, weekly=2, monthly=2), [0, 1, 2, 23]),
+        (RetentionRule(), range(40)),
+        (RetentionRule(count=3), [0, 1, 2]),
+        (RetentionRule(days=2.5), [0, 1, 2]),
+        (RetentionRule(daily=4), [0, 1, 2, 3]),
+        (RetentionRule(weekly=3), [0, 1, 8]),  # a Monday; then the Sundays before
+        (RetentionRule(monthly=2), [0, 23]),
+        (RetentionRule(monthly=9), [0, 23]),
+        (RetentionRule(count=2, daily=3, weekly=2, monthly=2), [0, 1, 2, 23]),
     ],
 )
-def test_what_each_part_keeps(rule: Rule, stays) -> None:
+def test_what_each_part_keeps(rule: RetentionRule, stays) -> None:
     assert kept(daily(40), rule) == list(stays)
 
 
 def test_reasons_are_told_for_both() -> None:
-    ruling = doomed(daily(3), Rule(count=1, weekly=1), NOW)
+    ruling = apply_retention_rule(daily(3), RetentionRule(count=1, weekly=1), NOW)
     assert ruling.keep[0].reasons == (
         "is the last verified backup",
         "is one of the 1 newest verified",
@@ -104,21 +112,21 @@ def test_reasons_are_told_for_both() -> None:
 
 
 def test_the_last_proven_one_stays_however_old() -> None:
-    old = Kept("old", NOW - 900 * DAY, Origin.THIS, proven=True)
-    newer = [replace(b, proven=False) for b in daily(5)]
-    assert kept([*newer, old], Rule(count=1)) == [0, 1, 2, 3, 4, "old"]
+    old = RetentionCandidate("old", NOW - 900 * DAY, Origin.THIS, verified=True)
+    newer = [replace(b, verified=False) for b in daily(5)]
+    assert kept([*newer, old], RetentionRule(count=1)) == [0, 1, 2, 3, 4, "old"]
 
 
 def test_without_a_proven_one_nothing_goes() -> None:
-    assert kept(daily(5, proven=False), Rule(count=1)) == [0, 1, 2, 3, 4]
+    assert kept(daily(5, verified=False), RetentionRule(count=1)) == [0, 1, 2, 3, 4]
 
 
 def test_unproven_ones_take_no_place_and_go() -> None:
     sets = daily(4)
-    sets[1] = replace(sets[1], proven=False)
-    assert kept(sets, Rule(count=2)) == [0, 2]
+    sets[1] = replace(sets[1], verified=False)
+    assert kept(sets, RetentionRule(count=2)) == [0, 2]
     sets[2] = replace(sets[2], complete=False)
-    ruling = doomed(sets, Rule(count=2), NOW)
+    ruling = apply_retention_rule(sets, RetentionRule(count=2), NOW)
     assert [r.backup.key for r in ruling.keep] == [0, 3]
     assert "is incomplete" in ruling.delete[1].reasons[0]
 
@@ -126,8 +134,10 @@ def test_unproven_ones_take_no_place_and_go() -> None:
 def test_a_dirty_one_takes_no_place_of_a_clean_one() -> None:
     sets = daily(3)
     sets[0] = replace(sets[0], dirty=True)
-    assert kept(sets, Rule(count=1)) == [0, 1]  # it is newer than the last one to rely on
-    later = doomed([*daily(1), replace(sets[0], key="dirty", taken=NOW - DAY)], Rule(count=2), NOW)
+    assert kept(sets, RetentionRule(count=1)) == [0, 1]  # it is newer than the last one to rely on
+    later = apply_retention_rule(
+        [*daily(1), replace(sets[0], key="dirty", taken_at=NOW - DAY)], RetentionRule(count=2), NOW
+    )
     assert [r.reasons for r in later.delete] == [("is possibly dirty, and newer clean ones stay",)]
 
 
@@ -145,8 +155,8 @@ def test_a_dirty_one_takes_no_place_of_a_clean_one() -> None:
     ],
 )
 def test_what_always_stays_and_fills_no_place(change, why) -> None:
-    odd = replace(Kept("odd", NOW - 90 * DAY, Origin.THIS, proven=True), **change)
-    ruling = doomed([odd, *daily(3)], Rule(count=2), NOW)
+    odd = replace(RetentionCandidate("odd", NOW - 90 * DAY, Origin.THIS, verified=True), **change)
+    ruling = apply_retention_rule([odd, *daily(3)], RetentionRule(count=2), NOW)
     reasons = {r.backup.key: r.reasons for r in ruling.keep}
     assert reasons["odd"] == (why,)
     assert set(reasons) == {"odd", 0, 1}
@@ -154,9 +164,9 @@ def test_what_always_stays_and_fills_no_place(change, why) -> None:
 
 def test_copies_of_one_backup_use_up_one_place() -> None:
     """A restore leaves a second copy in the backup folder of its host."""
-    sets = [replace(b, backup=b.key) for b in daily(4)]
+    sets = [replace(b, backup_id=b.key) for b in daily(4)]
     copies = [replace(sets[number], key=f"copy of {number}") for number in (0, 3)]
-    ruling = doomed([*sets, *copies], Rule(count=2), NOW)
+    ruling = apply_retention_rule([*sets, *copies], RetentionRule(count=2), NOW)
     assert [r.backup.key for r in ruling.keep] == [0, "copy of 0", 1]
     assert ruling.keep[1].reasons == ("is another copy of one that stays",)
     assert [r.backup.key for r in ruling.delete] == [2, 3, "copy of 3"]
@@ -164,12 +174,12 @@ def test_copies_of_one_backup_use_up_one_place() -> None:
 
 def test_a_rule_of_less_than_nothing() -> None:
     with pytest.raises(ValueError, match="count of a retention rule"):
-        Rule(count=-1)
+        RetentionRule(count=-1)
 
 
 SETS = st.lists(
     st.builds(
-        Kept,
+        RetentionCandidate,
         key=st.none(),
         taken=st.none() | st.floats(0, NOW + 9 * DAY),
         origin=st.sampled_from([*Origin, Origin.THIS, Origin.THIS, Origin.THIS]),
@@ -182,28 +192,36 @@ SETS = st.lists(
 ).map(lambda sets: [replace(b, key=i) for i, b in enumerate(sets)])
 COUNTS = st.integers(0, 6)
 RULES = st.builds(
-    Rule, count=st.none() | COUNTS, days=st.none() | COUNTS, daily=COUNTS, weekly=COUNTS, monthly=COUNTS
+    RetentionRule,
+    count=st.none() | COUNTS,
+    days=st.none() | COUNTS,
+    daily=COUNTS,
+    weekly=COUNTS,
+    monthly=COUNTS,
 )
 
 
 @given(SETS, RULES, st.randoms(use_true_random=False))
 def test_what_no_rule_may_do(sets, rule, random) -> None:
-    ruling = doomed(sets, rule, NOW)
+    ruling = apply_retention_rule(sets, rule, NOW)
     gone = [r.backup for r in ruling.delete]
     stays = [r.backup for r in ruling.keep]
     assert sorted(b.key for b in [*gone, *stays]) == [b.key for b in sets]  # each once
     assert all(r.reasons for r in [*ruling.keep, *ruling.delete])
     for backup in gone:
         assert backup.origin is Origin.THIS and backup.recognised and not backup.busy
-        assert backup.taken is not None and backup.taken <= NOW
+        assert backup.taken_at is not None and backup.taken_at <= NOW
         # A newer proven backup of this cluster always stays.
         assert any(
-            b.proven and b.complete and b.origin is Origin.THIS and b.taken >= backup.taken for b in stays
+            b.verified and b.complete and b.origin is Origin.THIS and b.taken_at >= backup.taken_at
+            for b in stays
         )
-    if rule.empty:
+    if rule.is_empty:
         assert not gone
     # Nothing changes when it is done and asked again, nor with the order.
-    assert not doomed(stays, rule, NOW).delete
-    if len({b.taken for b in sets}) == len(sets):
+    assert not apply_retention_rule(stays, rule, NOW).delete
+    if len({b.taken_at for b in sets}) == len(sets):
         shuffled = random.sample(sets, len(sets))
-        assert {r.backup.key for r in doomed(shuffled, rule, NOW).delete} == {b.key for b in gone}
+        assert {r.backup.key for r in apply_retention_rule(shuffled, rule, NOW).delete} == {
+            b.key for b in gone
+        }

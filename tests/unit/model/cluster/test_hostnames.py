@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdtui.model.cluster.hostnames import same_machine
+from etcdtui.model.cluster.hostnames import is_same_host
 
 
 @pytest.mark.parametrize(
@@ -21,4 +21,4 @@ from etcdtui.model.cluster.hostnames import same_machine
     ],
 )
 def test_short_names_count_only_where_one_of_them_has_no_domain(one: str, other: str, same: bool) -> None:
-    assert same_machine(one, other) is same and same_machine(other, one) is same
+    assert is_same_host(one, other) is same and is_same_host(other, one) is same

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.cluster.quorum import Quorum, may_remove, quorum_of
-from etcdtui.model.members import Member
+from etcdtui.model.cluster.quorum import Quorum, check_member_removal, compute_quorum
+from etcdtui.model.membership.members import Member
 
 
 def members(voters: int, learners: int = 0) -> list[Member]:
@@ -21,12 +21,12 @@ def members(voters: int, learners: int = 0) -> list[Member]:
 )
 def test_the_table_of_the_documentation(voters: int, needed: int, bears: int) -> None:
     quorum = Quorum(voters, voters)
-    assert (quorum.needed, quorum.tolerance, quorum.present) == (needed, bears, True)
-    assert Quorum(voters, needed).present and not Quorum(voters, needed - 1).present
+    assert (quorum.needed, quorum.fault_tolerance, quorum.has_majority) == (needed, bears, True)
+    assert Quorum(voters, needed).has_majority and not Quorum(voters, needed - 1).has_majority
 
 
 def test_nobody_is_no_quorum() -> None:
-    assert not Quorum(0, 0).present and Quorum(0, 0).tolerance == 0
+    assert not Quorum(0, 0).has_majority and Quorum(0, 0).fault_tolerance == 0
 
 
 VOTERS = st.integers(min_value=1, max_value=9)
@@ -38,61 +38,61 @@ def test_every_mix_of_states(voters: int, learners: int, data: st.DataObject) ->
     ids = [m.id for m in everyone]
     healthy = data.draw(st.sets(st.sampled_from(ids)))
     target = data.draw(st.sampled_from(ids))
-    now = quorum_of(everyone, healthy)
+    now = compute_quorum(everyone, healthy)
     assert now.voters == voters and now.healthy == len([i for i in healthy if i < 100])
-    assert now.present == (now.healthy > voters / 2)
-    if now.present:  # it bears exactly so many more failures
-        assert Quorum(voters, now.healthy - now.tolerance).present
-        assert not Quorum(voters, now.healthy - now.tolerance - 1).present
+    assert now.has_majority == (now.healthy > voters / 2)
+    if now.has_majority:  # it bears exactly so many more failures
+        assert Quorum(voters, now.healthy - now.fault_tolerance).has_majority
+        assert not Quorum(voters, now.healthy - now.fault_tolerance - 1).has_majority
 
-    verdict = may_remove(everyone, healthy, target)
+    verdict = check_member_removal(everyone, healthy, target)
     rest = [m for m in everyone if m.id != target]
-    after = quorum_of(rest, healthy)
+    after = compute_quorum(rest, healthy)
     assert verdict.reason.endswith(".") and len(verdict.reason) > 20
     if verdict.allowed:
-        assert now.present and after.present
+        assert now.has_majority and after.has_majority
         # Never a member that is well while a voter that is not stays.
         if target < 100 and target in healthy:
             assert all(m.learner or m.id in healthy for m in rest)
-    elif now.present and target < 100 and after.present:
+    elif now.has_majority and target < 100 and after.has_majority:
         assert target in healthy and any(not m.learner and m.id not in healthy for m in rest)
     if target >= 100:
-        assert verdict.allowed == now.present
+        assert verdict.allowed == now.has_majority
 
 
 def test_the_failed_one_of_three_may_go() -> None:
-    verdict = may_remove(members(3), {1, 2}, 3)
+    verdict = check_member_removal(members(3), {1, 2}, 3)
     assert verdict.allowed and "2 of 2 healthy after it, 2 needed" in verdict.reason
 
 
 def test_no_second_one_while_one_is_gone() -> None:
-    verdict = may_remove(members(3), {1, 2}, 2)
+    verdict = check_member_removal(members(3), {1, 2}, 2)
     assert not verdict.allowed and "quorum would be lost" in verdict.reason
 
 
 def test_without_a_quorum_nothing_goes() -> None:
-    verdict = may_remove(members(3), {1}, 3)
+    verdict = check_member_removal(members(3), {1}, 3)
     assert not verdict.allowed and "no quorum" in verdict.reason
 
 
 def test_the_last_voter_stays() -> None:
-    verdict = may_remove(members(1, 1), {1, 100}, 1)
+    verdict = check_member_removal(members(1, 1), {1, 100}, 1)
     assert not verdict.allowed and "last voting member" in verdict.reason
 
 
 def test_a_member_that_never_started_counts_as_a_voter() -> None:
     new = Member(9, "", ("https://10.0.0.9:2380",))
     everyone = [*members(3), new]
-    assert quorum_of(everyone, {1, 2, 3}).needed == 3
-    assert may_remove(everyone, {1, 2, 3}, 9).allowed
-    assert not may_remove(everyone, {1, 2, 3}, 1).allowed
+    assert compute_quorum(everyone, {1, 2, 3}).needed == 3
+    assert check_member_removal(everyone, {1, 2, 3}, 9).allowed
+    assert not check_member_removal(everyone, {1, 2, 3}, 1).allowed
 
 
 def test_a_healthy_one_of_five_may_go_when_all_are_well() -> None:
-    assert may_remove(members(5), {1, 2, 3, 4, 5}, 1).allowed
-    assert not may_remove(members(5), {1, 2, 3, 4}, 1).allowed
+    assert check_member_removal(members(5), {1, 2, 3, 4, 5}, 1).allowed
+    assert not check_member_removal(members(5), {1, 2, 3, 4}, 1).allowed
 
 
 def test_who_is_not_there_cannot_be_removed() -> None:
-    assert not may_remove(members(3), {1, 2, 3}, 0xABC).allowed
-    assert "abc" in may_remove(members(3), {1, 2, 3}, 0xABC).reason
+    assert not check_member_removal(members(3), {1, 2, 3}, 0xABC).allowed
+    assert "abc" in check_member_removal(members(3), {1, 2, 3}, 0xABC).reason

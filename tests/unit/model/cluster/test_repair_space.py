@@ -9,16 +9,16 @@ import pytest
 
 from etcdtui.errors import NotAllowed, NotFound
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.advice.defragmentation import may_defragment
-from etcdtui.model.cluster.etcd_versions import defragmentation_defect
+from etcdtui.model.advice.defragmentation import check_defragmentation
+from etcdtui.model.cluster.etcd_versions import find_defrag_defect
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import HostJob, Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
+from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.repair import defragment_plan, nospace_plan
-from etcdtui.procedures.states import Choice, Ending, GateKind, StepState
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.procedures import FakeJobs, FakeRunner, FakeWorld, Human, go, limit_patience, run
 from tests.views import MIB, NOW, api, endpoint, gone, healthy, host, status
 
@@ -33,7 +33,7 @@ def sized(*used: int, **changes: object) -> ClusterView:
 
 
 class World(FakeWorld):
-    def etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
+    def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
         return "masternode2", ClientAccess("/ca", "/cert", "/key", etcdctl="/usr/bin/etcdctl")
 
 
@@ -43,11 +43,11 @@ def without(number: int) -> ClusterView:
 
 
 def planned(view: ClusterView) -> Procedure:
-    return defragment_plan.plan(view, World(view), procedure_id=ID)
+    return defragment_plan.plan_defragmentation(view, World(view), procedure_id=ID)
 
 
 def full(view: ClusterView) -> Procedure:
-    return nospace_plan.plan(view, World(view), procedure_id=ID, now=NOW)
+    return nospace_plan.plan_nospace_repair(view, World(view), procedure_id=ID, now=NOW)
 
 
 def test_followers_go_first_by_their_gain_and_the_leader_last() -> None:
@@ -56,7 +56,7 @@ def test_followers_go_first_by_their_gain_and_the_leader_last() -> None:
     assert [step.title for step in jobs] == [f"Defragment masternode{n}" for n in (3, 2, 1)]
     assert jobs[0].argv[-1] == "defrag" and "--endpoints=https://192.168.50.12:2379" in jobs[0].argv
     assert dict(made.summary)["masternode1"] == "90M of 100M"
-    lead = made.step("lead a1")
+    lead = made.get_step("lead a1")
     assert lead.argv[-2:] == ("move-leader", "a3"), "to one that is defragmented already"
 
 
@@ -66,17 +66,17 @@ def test_who_would_gain_little_is_left_alone() -> None:
 
 def test_the_next_does_not_begin_before_the_last_follows_again(tmp_path: Path) -> None:
     view = sized(95, 10, 10)
-    world, jobs = World(view, FakeRunner()), FakeJobs()
+    context, jobs = World(view, FakeRunner()), FakeJobs()
 
     def away() -> None:
-        world.shown = replace(view, endpoints=(view.endpoints[0], gone(2), view.endpoints[2]))
+        context.shown = replace(view, endpoints=(view.endpoints[0], gone(2), view.endpoints[2]))
 
     jobs.on_end = away
     made = planned(view)
     made = replace(made, lockless=True, steps=tuple(limit_patience(step, 0.1) for step in made.steps))
-    stop = UserAnswer(Choice.STOP)
-    finished, human = run(made, Journal(tmp_path), go(), stop, world=world, jobs=jobs)
-    assert finished.ending is Ending.STOPPED and "masternode2" in finished.sentence
+    stop = UserAnswer(UserChoice.STOP)
+    finished, human = run(made, Journal(tmp_path), go(), stop, context=context, jobs=jobs)
+    assert finished.ending is Ending.STOPPED and "masternode2" in finished.message
     assert len(jobs.begun) == 1 and ("defragment a3", StepState.RUNNING) not in human.states
 
 
@@ -104,17 +104,17 @@ def test_a_disk_without_room_for_the_new_file_is_seen() -> None:
     assert facts is not None and facts.data_disk is not None
     tight = replace(facts, data_disk=replace(facts.data_disk, free=90 * MIB))
     view = replace(view, hosts=(host(1), host(2, facts=Reading(tight, NOW - 3)), host(3)))
-    assert "90M are free" in may_defragment(view, 0xA2).reason
-    assert may_defragment(view, 0xA3).allowed
+    assert "90M are free" in check_defragmentation(view, 0xA2).reason
+    assert check_defragmentation(view, 0xA3).allowed
 
 
 def test_the_leader_is_not_defragmented_while_it_leads() -> None:
-    assert "it leads" in may_defragment(sized(1, 1, 1), 0xA1).reason
+    assert "it leads" in check_defragmentation(sized(1, 1, 1), 0xA1).reason
 
 
 def test_versions_that_lose_data_by_it_are_known() -> None:
-    assert all(map(defragmentation_defect, ("3.4.3", "3.5.0", "3.5.5")))
-    assert not any(map(defragmentation_defect, ("3.4.4", "3.4.9", "3.4.21", "3.5.6", "odd")))
+    assert all(map(find_defrag_defect, ("3.4.3", "3.5.0", "3.5.5")))
+    assert not any(map(find_defrag_defect, ("3.4.4", "3.4.9", "3.4.21", "3.5.6", "odd")))
 
 
 def test_the_alarm_is_disarmed_after_every_member_and_before_a_write() -> None:
@@ -122,14 +122,14 @@ def test_the_alarm_is_disarmed_after_every_member_and_before_a_write() -> None:
     keys = [step.key for step in made.steps]
     order = [keys.index(key) for key in ("compact", "defragment a2", "defragment a1", "disarm", "write")]
     assert order == sorted(order) and len(keys) == len(set(keys))
-    compact = made.step("compact")
+    compact = made.get_step("compact")
     assert compact.argv[-3:] == ("compaction", "--physical", "900") and compact.gate.kind is GateKind.CONFIRM
     assert made.steps[0].gate.optional or made.steps[0].key != "take"
 
 
 def test_a_version_that_may_lose_data_wants_the_clusters_name_typed() -> None:
     made = full(sized(99, 99, 99, errors=NOSPACE, version="3.5.4"))
-    assert made.step("risk").gate.phrase == "prod" and "corrupt" in dict(made.summary)["Risk"]
+    assert made.get_step("risk").gate.phrase == "prod" and "corrupt" in dict(made.summary)["Risk"]
 
 
 def test_only_nospace_is_ended_so() -> None:
@@ -153,9 +153,9 @@ def test_interrupted_ones_are_made_again_from_their_records(tmp_path: Path) -> N
         human.on.append((lambda event: True, lambda engine: engine.leave()))
         runner = FakeRunner()
         runner.on("test", "-x")
-        finished, _ = run(made, journal, world=World(healthy(), runner), human=human)
-        assert finished.ending is Ending.STOPPED, finished.sentence
-        again = resume(journal.read(made.id))
+        finished, _ = run(made, journal, context=World(healthy(), runner), human=human)
+        assert finished.ending is Ending.STOPPED, finished.message
+        again = rebuild_for_resume(journal.read_run(made.id))
         assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in made.steps]
 
 
@@ -172,7 +172,7 @@ def test_it_is_said_where_the_operator_does_it_anyway(switched_off: bool, words:
             raise NotFound("no such object")
 
     view = sized(10, 10, 10)
-    world = World(view)
-    world.objects = Api  # type: ignore[assignment, method-assign]
-    made = defragment_plan.plan(view, world, procedure_id=ID)
+    context = World(view)
+    context.get_api_client = Api  # type: ignore[assignment, method-assign]
+    made = defragment_plan.plan_defragmentation(view, context, procedure_id=ID)
     assert words in made.reasons[-1]

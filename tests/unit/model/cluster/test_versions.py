@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.cluster import etcd_versions as versions
+from etcdtui.model.cluster import etcd_versions
 
 LAST_BAD = [
     ("after an interrupted one", "3.4.3", "3.4.4"),
@@ -49,7 +49,7 @@ LAST_BAD = [
 
 
 def told(version: str) -> str:
-    return "\n".join(mine.summary for mine in versions.landmines(version))
+    return "\n".join(mine.summary for mine in etcd_versions.list_known_defects(version))
 
 
 @pytest.mark.parametrize(("words", "bad", "good"), LAST_BAD)
@@ -66,12 +66,12 @@ def test_where_a_defect_begins() -> None:
 
 def test_newest_versions_are_clean() -> None:
     for version in ("3.5.33", "3.6.14", "3.7.1"):
-        assert versions.landmines(version) == ()
+        assert etcd_versions.list_known_defects(version) == ()
 
 
 def test_the_most_serious_comes_first() -> None:
-    assert "data inconsistency" in versions.landmines("3.5.1")[0].summary
-    assert "#13766" in versions.landmines("3.5.1")[0].issue
+    assert "data inconsistency" in etcd_versions.list_known_defects("3.5.1")[0].summary
+    assert "#13766" in etcd_versions.list_known_defects("3.5.1")[0].issue
 
 
 @pytest.mark.parametrize(
@@ -89,15 +89,15 @@ def test_the_most_serious_comes_first() -> None:
     ],
 )
 def test_versions_are_read(text: str, number: tuple[int, int, int] | None) -> None:
-    assert versions.parse(text) == number
+    assert etcd_versions.parse_version(text) == number
 
 
 @given(st.text(max_size=30))
 def test_anything_may_be_called_a_version(text: str) -> None:
-    versions.landmines(text)
+    etcd_versions.list_known_defects(text)
 
 
 @given(st.tuples(*[st.integers(min_value=0, max_value=60)] * 3))
 def test_every_defect_is_a_sentence(number: tuple[int, int, int]) -> None:
-    for mine in versions.landmines(".".join(map(str, number))):
+    for mine in etcd_versions.list_known_defects(".".join(map(str, number))):
         assert mine.summary and mine.advice.endswith(".")

@@ -7,20 +7,20 @@ from typing import Any
 
 import pytest
 
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.cluster.measurements.recorded import FiringAlert, Recorded
-from etcdtui.model.cluster.member_state import is_slow
+from etcdtui.model.cluster.measurements.prometheus_data import FiringAlert, PrometheusData
+from etcdtui.model.cluster.member_state import is_latency_slow
 from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert
-from etcdtui.model.findings.all_rules import find
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import headline
-from etcdtui.model.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing
-from etcdtui.model.readings import Reading
-from etcdtui.monitoring.readiness import is_measured
+from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.model.membership.members import DiskMetrics, MethodCalls, PeerRoundTrip, Timing
+from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.readiness import has_enough_metrics
 from tests.views import MIB, NOW, endpoint, flushing, gone, leaderless, status, with_endpoints
 
 LATE = LatencySeries((0.2,) * 6)
@@ -37,7 +37,7 @@ def build_view(*first: EndpointView) -> ClusterView:
 
 def list_alerts(*first: EndpointView) -> list[Finding]:
     view = build_view(*first)
-    return [finding for finding in find(view, judge(view)) if finding.alert]
+    return [finding for finding in collect_findings(view, assess_cluster_health(view)) if finding.alert]
 
 
 def grow(*sizes: int) -> EndpointView:
@@ -70,7 +70,7 @@ def grow(*sizes: int) -> EndpointView:
 def test_condition_of_an_alert_is_one_finding_of_two_lines(first: EndpointView, alert: Alert) -> None:
     (finding,) = list_alerts(first)
     assert finding.alert is alert
-    assert len(finding.sentence) <= 74 and len(finding.next_step) <= 72
+    assert len(finding.summary) <= 74 and len(finding.next_step) <= 72
 
 
 @pytest.mark.parametrize(
@@ -94,8 +94,8 @@ def test_single_stall_or_few_samples_are_no_finding(first: EndpointView) -> None
 
 def fire(name: str, *first: EndpointView) -> tuple[Finding, ...]:
     alerts = Reading((FiringAlert(NOW - 600, name, "critical"),), NOW)
-    view = replace(build_view(*first), recorded=Recorded(alerts))
-    return find(view, judge(view))
+    view = replace(build_view(*first), prometheus=PrometheusData(alerts))
+    return collect_findings(view, assess_cluster_health(view))
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ def fire(name: str, *first: EndpointView) -> tuple[Finding, ...]:
 def test_firing_alert_is_evidence_of_its_finding(name: str, first: EndpointView) -> None:
     findings = fire(name, first)
     assert [name in one.evidence for one in findings if one.alert] == [True]
-    assert Code.ALERT_FIRING not in [one.code for one in findings]
+    assert FindingCode.ALERT_FIRING not in [one.code for one in findings]
 
 
 @pytest.mark.parametrize(
@@ -116,8 +116,8 @@ def test_firing_alert_is_evidence_of_its_finding(name: str, first: EndpointView)
     [(Alert.FSYNC.value,) * 2, ("etcdBackendQuotaLowSpace",) * 2, ("etcdOwn\x1b[31m", "alerts")],
 )
 def test_firing_alert_without_a_finding_is_a_warning_that_names_its_help(name: str, topic: str) -> None:
-    (finding,) = (one for one in fire(name) if one.code is Code.ALERT_FIRING)
-    assert finding.severity is Severity.WARNING and "\x1b" not in finding.sentence
+    (finding,) = (one for one in fire(name) if one.code is FindingCode.ALERT_FIRING)
+    assert finding.severity is Severity.WARNING and "\x1b" not in finding.summary
     assert finding.next_step.endswith(f"help {topic}")
 
 
@@ -129,14 +129,14 @@ def test_lost_quorum_names_the_alerts_of_its_effects() -> None:
 @pytest.mark.parametrize(
     ("first", "code", "cause"),
     [
-        (flushing(1, 0.15), Code.DISK_SLOW, Cause.SLOW_DISK),
-        (flushing(1, 0.8, median=0.002), Code.DISK_SLOW, None),
-        (flushing(1, 0.8, diskless=LatencySeries()), Code.DISK_SLOW, None),
-        (flushing(1, 0.8, diskless=LATE, serializable=LATE), Code.MEMBER_SLOW, None),
+        (flushing(1, 0.15), FindingCode.DISK_SLOW, Cause.SLOW_DISK),
+        (flushing(1, 0.8, median=0.002), FindingCode.DISK_SLOW, None),
+        (flushing(1, 0.8, diskless=LatencySeries()), FindingCode.DISK_SLOW, None),
+        (flushing(1, 0.8, diskless=LATE, serializable=LATE), FindingCode.MEMBER_SLOW, None),
     ],
 )
 def test_disk_is_blamed_only_if_the_process_is_prompt(
-    first: EndpointView, code: Code, cause: Cause | None
+    first: EndpointView, code: FindingCode, cause: Cause | None
 ) -> None:
     assert [(finding.code, finding.cause) for finding in list_alerts(first)] == [(code, cause)]
 
@@ -146,15 +146,17 @@ def test_round_trips_to_a_slow_member_are_its_effect() -> None:
 
 
 def elect(number: int, changes: int, *history: tuple[float, int], age: float = 9e6) -> EndpointView:
-    return replace(measure(number, leader_changes=changes, started=int(NOW - age)), change_history=history)
+    return replace(
+        measure(number, leader_changes=changes, started=int(NOW - age)), leader_change_history=history
+    )
 
 
 def test_six_leader_changes_since_an_earlier_run_are_a_warning_with_number_and_time() -> None:
     view = build_view(*(elect(n, 46, (NOW - 400, 40), (NOW - 50, 40)) for n in (1, 2, 3)))
-    findings = find(view, judge(view))
+    findings = collect_findings(view, assess_cluster_health(view))
     (finding,) = (one for one in findings if one.alert is Alert.LEADER_CHANGES)
-    assert finding.sentence.startswith("6 ") and "50 s" in finding.sentence
-    assert headline(judge(view), findings)[1] is Level.DEGRADED
+    assert finding.summary.startswith("6 ") and "50 s" in finding.summary
+    assert choose_status_label(assess_cluster_health(view), findings)[1] is HealthLevel.DEGRADED
 
 
 @pytest.mark.parametrize(("changes", "age", "found"), [(7, 90, True), (6, 90, False), (46, 9e6, False)])
@@ -170,13 +172,15 @@ def test_leader_changes_of_one_member_are_not_the_clusters() -> None:
 
 def test_member_stays_slow_for_as_many_quick_reads_as_were_slow_and_at_most_ten() -> None:
     for slow, quick in ((3, 3), (6, 6), (60, 10)):
-        assert is_slow(LatencySeries((0.2,) * slow + (0.001,) * (quick - 1)))
-        assert not is_slow(LatencySeries((0.2,) * slow + (0.001,) * quick))
+        assert is_latency_slow(LatencySeries((0.2,) * slow + (0.001,) * (quick - 1)))
+        assert not is_latency_slow(LatencySeries((0.2,) * slow + (0.001,) * quick))
 
 
 def test_state_does_not_flap_when_every_other_read_is_quick() -> None:
     seen = (4, 7, 218, 27, 227, 30, 236, 41, 246, 53, 250, 58, 271, 78, 281, 118, 308, 7, 172, 4, 200, 10, 22)
-    states = [is_slow(LatencySeries(tuple(ms / 1000 for ms in seen[:end]))) for end in range(len(seen) + 1)]
+    states = [
+        is_latency_slow(LatencySeries(tuple(ms / 1000 for ms in seen[:end]))) for end in range(len(seen) + 1)
+    ]
     assert states == [False] * 7 + [True] * 17
 
 
@@ -186,4 +190,4 @@ def test_state_does_not_flap_when_every_other_read_is_quick() -> None:
 def test_status_measures_longer_only_if_flushes_look_slow(
     window: float | None, median: float, done: bool
 ) -> None:
-    assert is_measured(build_view(measure(1, window, fsync=Timing(4, median, median)))) is done
+    assert has_enough_metrics(build_view(measure(1, window, fsync=Timing(4, median, median)))) is done

@@ -9,10 +9,10 @@ from importlib.resources import files
 import pytest
 
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 
 
-@pytest.mark.parametrize(("field", "codes"), [("code", Code), ("cause", Cause)])
+@pytest.mark.parametrize(("field", "codes"), [("code", FindingCode), ("cause", Cause)])
 def test_manual_lists_exactly_the_codes_that_exist(field: str, codes: type[StrEnum]) -> None:
     paragraphs = (files("etcdtui.manual") / "json.md").read_text().split("\n\n")
     listing = next(one for one in paragraphs if one.startswith(f"`{field}` is"))
@@ -23,19 +23,19 @@ def test_manual_lists_exactly_the_codes_that_exist(field: str, codes: type[StrEn
 @pytest.mark.parametrize(
     ("stored", "cause"),
     [
-        ("process ended", Cause.PROCESS_ENDED),
+        ("process ended", Cause.PROCESS_EXITED),
         ("kubelet stopped", Cause.KUBELET_STOPPED),
         ("frozen", Cause.FROZEN),
         ("hangs", Cause.HUNG),
-        ("manifest taken away", Cause.MANIFEST_AWAY),
-        ("certificate expired", Cause.EXPIRED),
-        ("certificate of a foreign authority", Cause.UNTRUSTED),
-        ("certificate for another name", Cause.MISNAMED),
-        ("certificate expires soon", Cause.EXPIRES),
-        ("clock off", Cause.CLOCK),
-        ("clock without a time server", Cause.CLOCK_ALONE),
+        ("manifest taken away", Cause.MANIFEST_MISSING),
+        ("certificate expired", Cause.CERTIFICATE_EXPIRED),
+        ("certificate of a foreign authority", Cause.CERTIFICATE_UNTRUSTED),
+        ("certificate for another name", Cause.CERTIFICATE_NAME_MISMATCH),
+        ("certificate expires soon", Cause.CERTIFICATE_EXPIRING),
+        ("clock off", Cause.CLOCK_SKEW),
+        ("clock without a time server", Cause.NO_TIME_SERVER),
         ("disk full", Cause.DISK_FULL),
-        ("disk almost full", Cause.DISK_FILLS),
+        ("disk almost full", Cause.DISK_ALMOST_FULL),
     ],
 )
 def test_code_of_a_cause_is_its_released_words_with_hyphens(stored: str, cause: Cause) -> None:

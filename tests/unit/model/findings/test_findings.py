@@ -7,29 +7,29 @@ from typing import Any
 
 import pytest
 
-from etcdtui.model.backups.host_files import FoundFile
-from etcdtui.model.cluster.certificate_expiry import expiring
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.guidance.hints import use_hint_style
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import (
     Certificate,
     DiskSpace,
     NodeFacts,
     OperatorFacts,
-    OperatorWord,
+    OperatorMemberReport,
     PodFacts,
     TimeSource,
 )
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings import all_rules
-from etcdtui.model.findings.all_rules import find, merge_effects
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.all_rules import collect_findings, merge_effects
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.findings.headline import headline
-from etcdtui.model.hints import word_hints
-from etcdtui.model.members import DiskMetrics, MemberList, Timing
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.model.membership.members import DiskMetrics, MemberList, Timing
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from tests.views import (
     MIB,
     NOW,
@@ -48,7 +48,7 @@ from tests.views import (
 
 
 def found(view: ClusterView) -> tuple[Finding, ...]:
-    return find(view, judge(view))
+    return collect_findings(view, assess_cluster_health(view))
 
 
 def one(view: ClusterView, key: str) -> Finding:
@@ -59,10 +59,10 @@ def one(view: ClusterView, key: str) -> Finding:
 
 def test_a_healthy_cluster_has_nothing_worse_than_advice() -> None:
     view = healthy()
-    assert judge(view).level is Level.HEALTHY
+    assert assess_cluster_health(view).level is HealthLevel.HEALTHY
     assert {f.severity for f in found(view)} <= {Severity.ADVICE, Severity.GOOD}
-    assert one(view, "good").sentence == "3/3 members healthy. Leader: masternode1."
-    assert "on the cluster only" in one(view, "backup").sentence
+    assert one(view, "good").summary == "3/3 members healthy. Leader: masternode1."
+    assert "on the cluster only" in one(view, "backup").summary
 
 
 @pytest.mark.parametrize(
@@ -78,17 +78,17 @@ def test_a_healthy_cluster_has_nothing_worse_than_advice() -> None:
 def test_an_unreachable_member_says_why_as_far_as_it_is_told_apart(fault: Fault, words: str) -> None:
     finding = one(with_endpoints(endpoint(1), endpoint(2), gone(3, fault)), "member-a3")
     assert finding.severity is Severity.CRITICAL
-    assert words in finding.sentence and finding.sentence.startswith("masternode3")
+    assert words in finding.summary and finding.summary.startswith("masternode3")
     assert finding.evidence and "14 s" in finding.evidence
     assert finding.next_step
 
 
 def test_one_member_down_warns_that_no_more_may_fail() -> None:
     view = with_endpoints(endpoint(1), endpoint(2), gone(3))
-    assert judge(view).level is Level.DEGRADED
+    assert assess_cluster_health(view).level is HealthLevel.DEGRADED
     assert "One more failure loses quorum." in one(view, "member-a3").evidence
     assert "reboot no other node" in one(view, "member-a3").next_step
-    with word_hints(()):
+    with use_hint_style(()):
         step = one(view, "member-a3").next_step
     assert step == "Reboot no other node. See why: etcdtui diagnose masternode3"
 
@@ -105,9 +105,9 @@ def test_fewer_voters_than_nodes_stand_first_though_hosts_and_nodes_are_away() -
     )
     first = found(view)[0]
     assert (first.key, first.severity) == ("voters", Severity.WARNING)
-    assert first.sentence == "1 member for 3 control plane nodes: one failure loses quorum."
+    assert first.summary == "1 member for 3 control plane nodes: one failure loses quorum."
     assert not any(each.key in ("good", "tolerance") for each in found(view))
-    assert not any("degraded" in each.sentence for each in found(view)), "that is its effect"
+    assert not any("degraded" in each.summary for each in found(view)), "that is its effect"
 
 
 def test_no_quorum_comes_first_and_says_that_restoring_is_the_last_resort() -> None:
@@ -120,16 +120,16 @@ def test_no_quorum_comes_first_and_says_that_restoring_is_the_last_resort() -> N
 
 def test_without_a_host_to_ask_through_members_are_unknown_and_hosts_are_blamed() -> None:
     dead = Problem(Fault.REFUSED, "masternode1: connection refused on port 22.")
-    unasked = Problem(Fault.NOT_ASKED, "No host can be asked.")
+    unasked = Problem(Fault.NOT_QUERIED, "No host can be asked.")
     view = healthy(
         hosts=tuple(host(n, link=Reading(0.001, NOW - 60, dead, NOW - 60)) for n in (1, 2, 3)),
         endpoints=tuple(
             endpoint(n, status=Reading(status(n), NOW - 60, unasked, NOW - 60)) for n in (1, 2, 3)
         ),
         api=Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 60),
-        speaking="",
+        query_host="",
     )
-    assert judge(view).level is Level.UNKNOWN
+    assert assess_cluster_health(view).level is HealthLevel.UNKNOWN
     first, *others = found(view)
     assert (first.key, first.severity) == ("no-host", Severity.CRITICAL)
     assert "The state of etcd is unknown." in first.evidence
@@ -143,10 +143,10 @@ def test_a_network_that_is_away_is_one_finding() -> None:
         hosts=tuple(host(n, link=Reading(0.001, NOW - 60, away, NOW - 60)) for n in (1, 2, 3)),
         endpoints=(),
         api=Reading(None, None, away, NOW - 60),
-        speaking="",
+        query_host="",
     )
     first, *others = found(view)
-    assert first.sentence == "No host is reachable over SSH (no answer)." and "VPN" in first.next_step
+    assert first.summary == "No host is reachable over SSH (no answer)." and "VPN" in first.next_step
     assert "The Kubernetes API is not responding." in first.evidence
     assert not [f.key for f in others if f.severity in (Severity.CRITICAL, Severity.WARNING)]
 
@@ -154,7 +154,7 @@ def test_a_network_that_is_away_is_one_finding() -> None:
 def test_alarms_tell_the_order_of_repair() -> None:
     alarmed = status(1, errors=("memberID:161 alarm:NOSPACE ",))
     view = with_endpoints(endpoint(1, status=Reading(alarmed, NOW)), endpoint(2), endpoint(3))
-    assert judge(view).level is Level.DEGRADED
+    assert assess_cluster_health(view).level is HealthLevel.DEGRADED
     finding = one(view, "nospace")
     order = [finding.next_step.index(word) for word in ("compact", "defragment", "disarm")]
     assert order == sorted(order)
@@ -166,13 +166,16 @@ def test_a_learner_is_named_and_does_not_count() -> None:
     view = replace(
         healthy(members=Reading(listed, NOW)), endpoints=(endpoint(1), endpoint(2), endpoint(3), learner)
     )
-    assert judge(view).quorum.voters == 3 and judge(view).level is Level.HEALTHY
+    assert (
+        assess_cluster_health(view).quorum.voters == 3
+        and assess_cluster_health(view).level is HealthLevel.HEALTHY
+    )
     assert "600 entries behind" in one(view, "learner").evidence
 
 
 def test_a_slow_member_is_told_from_a_slow_quorum() -> None:
     own = endpoint(3, serializable=LatencySeries((0.4,) * 6), linearizable=LatencySeries((0.5,) * 6))
-    assert "masternode3 is slow" in one(with_endpoints(endpoint(1), endpoint(2), own), "slow").sentence
+    assert "masternode3 is slow" in one(with_endpoints(endpoint(1), endpoint(2), own), "slow").summary
     all_slow = with_endpoints(*(endpoint(n, linearizable=LatencySeries((0.5,) * 6)) for n in (1, 2, 3)))
     assert "masternode1" in one(all_slow, "quorum-slow").next_step
 
@@ -182,16 +185,16 @@ def test_a_slow_member_is_told_from_a_slow_quorum() -> None:
 )
 def test_fsync_is_judged_on_two_scales(fsync: float, severity: Severity | None) -> None:
     view = with_endpoints(flushing(1, fsync), endpoint(2), endpoint(3))
-    findings = [f for f in found(view) if "WAL fsync" in f.sentence]
+    findings = [f for f in found(view) if "WAL fsync" in f.summary]
     assert [f.severity for f in findings] == ([severity] if severity else [])
     word = "WARNING" if severity is Severity.WARNING else "HEALTHY"
-    assert headline(judge(view), found(view))[0] == word
+    assert choose_status_label(assess_cluster_health(view), found(view))[0] == word
 
 
 def test_a_slow_disk_is_one_finding_whatever_else_is_slow_for_it() -> None:
     slow = LatencySeries((0.4,) * 6)
     view = with_endpoints(endpoint(1), endpoint(2), flushing(3, 0.812, serializable=slow))
-    told = [f for f in found(view) if "slow" in f.sentence or "p99" in f.sentence]
+    told = [f for f in found(view) if "slow" in f.summary or "p99" in f.summary]
     assert [f.key for f in told] == ["slow-disk"]
     assert "backend commit p99 40.0 ms" in told[0].evidence and "400 ms" in told[0].evidence
 
@@ -199,10 +202,10 @@ def test_a_slow_disk_is_one_finding_whatever_else_is_slow_for_it() -> None:
 def test_slow_disks_of_several_members_are_one_finding() -> None:
     view = with_endpoints(flushing(1, 0.6), flushing(2, 0.812), flushing(3, 0.6))
     (told,) = [f for f in found(view) if f.severity is Severity.WARNING]
-    assert told.sentence == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
+    assert told.summary == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
     assert told.member_id == 0xA2 and told.next_step.startswith("enter: diagnose masternode2. It is the")
     assert "masternode3: WAL fsync p99 600 ms" in told.evidence and "storage that they share" in told.evidence
-    with word_hints(()):
+    with use_hint_style(()):
         assert one(view, "slow-disk").next_step.startswith("masternode2 is the slowest.")
 
 
@@ -213,13 +216,16 @@ def test_a_slow_member_is_no_effect_of_anothers_slow_disk() -> None:
 
 
 def test_what_only_the_operator_reports_is_not_called_healthy() -> None:
-    view = healthy(endpoints=(), speaking="")
-    assert judge(view).source == "operator"
-    assert headline(judge(view), found(view)) == ("NOT CHECKED", Level.UNKNOWN)
+    view = healthy(endpoints=(), query_host="")
+    assert assess_cluster_health(view).source == "operator"
+    assert choose_status_label(assess_cluster_health(view), found(view)) == (
+        "NOT CHECKED",
+        HealthLevel.UNKNOWN,
+    )
 
 
 def test_what_a_silent_member_measured_before_is_of_no_use() -> None:
-    slow = replace(flushing(1, 0.8).metrics, at=NOW - 300)
+    slow = replace(flushing(1, 0.8).metrics, read_at=NOW - 300)
     findings = found(with_endpoints(endpoint(1, metrics=slow), endpoint(2), endpoint(3)))
     assert not [f.key for f in findings if f.key.startswith(("fsync", "commit", "rtt", "slow-disk"))]
 
@@ -244,8 +250,8 @@ def test_members_on_different_versions_and_in_different_clusters() -> None:
 def test_the_worst_known_defect_of_a_running_version_is_told_with_advice() -> None:
     view = with_endpoints(*(endpoint(n, status=Reading(status(n, version="3.5.1"), NOW)) for n in (1, 2, 3)))
     finding = one(view, "defect-3.5.1")
-    assert "data inconsistency" in finding.sentence and "3.5.6" in finding.next_step
-    assert judge(view).level is Level.HEALTHY
+    assert "data inconsistency" in finding.summary and "3.5.6" in finding.next_step
+    assert assess_cluster_health(view).level is HealthLevel.HEALTHY
 
 
 def test_the_api_down_and_the_operator_behind() -> None:
@@ -253,14 +259,14 @@ def test_the_api_down_and_the_operator_behind() -> None:
     assert one(down, "api").severity is Severity.WARNING
     stale = replace(
         with_endpoints(endpoint(1), endpoint(2), gone(3)),
-        api=api(word=OperatorWord(3, 3, "3 members are available", NOW - 9000)),
+        api=api(member_report=OperatorMemberReport(3, 3, "3 members are available", NOW - 9000)),
     )
     assert "3 of 3 members available" in one(stale, "member-a3").evidence
 
 
 def test_answers_of_an_api_that_proves_nothing_are_not_to_be_trusted() -> None:
     finding = one(healthy(api=api(authenticated=False)), "api-unauthenticated")
-    assert "not authenticated" in finding.sentence and "insecure-skip-tls-verify" in finding.evidence
+    assert "not authenticated" in finding.summary and "insecure-skip-tls-verify" in finding.evidence
     assert finding.severity is Severity.WARNING
 
 
@@ -273,7 +279,7 @@ def first_of(count: int, *, learner: bool = False, known: int = 3) -> Finding:
         endpoints=tuple(endpoint(n) for n in range(1, count + 1)),
         api=api(nodes=nodes),
     )
-    return next(f for f in find(view, judge(view)) if f.key == "voters")
+    return next(f for f in collect_findings(view, assess_cluster_health(view)) if f.key == "voters")
 
 
 def test_what_makes_the_voters_as_many_as_the_nodes_is_named() -> None:
@@ -283,7 +289,7 @@ def test_what_makes_the_voters_as_many_as_the_nodes_is_named() -> None:
     assert joining == "Wait: masternode3 catches up, then votes. Reboot no node."
     # A node that stayed behind after another took its place is deleted; three voters bear a reboot.
     three = first_of(3, known=4)
-    assert three.sentence == "3 members for 4 control plane nodes: 1 failure tolerated."
+    assert three.summary == "3 members for 4 control plane nodes: 1 failure tolerated."
     assert "adds masternode4" in three.next_step and "delete that node" in three.evidence
     assert "Before any reboot: m." in three.evidence
 
@@ -291,7 +297,7 @@ def test_what_makes_the_voters_as_many_as_the_nodes_is_named() -> None:
 def test_a_node_on_its_way_down() -> None:
     nodes = tuple(NodeFacts(f"masternode{n}", "", True, cordoned=n == 2) for n in (1, 2, 3))
     told = one(healthy(api=api(nodes=nodes)), "leaving")
-    assert (told.sentence, told.subject) == ("masternode2 is cordoned.", "masternode2")
+    assert (told.summary, told.subject) == ("masternode2 is cordoned.", "masternode2")
     assert told.severity is Severity.ADVICE and "oc adm uncordon masternode2" in told.next_step
 
 
@@ -307,12 +313,12 @@ def test_nodes_operators_and_pods() -> None:
     )
     assert "other" in one(view, "nodes").evidence and "masternode2" in one(view, "nodes").evidence
     assert one(view, "node-other").evidence == "kubelet stopped"
-    assert "rolling out" in one(view, "rolling-kube-apiserver").sentence
-    assert "degraded" in one(view, "operator-etcd").sentence
+    assert "rolling out" in one(view, "rolling-kube-apiserver").summary
+    assert "degraded" in one(view, "operator-etcd").summary
 
 
 def test_a_guard_that_is_off() -> None:
-    told = one(healthy(api=api(guard_off=True)), "guard")
+    told = one(healthy(api=api(quorum_guard_off=True)), "guard")
     assert told.severity is Severity.WARNING and ":guard" in told.next_step
     assert not [f for f in found(healthy(api=api())) if f.key == "guard"]
 
@@ -332,11 +338,11 @@ def test_disks_clocks_and_certificates_of_hosts() -> None:
         ),
     )
     view = healthy(hosts=(host(1, facts=Reading(bad, NOW)), host(2), host(3)))
-    assert "3.0M of 100M free" in one(view, "disk").sentence
-    assert "clock is 90 s behind" in one(view, "clock").sentence
+    assert "3.0M of 100M free" in one(view, "disk").summary
+    assert "clock is 90 s behind" in one(view, "clock").summary
     assert one(view, "ended.crt").severity is Severity.CRITICAL
-    assert one(view, "soon.crt").sentence.endswith("expires in 5 d.")
-    assert one(view, "ended.crt").sentence.endswith("expired 3 d ago.")
+    assert one(view, "soon.crt").summary.endswith("expires in 5 d.")
+    assert one(view, "ended.crt").summary.endswith("expired 3 d ago.")
     assert not [f for f in found(view) if "fine.crt" in f.key]
 
 
@@ -345,11 +351,11 @@ def test_a_data_disk_that_is_full_is_more_than_a_warning() -> None:
     assert facts is not None
     full = replace(facts, data_disk=DiskSpace("/var", 100 * MIB, 0), backup_disk=None)
     finding = one(healthy(hosts=(host(1, facts=Reading(full, NOW)),)), "disk")
-    assert finding.severity is Severity.CRITICAL and "is full (0B free)" in finding.sentence
+    assert finding.severity is Severity.CRITICAL and "is full (0B free)" in finding.summary
     assert "Do not delete etcd's own files" in finding.next_step
     no_inode = replace(full, data_disk=DiskSpace("/var", 100 * MIB, 50 * MIB, 0))
     view = healthy(hosts=(host(1, facts=Reading(no_inode, NOW)),))
-    assert "no inode left" in one(view, "disk").sentence
+    assert "no inode left" in one(view, "disk").summary
 
 
 def changed(number: int, **changes: Any) -> HostView:
@@ -363,13 +369,13 @@ def test_what_will_fail_next_week_is_told_with_its_time_and_its_key() -> None:
     gib, hour = 1024 * MIB, 3600.0
     filling = tuple((NOW - n * hour, (50 - n) * gib) for n in range(10, 0, -1))
     first = one(healthy(hosts=(replace(host(1), disk_history=filling),)), "disk")
-    assert first.sentence == "masternode1: the etcd disk will be full in 2 d 2 h."
+    assert first.summary == "masternode1: the etcd disk will be full in 2 d 2 h."
     assert "fills by 1.0G an hour, seen for 10 h" in first.evidence
     ends = (Certificate("/x/etcd-peer-masternode1.crt", NOW + 86400 * 5),)
     second = one(healthy(hosts=(changed(1, certificates=ends),)), "certificate")
-    assert second.sentence == "masternode1: etcd-peer-masternode1.crt expires in 5 d."
+    assert second.summary == "masternode1: etcd-peer-masternode1.crt expires in 5 d."
     third = one(healthy(hosts=(changed(1, time_source=TimeSource("ntp1", 0.1, 5 * hour)), host(2))), "clock")
-    assert third.sentence == "masternode1: clock has had no time server for 5 h."
+    assert third.summary == "masternode1: clock has had no time server for 5 h."
     for finding in (first, second, third):
         assert finding.next_step.startswith("F on masternode1: ") and finding.member_id == 0xA1
 
@@ -385,30 +391,32 @@ def test_a_disk_that_grew_for_minutes_or_once_or_was_cleaned_is_no_finding() -> 
 
 def test_a_clock_on_which_all_hosts_agree_is_right() -> None:
     view = healthy(hosts=tuple(changed(n, clock_offset=-30.0) for n in (1, 2, 3)))
-    assert one(view, "clock").sentence == "This machine's clock is 30 s ahead."
+    assert one(view, "clock").summary == "This machine's clock is 30 s ahead."
     alone = healthy(hosts=(changed(1, clock_offset=-30.0), host(2), host(3)))
     assert one(alone, "clock").next_step == "F on masternode1: set it by its time server."
 
 
-def codes(view: ClusterView, *wanted: Code) -> list[Code]:
+def codes(view: ClusterView, *wanted: FindingCode) -> list[FindingCode]:
     return [finding.code for finding in found(view) if finding.code in wanted]
 
 
-CLOCKS = (Code.CLOCK_OFF, Code.LOCAL_CLOCK_OFF, Code.NO_TIME_SERVER)
+CLOCKS = (FindingCode.CLOCK_OFF, FindingCode.LOCAL_CLOCK_OFF, FindingCode.NO_TIME_SERVER)
 
 
-@pytest.mark.parametrize("source", [TimeSource(instead="PTP", disabled=True), TimeSource(instead="local")])
+@pytest.mark.parametrize(
+    "source", [TimeSource(alternative_source="PTP", disabled=True), TimeSource(alternative_source="local")]
+)
 def test_clock_without_a_server_by_design_is_a_finding_only_when_it_is_off(source: TimeSource) -> None:
     assert not codes(healthy(hosts=(changed(1, time_source=source), host(2))), *CLOCKS)
     off = changed(1, time_source=source, clock_offset=9.0)
-    assert codes(healthy(hosts=(off, host(2))), *CLOCKS) == [Code.CLOCK_OFF]
+    assert codes(healthy(hosts=(off, host(2))), *CLOCKS) == [FindingCode.CLOCK_OFF]
 
 
 def test_slow_host_agrees_with_the_others_within_its_round_trip() -> None:
     slow = changed(1, clock_offset=-32.0, clock_error=2.5)
-    assert codes(healthy(hosts=(slow, host(2), host(3))), *CLOCKS) == [Code.CLOCK_OFF]
+    assert codes(healthy(hosts=(slow, host(2), host(3))), *CLOCKS) == [FindingCode.CLOCK_OFF]
     others = (changed(n, clock_offset=-30.0) for n in (2, 3))
-    assert codes(healthy(hosts=(slow, *others)), *CLOCKS) == [Code.LOCAL_CLOCK_OFF]
+    assert codes(healthy(hosts=(slow, *others)), *CLOCKS) == [FindingCode.LOCAL_CLOCK_OFF]
 
 
 def with_certificates(signer: int, own: int, version: str = "4.16.3") -> ClusterView:
@@ -419,7 +427,7 @@ def with_certificates(signer: int, own: int, version: str = "4.16.3") -> Cluster
     return healthy(hosts=hosts, api=api(version=version))
 
 
-CERTIFICATES = (Code.SIGNER_EXPIRES, Code.CERTIFICATE_EXPIRES, Code.CERTIFICATE_EXPIRED)
+CERTIFICATES = (FindingCode.SIGNER_EXPIRES, FindingCode.CERTIFICATE_EXPIRES, FindingCode.CERTIFICATE_EXPIRED)
 
 
 @pytest.mark.parametrize(
@@ -435,8 +443,8 @@ CERTIFICATES = (Code.SIGNER_EXPIRES, Code.CERTIFICATE_EXPIRES, Code.CERTIFICATE_
 def test_signer_that_ends_is_one_finding_without_a_renewal(days: int, severities: list[Severity]) -> None:
     view = with_certificates(signer=days, own=days)
     told = [(f.code, f.severity, f.member_id) for f in found(view) if f.code in CERTIFICATES]
-    assert told == [(Code.SIGNER_EXPIRES, severity, None) for severity in severities]
-    assert not expiring(view.hosts[0].facts.value, "masternode1", NOW)
+    assert told == [(FindingCode.SIGNER_EXPIRES, severity, None) for severity in severities]
+    assert not find_expiring_certificates(view.hosts[0].facts.value, "masternode1", NOW)
 
 
 def test_advice_on_a_signer_depends_on_the_release() -> None:
@@ -446,27 +454,29 @@ def test_advice_on_a_signer_depends_on_the_release() -> None:
 
 def test_member_certificate_is_overdue_half_a_year_before_its_end() -> None:
     assert not codes(with_certificates(signer=1500, own=210), *CERTIFICATES)
-    assert codes(with_certificates(signer=1500, own=179), *CERTIFICATES) == [Code.CERTIFICATE_EXPIRES] * 3
+    assert (
+        codes(with_certificates(signer=1500, own=179), *CERTIFICATES) == [FindingCode.CERTIFICATE_EXPIRES] * 3
+    )
 
 
 @pytest.mark.parametrize(("name", "count"), [("kube-apiserver", 1), ("dns", 0)])
 def test_rollout_is_a_finding_only_for_the_control_plane(name: str, count: int) -> None:
     view = healthy(api=api(operators=(OperatorFacts(name, True, True, False),)))
-    assert len(codes(view, Code.OPERATOR_PROGRESSING)) == count
+    assert len(codes(view, FindingCode.OPERATOR_PROGRESSING)) == count
 
 
-@pytest.mark.parametrize(("commit", "code"), [(0.3, Code.DISK_LATENCY), (0.6, Code.DISK_SLOW)])
-def test_slow_commit_is_a_warning_from_the_limit_of_the_alert(commit: float, code: Code) -> None:
+@pytest.mark.parametrize(("commit", "code"), [(0.3, FindingCode.DISK_LATENCY), (0.6, FindingCode.DISK_SLOW)])
+def test_slow_commit_is_a_warning_from_the_limit_of_the_alert(commit: float, code: FindingCode) -> None:
     metrics = Reading(DiskMetrics(0.004, commit, window=10.0, commit=Timing(40, 0.01, commit)), NOW)
     view = with_endpoints(endpoint(1, metrics=metrics), endpoint(2), endpoint(3))
-    assert codes(view, Code.DISK_LATENCY, Code.DISK_SLOW) == [code]
+    assert codes(view, FindingCode.DISK_LATENCY, FindingCode.DISK_SLOW) == [code]
 
 
 def test_free_pages_count_by_the_part_in_use_and_are_left_to_the_operator() -> None:
     def fragmented(used: int, **facts: object) -> list[str]:
         first = endpoint(1, status=Reading(status(1, db_size=400 * MIB, db_in_use=used * MIB), NOW))
         view = healthy(endpoints=(first, endpoint(2), endpoint(3)), api=api(**facts))
-        return [f.next_step.split()[0] for f in found(view) if f.code is Code.FRAGMENTED]
+        return [f.next_step.split()[0] for f in found(view) if f.code is FindingCode.FRAGMENTED]
 
     assert fragmented(90) == []
     assert fragmented(110) == ["Wait:"]
@@ -483,13 +493,13 @@ def test_certificates_that_expire_together_are_one_finding() -> None:
     first, second = (
         f for f in found(healthy(hosts=(changed(1, certificates=(*ends, late)),))) if "certificate" in f.key
     )
-    assert first.sentence == "masternode1: old.crt expired 1 h ago." and first.severity is Severity.CRITICAL
-    assert second.sentence == "masternode1: 3 certificates expire, the first in 5 d."
+    assert first.summary == "masternode1: old.crt expired 1 h ago." and first.severity is Severity.CRITICAL
+    assert second.summary == "masternode1: 3 certificates expire, the first in 5 d."
     assert all(name in second.evidence for name in names) and second.next_step.startswith("F on masternode1")
 
 
 def test_what_is_missing_on_a_host_is_told_part_by_part() -> None:
-    lacking = host(1, missing=("/x/etcd.env cannot be read", "no client key is named"))
+    lacking = host(1, missing_tools=("/x/etcd.env cannot be read", "no client key is named"))
     finding = one(healthy(hosts=(lacking, host(2), host(3))), "missing")
     assert finding.evidence.startswith("/x/etcd.env cannot be read; no client key is named.")
 
@@ -506,15 +516,15 @@ def test_a_host_that_only_the_configuration_still_knows_is_no_trouble() -> None:
 
 def test_old_missing_and_half_written_backups() -> None:
     none = healthy(hosts=tuple(host(n) for n in (1, 3)))
-    assert "No backup found" in one(none, "backup").sentence
+    assert "No backup found" in one(none, "backup").summary
     facts = host(2).facts.value
     assert facts is not None
     old = replace(facts, backups=tuple(replace(f, modified=NOW - 86400 * 3) for f in facts.backups))
-    assert "3 d old" in one(healthy(hosts=(host(2, facts=Reading(old, NOW)),)), "backup").sentence
-    half = FoundFile("masternode2", "/b", "snapshot_2026-09-22_020000.db.part", 12, NOW - 300)
+    assert "3 d old" in one(healthy(hosts=(host(2, facts=Reading(old, NOW)),)), "backup").summary
+    half = ListedFile("masternode2", "/b", "snapshot_2026-09-22_020000.db.part", 12, NOW - 300)
     torn = replace(facts, backups=(*facts.backups, half))
     finding = one(healthy(hosts=(host(2, facts=Reading(torn, NOW)),)), "half")
-    assert "incomplete" in finding.sentence and half.name in finding.evidence
+    assert "incomplete" in finding.summary and half.name in finding.evidence
 
 
 def test_a_backup_dated_in_the_future_is_not_taken_for_a_young_one() -> None:
@@ -524,25 +534,25 @@ def test_a_backup_dated_in_the_future_is_not_taken_for_a_young_one() -> None:
     files = [replace(f, modified=NOW + 86400 * 900) for f in backup_files(2, "2031-01-01_020000")]
     ahead = replace(facts, backups=tuple(files))
     finding = one(healthy(hosts=(host(2, facts=Reading(ahead, NOW)),)), "backup")
-    assert "dated in the future" in finding.sentence and "clocks" in finding.evidence
+    assert "dated in the future" in finding.summary and "clocks" in finding.evidence
     old = (replace(f, modified=NOW - 86400 * 3) for f in facts.backups)
     both = replace(facts, backups=(*files, *old))
-    assert "3 d old" in one(healthy(hosts=(host(2, facts=Reading(both, NOW)),)), "backup").sentence
+    assert "3 d old" in one(healthy(hosts=(host(2, facts=Reading(both, NOW)),)), "backup").summary
 
 
 def test_backup_files_that_are_not_shown_are_told() -> None:
     two = host(2)
     assert two.facts.value is not None
-    many = replace(two, facts=Reading(replace(two.facts.value, backups_cut=12), NOW))
-    told = [f for f in found(healthy(hosts=(host(1), many, host(3)))) if "not shown" in f.sentence]
+    many = replace(two, facts=Reading(replace(two.facts.value, omitted_backup_files=12), NOW))
+    told = [f for f in found(healthy(hosts=(host(1), many, host(3)))) if "not shown" in f.summary]
     assert [(f.severity, f.subject) for f in told] == [(Severity.ADVICE, "masternode2")]
-    assert "12 files" in told[0].sentence
+    assert "12 files" in told[0].summary
 
 
 def test_what_a_running_job_writes_is_being_written_not_half_written() -> None:
     facts = host(2).facts.value
     assert facts is not None
-    part = FoundFile("masternode2", "/b", "snapshot_2026-09-22_020000.db.part", 12, NOW - 3)
+    part = ListedFile("masternode2", "/b", "snapshot_2026-09-22_020000.db.part", 12, NOW - 3)
     busy = replace(facts, backups=(*facts.backups, part), writing_since=NOW - 5)
     view = healthy(hosts=(host(2, facts=Reading(busy, NOW)),))
     assert [b.completeness.value for b in view.backups] == ["being written", "2 files"]
@@ -566,9 +576,9 @@ def troubled() -> list[ClusterView]:
         data_disk=DiskSpace("/var/lib/etcd", 100 * MIB, 1 * MIB),
         clock_offset=-90.0,
         certificates=(Certificate("/x/etcd-serving-metrics-masternode1.crt", NOW + 86400 * 5),),
-        leftovers=("member-old",),
+        leftover_files=("member-old",),
         data_directory="/var/lib/etcd",
-        backups_cut=12,
+        omitted_backup_files=12,
     )
     away = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer within 3 s."), NOW - 50)
     nodes = tuple(
@@ -579,7 +589,7 @@ def troubled() -> list[ClusterView]:
         OperatorFacts("etcd", True, False, True, "bad"),
         OperatorFacts("kube-controller-manager", True, True, False, "3 nodes at revision 7"),
     )
-    told = api(nodes=nodes, pods=pods, operators=operators, guard_off=True, pending_csrs=2)
+    told = api(nodes=nodes, pods=pods, operators=operators, quorum_guard_off=True, pending_csrs=2)
     large = status(2, db_size=7 * 1024 * MIB, db_in_use=1024 * MIB, raft_applied=1)
     slow = DiskMetrics(0.812, 0.4, 0.3, 1, 8 * 1024 * MIB, 10.0, fsync=Timing(40, 0.01, 0.812))
     return [
@@ -599,7 +609,7 @@ def troubled() -> list[ClusterView]:
 def test_a_finding_is_two_lines_at_80_columns() -> None:
     for view in troubled():
         for finding in found(view):
-            assert len(finding.sentence) <= 74, finding.sentence
+            assert len(finding.summary) <= 74, finding.summary
             assert len(finding.next_step) <= 72, finding.next_step
             assert finding.next_step or finding.severity is Severity.GOOD, finding
 
@@ -616,9 +626,9 @@ def test_one_trouble_is_one_finding_with_the_cause_first() -> None:
 
 
 def test_an_effect_keeps_its_weight() -> None:
-    mild = Finding(Code.FRAGMENTED, "cause", Severity.ADVICE, "Cause.")
-    grave = Finding(Code.NO_TOLERANCE, "effect", Severity.CRITICAL, "Effect.", effect_of=("cause",))
-    alone = Finding(Code.NO_TOLERANCE, "other", Severity.WARNING, "Other.", effect_of=("gone",))
+    mild = Finding(FindingCode.FRAGMENTED, "cause", Severity.ADVICE, "Cause.")
+    grave = Finding(FindingCode.NO_TOLERANCE, "effect", Severity.CRITICAL, "Effect.", effect_of=("cause",))
+    alone = Finding(FindingCode.NO_TOLERANCE, "other", Severity.WARNING, "Other.", effect_of=("gone",))
     first, second = merge_effects([mild, grave, alone])
     assert (first.severity, first.evidence) == (Severity.CRITICAL, "Effect.")
     assert second == alone, "its cause is not there"
@@ -648,7 +658,7 @@ def test_only_a_member_on_a_host_that_answers_is_named() -> None:
 
 def test_certificate_requests_that_wait() -> None:
     finding = one(healthy(api=api(pending_csrs=2)), "csrs")
-    assert finding.sentence == "2 certificate requests pending." and ":csr" in finding.next_step
+    assert finding.summary == "2 certificate requests pending." and ":csr" in finding.next_step
 
 
 def test_an_expired_certificate_and_the_handshake_that_fails_are_one_finding() -> None:
@@ -658,7 +668,7 @@ def test_an_expired_certificate_and_the_handshake_that_fails_are_one_finding() -
     view = with_endpoints(endpoint(1), endpoint(2), gone(3, Fault.TLS))
     view = replace(view, hosts=(host(1), host(2), host(3, facts=Reading(expired, NOW))))
     first, *others = found(view)
-    assert first.sentence == "masternode3: TLS handshake fails"
+    assert first.summary == "masternode3: TLS handshake fails"
     assert "etcd-serving-masternode3.crt expired 1 h ago." in first.evidence
     assert not [f for f in others if "certificate" in f.key]
 
@@ -694,8 +704,8 @@ def test_a_member_that_waits_for_its_peers_is_not_to_be_started() -> None:
 def test_a_host_that_refuses_a_connection_is_not_called_unreachable(fault: Fault, said: str) -> None:
     view = with_endpoints(endpoint(1), endpoint(2), gone(3, fault))
     silent = Problem(Fault.SILENT, "masternode3 does not answer by SSH.")
-    hosts = (*view.hosts[:2], replace(view.hosts[2], link=Reading(problem=silent, since=NOW - 3)))
-    assert one(replace(view, hosts=hosts), "member").sentence == said
+    hosts = (*view.hosts[:2], replace(view.hosts[2], link=Reading(problem=silent, failing_since=NOW - 3)))
+    assert one(replace(view, hosts=hosts), "member").summary == said
 
 
 @pytest.mark.logs_exception("KeyError")
@@ -707,7 +717,7 @@ def test_a_defect_in_one_rule_hides_no_other_finding(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(all_rules, "RULES", (disk_shape, *all_rules.RULES))
     defect, *others = found(healthy())
     assert tuple(others) == expected
-    assert "could not check “disk shape”" in defect.sentence and "\x1b" not in defect.evidence
+    assert "could not check “disk shape”" in defect.summary and "\x1b" not in defect.evidence
 
 
 @pytest.mark.parametrize(
@@ -725,7 +735,7 @@ def test_a_defect_in_one_rule_hides_no_other_finding(monkeypatch: pytest.MonkeyP
             "csrs",
             "Review and approve them: oc adm certificate approve NAME",
         ),
-        (healthy(api=api(guard_off=True)), "guard", "Turn the quorum guard on: oc edit etcd cluster"),
+        (healthy(api=api(quorum_guard_off=True)), "guard", "Turn the quorum guard on: oc edit etcd cluster"),
     ],
 )
 def test_in_read_only_mode_the_next_step_is_one_that_is_left(view: ClusterView, key: str, step: str) -> None:

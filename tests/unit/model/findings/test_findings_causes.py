@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.model.cluster.health import Level, judge
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.platform import Certificate, NodeFacts
-from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import RULES, Severity
-from etcdtui.model.findings.headline import headline
-from etcdtui.model.members import MemberList
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.findings.headline import choose_status_label
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from tests.unit.model.findings.test_findings import changed, found, one, troubled
 from tests.views import (
     MIB,
@@ -44,7 +44,7 @@ def test_expired_certificates_that_cost_the_quorum_are_seen_beside_it() -> None:
     assert first.key == "quorum"
     ended = [f for f in others if f.severity is Severity.CRITICAL]
     assert [f.subject for f in ended] == ["masternode1", "masternode2", "masternode3"]
-    assert "expired 1 h ago" in ended[0].sentence
+    assert "expired 1 h ago" in ended[0].summary
 
 
 def test_no_finding_is_lost_when_effects_are_merged() -> None:
@@ -52,26 +52,29 @@ def test_no_finding_is_lost_when_effects_are_merged() -> None:
     gone_api = Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30)
     lost = replace(with_endpoints(leaderless(1), gone(2), gone(3, Fault.SILENT)), api=gone_api)
     away = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer within 3 s."), NOW - 50)
-    by_api = replace(lost, hosts=(host(1, link=away), *(host(n, link=away, reach=Reach.API) for n in (2, 3))))
+    by_api = replace(
+        lost,
+        hosts=(host(1, link=away), *(host(n, link=away, access_method=AccessMethod.API) for n in (2, 3))),
+    )
     for view in (*troubled(), *map(with_expired_certificates, troubled()), lost, by_api):
-        health = judge(view)
-        told = " ".join(f"{f.sentence} {f.evidence}" for f in found(view))
+        health = assess_cluster_health(view)
+        told = " ".join(f"{f.summary} {f.evidence}" for f in found(view))
         for finding in (f for rule in RULES for f in rule(view, health)):
-            assert finding.sentence in told, finding.key
+            assert finding.summary in told, finding.key
 
 
 def test_all_errors_of_a_member_are_told() -> None:
     odd = status(2, errors=("first trouble", "second trouble", "alarm:NOSPACE"))
     finding = one(with_endpoints(endpoint(1), endpoint(2, status=Reading(odd, NOW)), endpoint(3)), "error")
-    assert finding.sentence == "masternode2 reports: first trouble" and finding.evidence == "second trouble"
+    assert finding.summary == "masternode2 reports: first trouble" and finding.evidence == "second trouble"
 
 
 def test_a_cluster_with_a_critical_finding_is_not_called_healthy() -> None:
     full = int(0.9 * 8 * 1024 * MIB)
     large = Reading(status(2, db_size=full, db_in_use=full), NOW)
     view = with_endpoints(endpoint(1), endpoint(2, status=large), endpoint(3))
-    assert judge(view).level is Level.HEALTHY
-    assert headline(judge(view), found(view)) == ("WARNING", Level.DEGRADED)
+    assert assess_cluster_health(view).level is HealthLevel.HEALTHY
+    assert choose_status_label(assess_cluster_health(view), found(view)) == ("WARNING", HealthLevel.DEGRADED)
 
 
 def test_where_pacemaker_runs_etcd_nobody_is_told_to_start_or_restore_it() -> None:
@@ -93,4 +96,4 @@ def test_a_stranger_at_a_members_address_is_no_member_that_runs() -> None:
     alone = endpoint(3, status=Reading(status(3, cluster_id=0xBAD, leader_id=0xA3), NOW))
     view = with_endpoints(leaderless(1), gone(2), alone)
     assert one(view, "quorum").next_step.startswith("Start etcd on masternode2: F on its row")
-    assert one(view, "member-a3").sentence == "masternode3: another etcd answers at its address"
+    assert one(view, "member-a3").summary == "masternode3: another etcd answers at its address"

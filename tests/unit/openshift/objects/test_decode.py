@@ -9,11 +9,11 @@ from contextlib import suppress
 import pytest
 import yaml
 
-from etcdtui.openshift.objects import decode, table
-from etcdtui.openshift.objects.decode import LARGEST, MAGIC, decode_value
+from etcdtui.openshift.objects import decode, field_table
+from etcdtui.openshift.objects.decode import MAX_OBJECT_BYTES, PROTOBUF_MAGIC, decode_value
 from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.openshift.objects.manifest import MASK, dump_yaml, mask_secrets, strip_server_fields
-from etcdtui.openshift.objects.values import SPECIAL
+from etcdtui.openshift.objects.values import SPECIAL_TYPE_READERS
 from etcdtui.openshift.objects.wire import Undecodable, write_field
 from tests.support.objects import ROUTE, SECRET
 
@@ -77,12 +77,12 @@ SAMPLES = (DEPLOYMENT, SECRET, ROUTE, CONFIG, BUILD, STREAM)
 
 def wrap(api_version, kind, content):
     named = write_field(1, api_version.encode()) + write_field(2, kind.encode())
-    return MAGIC + write_field(1, named) + write_field(2, content)
+    return PROTOBUF_MAGIC + write_field(1, named) + write_field(2, content)
 
 
 @pytest.mark.parametrize("body", SAMPLES, ids=lambda body: body["kind"])
 def test_encoded_object_is_decoded_as_it_was(body):
-    assert encode_value(body).startswith(MAGIC)
+    assert encode_value(body).startswith(PROTOBUF_MAGIC)
     assert decode_value(encode_value(body)) == (body, ())
 
 
@@ -112,9 +112,11 @@ def test_definition_is_converted_to_the_served_version():
 
 
 def test_every_type_in_the_table_is_known():
-    messages = table._read_lines()
-    types = {field.type.lstrip("*[]{}()") for name in messages for field in table.get_fields(name).values()}
-    assert types <= {*messages, *SPECIAL}
+    messages = field_table._load_table()
+    types = {
+        field.type.lstrip("*[]{}()") for name in messages for field in field_table.get_fields(name).values()
+    }
+    assert types <= {*messages, *SPECIAL_TYPE_READERS}
 
 
 def nest(depth):
@@ -125,7 +127,7 @@ def nest(depth):
     "value",
     [
         b"",
-        MAGIC,
+        PROTOBUF_MAGIC,
         b"\xd9\xd9\xf7\xa0",
         b'{"kind":"A"}',
         nest(200),
@@ -138,7 +140,7 @@ def nest(depth):
         wrap("v1", "Pod", write_field(1, write_field(8, write_field(1, 2**62)))),
         wrap("v1", "Pod", write_field(1, 1)),
         wrap("v1", "Pod", b"\x0a" + b"\xff" * 20),
-        wrap("v1", "Pod", write_field(1, write_field(1, bytes(LARGEST)))),
+        wrap("v1", "Pod", write_field(1, write_field(1, bytes(MAX_OBJECT_BYTES)))),
     ],
     ids=lambda value: f"{len(value)} bytes",
 )
@@ -148,7 +150,7 @@ def test_damaged_or_excessive_value_is_refused(value):
 
 
 def test_value_with_too_many_parts_is_refused(monkeypatch):
-    monkeypatch.setattr(decode, "MOST", 100)
+    monkeypatch.setattr(decode, "MAX_MESSAGES", 100)
     with pytest.raises(Undecodable, match="100 parts"):
         decode_value(wrap("v1", "Pod", write_field(1, write_field(13, b"") * 100)))
 

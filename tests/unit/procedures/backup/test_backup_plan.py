@@ -10,22 +10,22 @@ import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.backups.locations import Location, LocationKind, LocationView
-from etcdtui.model.backups.retention import Rule
+from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import DiskSpace, HostFacts, NodeFacts, OperatorFacts, PodFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
-from etcdtui.model.members import DiskMetrics, MemberList
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.membership.members import DiskMetrics, MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.backup import plan as backup
-from etcdtui.procedures.backup.script_errors import explain
+from etcdtui.procedures.backup import backup_plan
+from etcdtui.procedures.backup.script_errors import make_error_explainer
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import HostJob, Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Choice, Ending, GateKind
+from etcdtui.procedures.states import Ending, GateKind, UserChoice
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
-from etcdtui.stores.base import Store
+from etcdtui.stores.base import BackupStore
 from tests.procedures import FakeJobs, FakeRunner, FakeWorld, Human, limit_patience, run
 from tests.support.records import rebuild_from_record
 from tests.views import (
@@ -65,7 +65,9 @@ def plan(
 ) -> Procedure:
     found = layout or Layout()
     seen = view or healthy(api=quiet())
-    return backup.plan(seen, lambda _: found, locations, procedure_id=ID, now=NOW, host=name, **more)  # type: ignore[arg-type]
+    return backup_plan.plan_backup(
+        seen, lambda _: found, locations, procedure_id=ID, now=NOW, host=name, **more
+    )  # type: ignore[arg-type]
 
 
 def on_the_host() -> Procedure:
@@ -95,14 +97,14 @@ def refused(view: ClusterView, name: str | None = None) -> str:
     return str(caught.value)
 
 
-def never() -> Store:
+def never() -> BackupStore:
     raise AssertionError("a plan opens no store")
 
 
 class TestChoice:
     def test_a_follower_and_the_reasons(self) -> None:
         made = plan()
-        assert made.decided.host == "masternode2"
+        assert made.decision.host == "masternode2"
         text = "\n".join(made.reasons)
         assert "masternode2 is chosen: a healthy follower" in text
         assert "50G are free on /var" in text and "284M are wanted" in text
@@ -115,17 +117,17 @@ class TestChoice:
             return endpoint(number, linearizable=LatencySeries((0.012,) * 10))
 
         made = plan(with_endpoints(endpoint(1), slower(2), endpoint(3)))
-        assert made.decided.host == "masternode3"
+        assert made.decision.host == "masternode3"
         assert any("answers more slowly (12.0 ms, masternode3 2.0 ms)" in r for r in made.reasons)
 
     def test_not_a_slow_one_nor_one_behind(self) -> None:
         slow = endpoint(2, serializable=LatencySeries((0.5,) * 10))
         behind = endpoint(3, status=Reading(status(3, raft_applied=1000 - 1), NOW - 0.5))
-        assert plan(with_endpoints(endpoint(1), slow, behind)).decided.host == "masternode3"
+        assert plan(with_endpoints(endpoint(1), slow, behind)).decision.host == "masternode3"
         far = endpoint(1, status=Reading(status(1, raft_index=90_000, raft_applied=90_000), NOW - 0.5))
         near = endpoint(3, status=Reading(status(3, raft_index=90_000, raft_applied=90_000), NOW - 0.5))
         made = plan(with_endpoints(far, endpoint(2), near))
-        assert made.decided.host == "masternode3"
+        assert made.decision.host == "masternode3"
         assert any("entries behind the leader" in r for r in made.reasons)
 
     @pytest.mark.parametrize(
@@ -156,31 +158,31 @@ class TestChoice:
             api=replace(seen, value=replace(seen.value, **facts)),  # type: ignore[type-var]
         )
         made = plan(view)
-        assert made.decided.host == "masternode3"
+        assert made.decision.host == "masternode3"
         assert any(r.startswith("masternode2 is possible too, but") and why in r for r in made.reasons)
         # Even the leader is better than one that has just come back.
-        assert plan(replace(view, hosts=view.hosts[:2])).decided.host == "masternode1"
-        assert plan(replace(view, hosts=view.hosts[1:2])).decided.host == "masternode2"
+        assert plan(replace(view, hosts=view.hosts[:2])).decision.host == "masternode1"
+        assert plan(replace(view, hosts=view.hosts[1:2])).decision.host == "masternode2"
 
     def test_a_lost_read_is_no_absence(self) -> None:
         lost = endpoint(2, serializable=LatencySeries((0.001,) * 9 + (None, None) + (0.001,) * 9))
         long = replace(lost, metrics=Reading(DiskMetrics(started=int(NOW) - 9000), NOW))
-        assert plan(with_endpoints(endpoint(1), long, endpoint(3))).decided.host == "masternode2"
+        assert plan(with_endpoints(endpoint(1), long, endpoint(3))).decision.host == "masternode2"
 
     def test_without_a_quorum_a_member_that_stayed_was_not_away(self) -> None:
         unconfirmed = LatencySeries((None,) * 30 + (0.002,) * 5)
         stayed, back = (endpoint(n, linearizable=unconfirmed) for n in (3, 2))
         back = replace(back, serializable=unconfirmed)
-        assert plan(with_endpoints(endpoint(1), back, stayed)).decided.host == "masternode3"
+        assert plan(with_endpoints(endpoint(1), back, stayed)).decision.host == "masternode3"
 
     def test_with_one_member_down(self) -> None:
         made = plan(with_endpoints(endpoint(1), gone(2), endpoint(3)))
-        assert made.decided.host == "masternode3"
+        assert made.decision.host == "masternode3"
         assert any("masternode2 is unhealthy (down" in r for r in made.reasons)
 
     def test_the_only_one_that_answers_still_reads_through_a_quorum(self) -> None:
         made = plan(with_endpoints(endpoint(1), gone(2), gone(3)))
-        assert made.decided.host == "masternode1"
+        assert made.decision.host == "masternode1"
 
     def test_a_single_node(self) -> None:
         view = healthy(
@@ -188,22 +190,22 @@ class TestChoice:
             endpoints=(endpoint(1),),
             hosts=(host(1),),
         )
-        assert plan(view).decided.host == "masternode1"
+        assert plan(view).decision.host == "masternode1"
 
     def test_the_host_that_was_asked_for(self) -> None:
-        assert plan(name="masternode1").decided.host == "masternode1"
+        assert plan(name="masternode1").decision.host == "masternode1"
         assert "masternode9 is no host of prod" in refused(healthy(), "masternode9")
 
     def test_a_host_known_by_its_address(self) -> None:
         view = healthy(hosts=(replace(host(3), name="10.0.0.3", node=""),), api=quiet())
-        assert plan(view).decided.host == "10.0.0.3"
+        assert plan(view).decision.host == "10.0.0.3"
 
     def test_the_steps(self) -> None:
         layout = Layout(root="/lab/n2", sudo=("sudo", "-n"))
         made = plan(layout=layout)
         keys = ["check", "take", "verify", "bring", "prove", "manifest", "verdict"]
         assert [s.key for s in made.steps] == keys
-        take = made.step("take")
+        take = made.get_step("take")
         assert take.argv == (
             "sudo",
             "-n",
@@ -213,12 +215,12 @@ class TestChoice:
         # The plan shows the command, and starting it is the consent.
         assert isinstance(take.action, HostJob) and take.gate.kind is GateKind.NONE
         assert take.action.directory == "/lab/n2/var/tmp/etcdtui"
-        assert take.action.expected == 92 * MIB + 32
-        assert made.decided.newest == ""
-        assert plan().decided.newest == "2026-09-21_020000"
+        assert take.action.expected_bytes == 92 * MIB + 32
+        assert made.decision.newest == ""
+        assert plan().decision.newest == "2026-09-21_020000"
 
     def test_a_step_for_each_store_and_one_for_the_rules(self) -> None:
-        shelves = (ConfiguredStore("nexus", never), ConfiguredStore("vault", never, Rule(count=7)))
+        shelves = (ConfiguredStore("nexus", never), ConfiguredStore("vault", never, RetentionRule(count=7)))
         made = plan(locations=replace(LOCATIONS, stores=shelves))
         keys = [s.key for s in made.steps]
         assert keys[4:] == ["prove", "store nexus", "store vault", "manifest", "thin", "verdict"]
@@ -234,7 +236,7 @@ class TestChoice:
     def test_rebuilt_from_its_parameters(self) -> None:
         made = plan()
         again = rebuild_from_record(made)
-        assert again.decided == made.decided
+        assert again.decision == made.decision
         assert [(s.key, s.argv, getattr(s.action, "directory", "")) for s in again.steps] == [
             (s.key, s.argv, getattr(s.action, "directory", "")) for s in made.steps
         ]
@@ -271,7 +273,7 @@ class TestRefusals:
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
         view = each(lambda n: with_facts(n, backup_disk=full) if n != 1 else host(n))
         made = plan(view)
-        assert made.decided.host == "masternode1"
+        assert made.decision.host == "masternode1"
         assert any("Not possible: on masternode2 only 200M" in r for r in made.reasons)
 
     def test_a_clock_that_is_off(self) -> None:
@@ -293,7 +295,7 @@ class TestRefusals:
         assert "it is the arbiter" in next(said for said in made.reasons if said.startswith("masternode3"))
 
     def test_no_script(self) -> None:
-        text = refused(each(lambda n: with_facts(n, backup_script=False)))
+        text = refused(each(lambda n: with_facts(n, has_backup_script=False)))
         assert "/usr/local/bin/cluster-backup.sh is not on masternode1" in text
 
     def test_no_root(self) -> None:
@@ -305,7 +307,9 @@ class TestRefusals:
         assert "unknown now" in refused(each(lambda n: host(n, facts=Reading(HostFacts("x"), NOW - 300))))
 
     def test_a_backup_under_way(self) -> None:
-        assert "being taken on masternode3" in refused(healthy(writing=frozenset({("masternode3", STAMP)})))
+        assert "being taken on masternode3" in refused(
+            healthy(backups_in_progress=frozenset({("masternode3", STAMP)}))
+        )
         jobs = ("backup-20260921-take",)
         text = refused(each(lambda n: with_facts(n, running_jobs=jobs) if n == 3 else host(n)))
         assert "is being taken on masternode3 (as the job backup-20260921-take) right now" in text
@@ -355,10 +359,10 @@ def taken(
     jobs: FakeJobs | None = None,
     view: ClusterView | None = None,
 ) -> tuple[Ending, str, Human]:
-    world = FakeWorld(view or healthy(api=quiet()), runner)
+    context = FakeWorld(view or healthy(api=quiet()), runner)
     work = jobs or FakeJobs(out=SAVED.encode(), err=b"")
-    finished, human = run(on_the_host(), Journal(tmp_path), *answers, world=world, jobs=work)
-    return finished.ending, finished.sentence, human
+    finished, human = run(on_the_host(), Journal(tmp_path), *answers, context=context, jobs=work)
+    return finished.ending, finished.message, human
 
 
 class TestTaken:
@@ -388,10 +392,10 @@ class TestTaken:
         ],
     )
     def test_bad_files(self, tmp_path: Path, files: tuple[str, ...], words: str) -> None:
-        ending, sentence, human = taken(tmp_path, runner_with(listing(*files)), UserAnswer(Choice.STOP))
+        ending, sentence, human = taken(tmp_path, runner_with(listing(*files)), UserAnswer(UserChoice.STOP))
         assert ending is Ending.FAILED
         assert words in sentence
-        assert Choice.SKIP not in human.questions[-1].choices
+        assert UserChoice.SKIP not in human.questions[-1].choices
 
     @pytest.mark.parametrize(
         ("proof", "words"),
@@ -403,7 +407,7 @@ class TestTaken:
     )
     def test_damaged_files(self, tmp_path: Path, proof: str, words: str) -> None:
         runner = runner_with(listing(*OLD, *GOOD), proof)
-        ending, sentence, _ = taken(tmp_path, runner, UserAnswer(Choice.STOP))
+        ending, sentence, _ = taken(tmp_path, runner, UserAnswer(UserChoice.STOP))
         assert ending is Ending.FAILED and words in sentence
 
     def test_files_that_others_may_read(self, tmp_path: Path) -> None:
@@ -428,26 +432,26 @@ class TestTaken:
     def test_cancelled_with_something_left(self, tmp_path: Path) -> None:
         left = f"20480 2 600 root snapshot_{STAMP}.db.part"
         jobs = FakeJobs(endless=True, out=b"", err=b"")
-        human = Human(UserAnswer(Choice.STOP))
+        human = Human(UserAnswer(UserChoice.STOP))
         human.on.append((lambda e: "command on" in getattr(e, "awaiting", ""), lambda engine: cancel(human)))
-        world = FakeWorld(healthy(api=quiet()), runner_with(listing(*OLD, left)))
-        finished, _ = run(on_the_host(), Journal(tmp_path), world=world, jobs=jobs, human=human)
+        context = FakeWorld(healthy(api=quiet()), runner_with(listing(*OLD, left)))
+        finished, _ = run(on_the_host(), Journal(tmp_path), context=context, jobs=jobs, human=human)
         assert finished.ending is Ending.CANCELLED
         assert f"Left behind in {FOLDER} on masternode2, and no backup: snapshot_{STAMP}.db.part (20K)" in (
-            finished.sentence
+            finished.message
         )
 
     def test_resumed(self, tmp_path: Path) -> None:
         runner = runner_with(listing(*OLD, *GOOD))
-        world = FakeWorld(healthy(api=quiet()), runner)
+        context = FakeWorld(healthy(api=quiet()), runner)
         jobs = FakeJobs(out=SAVED.encode(), err=b"", endless=True)
         human = Human()
         human.on.append((lambda e: "command on" in getattr(e, "awaiting", ""), lambda engine: engine.leave()))
-        first, _ = run(on_the_host(), Journal(tmp_path), world=world, jobs=jobs, human=human)
+        first, _ = run(on_the_host(), Journal(tmp_path), context=context, jobs=jobs, human=human)
         assert first.ending is Ending.STOPPED
         jobs.endless = False
-        finished, _ = run(on_the_host(), Journal(tmp_path), world=world, jobs=jobs)
-        assert finished.ending is Ending.DONE and STAMP in finished.sentence
+        finished, _ = run(on_the_host(), Journal(tmp_path), context=context, jobs=jobs)
+        assert finished.ending is Ending.DONE and STAMP in finished.message
         assert jobs.begun == [f"{ID}-take"]
 
     def test_a_host_that_drops_while_verifying(self, tmp_path: Path) -> None:
@@ -500,18 +504,18 @@ def cancel(human: Human) -> None:
     ],
 )
 def test_what_the_script_says_is_put_into_words(said: str, words: str) -> None:
-    explained = explain("masternode2", FOLDER, "/usr/local/bin/cluster-backup.sh")
+    explained = make_error_explainer("masternode2", FOLDER, "/usr/local/bin/cluster-backup.sh")
     text = explained(1, f"found latest etcd\n{said}\nbye\n")
     assert words in text
     assert "{" not in text
 
 
 def test_unknown_words_are_left_to_speak_for_themselves() -> None:
-    assert explain("masternode2", FOLDER, "/x")(1, "{something} new\n") == ""
+    assert make_error_explainer("masternode2", FOLDER, "/x")(1, "{something} new\n") == ""
 
 
 def test_store_that_fails_is_named_before_the_backup():
-    failing = Reading().failed(Problem(Fault.ODD, "It is not encrypted."), NOW)
-    seen = healthy(places=(LocationView(Location(LocationKind.STORE, "minio"), failing),))
-    assert backup.find_store_problems(seen, ["minio"]) == ["It is not encrypted."]
-    assert backup.find_store_problems(seen, ["another"]) == []
+    failing = Reading().with_problem(Problem(Fault.UNEXPECTED_RESPONSE, "It is not encrypted."), NOW)
+    seen = healthy(locations=(LocationView(Location(LocationKind.STORE, "minio"), failing),))
+    assert backup_plan.find_store_problems(seen, ["minio"]) == ["It is not encrypted."]
+    assert backup_plan.find_store_problems(seen, ["another"]) == []

@@ -13,38 +13,36 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.local_files import Landing
-from etcdtui.model.backups.host_files import FoundFile
-from etcdtui.model.backups.listing import is_manifest, parse_manifest, sets_in
-from etcdtui.model.backups.locations import HERE, Location, LocationKind, LocationView
-from etcdtui.model.backups.manifest import SUFFIX
+from etcdtui.local_files import PartialFile
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.backups.listing import build_backup_copies, is_manifest, parse_manifest
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Location, LocationKind, LocationView
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
-from etcdtui.procedures.backup import fetch_plan as fetch
-from etcdtui.procedures.backup import manifests
+from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.backup import fetch_plan, manifests
 from etcdtui.procedures.engine.events import Finished, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
-from etcdtui.procedures.states import Choice, Ending
+from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.directory import DirectoryStore
 from tests.procedures import CutJournal, Human, Killed, run
-from tests.unit.procedures.backup.test_backup_copies import NAMES, STAMP, Ground, digests, rehearsed
+from tests.unit.procedures.backup.test_backup_copies import NAMES, STAMP, Ground, digests, rehearsed, view
 from tests.unit.procedures.backup.test_backup_copies import ground as ground  # a fixture
-from tests.unit.procedures.backup.test_backup_copies import view as quiet_view
 from tests.views import NOW
 
 SHARE = Location(LocationKind.STORE, "share")
-MANIFEST = f"snapshot_{STAMP}{SUFFIX}"
+MANIFEST = f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
 
 
 def seen(ground: Ground, *places: Location) -> ClusterView:
     """The view of somebody for whom the hosts are gone: what lies here and in the store."""
-    found = {HERE: ground.here, SHARE: ground.store}
+    found = {LOCAL_MACHINE: ground.here, SHARE: ground.store}
     views = []
     for place, root in found.items():
         files = [
-            FoundFile(place.name, _named(place, root, path), path.name, path.stat().st_size, 1.0)
+            ListedFile(place.name, _named(place, root, path), path.name, path.stat().st_size, 1.0)
             for path in sorted(root.rglob("*"))
             if path.is_file()
         ]
@@ -53,15 +51,15 @@ def seen(ground: Ground, *places: Location) -> ClusterView:
             for f in files
             if is_manifest(f)
         }
-        views.append(LocationView(place, Reading(sets_in(place, files, read, NOW), NOW)))
-    return replace(quiet_view(), places=tuple(views), hosts=())
+        views.append(LocationView(place, Reading(build_backup_copies(place, files, read, NOW), NOW)))
+    return replace(view(), locations=tuple(views), hosts=())
 
 
 def _named(place: Location, root: Path, path: Path) -> str:
     return path.parent.relative_to(root).as_posix() if place == SHARE else str(path.parent)
 
 
-def _below(place: Location, root: Path, file: FoundFile) -> Path:
+def _below(place: Location, root: Path, file: ListedFile) -> Path:
     return Path(file.directory) / file.name
 
 
@@ -80,33 +78,35 @@ def bring(
     ground: Ground, *answers: UserAnswer, identity: Path | None = None, journal: Journal | None = None
 ) -> tuple[Finished, Human]:
     view = seen(ground)
-    found = fetch.named(view, STAMP)
-    ground.world.backup_locations = ground.backup_locations
-    made = fetch.plan(view, ground.backup_locations, found, procedure_id="fetch-1", identity=identity)
-    return run(made, journal or Journal(ground.root / "fetches"), *answers, world=ground.world)
+    found = fetch_plan.find_backup_by_stamp(view, STAMP)
+    ground.context.backup_locations = ground.backup_locations
+    made = fetch_plan.plan_fetch(
+        view, ground.backup_locations, found, procedure_id="fetch-1", identity=identity
+    )
+    return run(made, journal or Journal(ground.root / "fetches"), *answers, context=ground.context)
 
 
 def go_on(ground: Ground, *answers: UserAnswer) -> tuple[Finished, Human]:
     journal = Journal(ground.root / "fetches")
-    ground.world.backup_locations = ground.backup_locations
-    return run(resume(journal.runs("prod")[0]), journal, *answers, world=ground.world)
+    ground.context.backup_locations = ground.backup_locations
+    return run(rebuild_for_resume(journal.list_runs("prod")[0]), journal, *answers, context=ground.context)
 
 
 def proven(ground: Ground) -> bool:
-    return any((copy := b.copy_in(HERE)) and copy.proven for b in seen(ground).known_backups)
+    return any((copy := b.find_copy(LOCAL_MACHINE)) and copy.is_verified for b in seen(ground).known_backups)
 
 
 def test_it_comes_back_as_it_was_and_is_proven_again(stored: Ground) -> None:
     before = digests(stored.stored)
     finished, human = bring(stored)
-    assert finished.ending is Ending.DONE and "is good" in finished.sentence
+    assert finished.ending is Ending.DONE and "is good" in finished.message
     after = digests(stored.kept)
     assert {name: after[name] for name in NAMES} == {name: before[name] for name in NAMES}
     assert digests(stored.stored) == before
     assert stat.S_IMODE(stored.kept.stat().st_mode) == 0o700
     assert {stat.S_IMODE(path.stat().st_mode) for path in stored.kept.iterdir()} == {0o600}
-    _, manifest = manifests.kept(stored.kept)
-    assert manifest.good and manifest.copies[-1].place == "here" and "✓ arrival" in human.output
+    _, manifest = manifests.load_manifest(stored.kept)
+    assert manifest.is_good and manifest.copies[-1].location_name == "here" and "✓ arrival" in human.output
     assert {check.name for check in manifest.checks} >= {"digest", "structure", "identity", "arrival"}
     assert proven(stored)
 
@@ -115,8 +115,8 @@ def test_what_a_rehearsal_refuted_here_is_not_made_good_by_fetching_it_again(sto
     bring(stored)
     rehearsed(stored)
     assert not proven(stored)
-    finished, _ = bring(stored, UserAnswer(Choice.STOP), journal=Journal(stored.root / "again"))
-    assert finished.ending is Ending.FAILED and "a rehearsal could not restore it" in finished.sentence
+    finished, _ = bring(stored, UserAnswer(UserChoice.STOP), journal=Journal(stored.root / "again"))
+    assert finished.ending is Ending.FAILED and "a rehearsal could not restore it" in finished.message
     assert not proven(stored)
 
 
@@ -125,12 +125,12 @@ def test_what_is_here_already_is_not_fetched_and_what_is_nowhere_cannot_be(store
     with pytest.raises(NotAllowed, match="is on this machine already, and verified"):
         bring(stored)
     with pytest.raises(NotAllowed, match="No backup is called 2026-01-01_000000"):
-        fetch.named(seen(stored), "2026-01-01_000000")
+        fetch_plan.find_backup_by_stamp(seen(stored), "2026-01-01_000000")
     (backup,) = seen(stored).known_backups
-    only_here = replace(backup, copies=tuple(c for c in backup.copies if c.place != SHARE))
+    only_here = replace(backup, copies=tuple(c for c in backup.copies if c.location != SHARE))
     lost = replace(only_here, copies=tuple(replace(c, manifest=None) for c in only_here.copies))
     with pytest.raises(NotAllowed, match="is not in a store, it is in here"):
-        fetch.plan(seen(stored), stored.backup_locations, lost, procedure_id="fetch-2")
+        fetch_plan.plan_fetch(seen(stored), stored.backup_locations, lost, procedure_id="fetch-2")
 
 
 @pytest.mark.parametrize("number", [0, 1])
@@ -140,9 +140,9 @@ def test_what_was_damaged_in_the_store_never_counts_here(
 ) -> None:
     path = stored.stored / NAMES[number]
     path.write_bytes(damage(path.read_bytes()))
-    finished, human = bring(stored, UserAnswer(Choice.STOP))
+    finished, human = bring(stored, UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED
-    assert "is not what was verified" in human.questions[0].sentence
+    assert "is not what was verified" in human.questions[0].message
     assert not proven(stored) and not (stored.kept / NAMES[number]).exists()
 
 
@@ -168,8 +168,8 @@ def test_a_store_that_closes_early_is_gone_on_with_after_a_resume(stored: Ground
         cut = True
 
         @contextmanager
-        def read_on(self, name: str, begin: int) -> Iterator[tuple[int, Iterator[bytes]]]:
-            with super().read_on(name, begin) as (really, blocks):
+        def open_object_at(self, name: str, start: int) -> Iterator[tuple[int, Iterator[bytes]]]:
+            with super().open_object_at(name, start) as (really, blocks):
                 begun.append((name.rpartition("/")[2], really))
                 yield (
                     really,
@@ -179,19 +179,21 @@ def test_a_store_that_closes_early_is_gone_on_with_after_a_resume(stored: Ground
     begun: list[tuple[str, int]] = []
     stored.stores["share"] = lambda: Cut("share", stored.store)
     fetching = pytest.MonkeyPatch()
-    fetching.setattr("etcdtui.stores.download.PAUSES", ())
+    fetching.setattr("etcdtui.stores.download.RETRY_DELAYS", ())
     fetching.setattr(
-        fetch.fetch_steps.fetch, "__kwdefaults__", {**fetch.fetch_steps.fetch.__kwdefaults__, "pauses": ()}
+        fetch_plan.fetch_steps.download_from_store,
+        "__kwdefaults__",
+        {**fetch_plan.fetch_steps.download_from_store.__kwdefaults__, "pauses": ()},
     )
     try:
-        finished, human = bring(stored, UserAnswer(Choice.STOP))
+        finished, human = bring(stored, UserAnswer(UserChoice.STOP))
     finally:
         fetching.undo()
     assert finished.ending is not Ending.DONE
-    assert "ended prod/" in human.questions[0].sentence
+    assert "ended prod/" in human.questions[0].message
     assert (stored.kept / f"{NAMES[0]}.part").stat().st_size == 9000 and not proven(stored)
     Cut.cut = False
-    finished, _ = go_on(stored, UserAnswer(Choice.RETRY))
+    finished, _ = go_on(stored, UserAnswer(UserChoice.RETRY))
     assert finished.ending is Ending.DONE and proven(stored)
     assert begun[-1] == (NAMES[0], 9000)
 
@@ -212,8 +214,8 @@ def test_a_full_disk_here_is_told_as_one_here_and_is_gone_on_with(
         return done
 
     monkeypatch.setattr(os, "write", write)
-    finished, human = bring(stored, UserAnswer(Choice.STOP))
-    said = human.questions[0].sentence
+    finished, human = bring(stored, UserAnswer(UserChoice.STOP))
+    said = human.questions[0].message
     assert finished.ending is not Ending.DONE
     assert "No space left on device" in said and str(stored.kept) in said and "local copy" not in said
     monkeypatch.undo()
@@ -228,7 +230,7 @@ def test_killed_anywhere_it_ends_whole(stored: Ground, cut: int, how: str) -> No
         bring(stored, journal=CutJournal(stored.root / "fetches", cut, how))
     except Killed:
         assert not proven(stored) or (stored.kept / MANIFEST).exists()
-        if Journal(stored.root / "fetches").runs("prod"):
+        if Journal(stored.root / "fetches").list_runs("prod"):
             assert go_on(stored)[0].ending is Ending.DONE
     if not proven(stored):
         assert bring(stored)[0].ending is Ending.DONE
@@ -241,7 +243,7 @@ def test_killed_just_when_a_file_got_its_name_it_is_no_half_written_one(stored: 
     for name in NAMES:
         os.link(stored.kept / name, stored.kept / f"{name}.part")
     if not noted:
-        (stored.kept / fetch.fetch_steps.NAME).unlink()
+        (stored.kept / fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE).unlink()
     assert not proven(stored)
     finished, _ = bring(stored, journal=Journal(stored.root / "again"))
     assert finished.ending is Ending.DONE and proven(stored)
@@ -250,21 +252,21 @@ def test_killed_just_when_a_file_got_its_name_it_is_no_half_written_one(stored: 
 
 def test_what_another_etcdtui_is_fetching_is_left_to_it(stored: Ground) -> None:
     stored.kept.mkdir(mode=0o700)
-    with Landing(stored.kept / NAMES[0]) as landing:
+    with PartialFile(stored.kept / NAMES[0]) as landing:
         landing.write(b"half")
-        _, human = bring(stored, UserAnswer(Choice.STOP))
-        assert "Another etcdtui is just writing" in human.questions[0].sentence
+        _, human = bring(stored, UserAnswer(UserChoice.STOP))
+        assert "Another etcdtui is just writing" in human.questions[0].message
     assert not proven(stored)
 
 
 def test_prune_takes_away_what_a_fetch_that_was_given_up_has_left(stored: Ground) -> None:
-    from etcdtui.procedures.backup.prune_steps import remove
+    from etcdtui.procedures.backup.prune_steps import remove_backup_copy
 
     stored.kept.mkdir(mode=0o700)
-    for name in (f"{NAMES[0]}.part", fetch.fetch_steps.NAME, f".{NAMES[0]}.age"):
+    for name in (f"{NAMES[0]}.part", fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE, f".{NAMES[0]}.age"):
         (stored.kept / name).write_bytes(b"half")
-    (placed,) = (c for b in seen(stored).known_backups for c in b.copies if c.place == HERE)
-    remove(stored.world, placed)  # type: ignore[arg-type]
+    (placed,) = (c for b in seen(stored).known_backups for c in b.copies if c.location == LOCAL_MACHINE)
+    remove_backup_copy(stored.context, placed)  # type: ignore[arg-type]
     assert not stored.kept.exists()
 
 
@@ -293,7 +295,7 @@ class TestEncrypted:
         assert finished.ending is Ending.DONE and proven(sealed)
         assert any("opened here" in str(event) for event in human.events)
         names = {path.name for path in sealed.kept.iterdir()}
-        assert names == {*NAMES, MANIFEST, fetch.fetch_steps.NAME}
+        assert names == {*NAMES, MANIFEST, fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE}
         secret = key.read_text().split()[-1].encode()
         for path in sealed.root.rglob("*"):
             assert path == key or not path.is_file() or secret not in path.read_bytes(), path
@@ -324,8 +326,8 @@ class TestEncrypted:
     def test_a_missing_or_wrong_identity_is_told_and_another_one_goes_on(
         self, sealed: Ground, identity: str, says: str
     ) -> None:
-        finished, human = bring(sealed, UserAnswer(Choice.STOP), identity=sealed.root / identity)
-        assert finished.ending is not Ending.DONE and says in human.questions[0].sentence
+        finished, human = bring(sealed, UserAnswer(UserChoice.STOP), identity=sealed.root / identity)
+        assert finished.ending is not Ending.DONE and says in human.questions[0].message
         assert not proven(sealed) and not (sealed.kept / NAMES[0]).exists()
         # The large file was not fetched in vain.
         assert not (sealed.kept / f".{NAMES[0]}.age").exists()
@@ -339,12 +341,14 @@ class TestEncrypted:
         view = seen(sealed)
         path = sealed.stored / f"{NAMES[0]}.age"
         path.write_bytes(damage(path.read_bytes()))
-        found = fetch.named(view, STAMP)
-        sealed.world.backup_locations = sealed.backup_locations
-        made = fetch.plan(
+        found = fetch_plan.find_backup_by_stamp(view, STAMP)
+        sealed.context.backup_locations = sealed.backup_locations
+        made = fetch_plan.plan_fetch(
             view, sealed.backup_locations, found, procedure_id="fetch-1", identity=sealed.root / "mine"
         )
-        finished, _ = run(made, Journal(sealed.root / "fetches"), UserAnswer(Choice.STOP), world=sealed.world)
+        finished, _ = run(
+            made, Journal(sealed.root / "fetches"), UserAnswer(UserChoice.STOP), context=sealed.context
+        )
         assert finished.ending is not Ending.DONE and not proven(sealed)
         assert not (sealed.kept / NAMES[0]).exists()
 
@@ -355,9 +359,9 @@ class TestEncrypted:
 
         class Mute(DirectoryStore):
             @contextmanager
-            def read_on(self, name: str, begin: int) -> Iterator[tuple[int, Iterator[bytes]]]:
-                assert name.endswith(SUFFIX), f"{name} is fetched again"
-                with super().read_on(name, begin) as found:
+            def open_object_at(self, name: str, start: int) -> Iterator[tuple[int, Iterator[bytes]]]:
+                assert name.endswith(MANIFEST_SUFFIX), f"{name} is fetched again"
+                with super().open_object_at(name, start) as found:
                     yield found
 
         sealed.opened = Mute  # type: ignore[attr-defined]

@@ -8,23 +8,23 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import Forbidden
-from etcdtui.model.backups.host_files import FoundFile
-from etcdtui.model.backups.locations import HERE
-from etcdtui.model.backups.manifest import SUFFIX
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.backups.locations import LOCAL_MACHINE
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.platform import DiskSpace
-from etcdtui.model.cluster.reach import Reach
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.all_rules import find
-from etcdtui.model.members import MemberList
-from etcdtui.model.readings import Reading
-from etcdtui.procedures.backup.plan import BackupRequest
-from etcdtui.procedures.backup.prune_steps import remove
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.backup.backup_plan import BackupRequest
+from etcdtui.procedures.backup.prune_steps import remove_backup_copy
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
-from etcdtui.procedures.states import Choice, Ending
+from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import ConfiguredStore
 from tests.procedures import FakeWorld, Human, plan_of
@@ -43,9 +43,9 @@ def keys(made: Procedure) -> list[str]:
 
 
 def asked(request: BackupRequest, *stores: str, view: ClusterView | None = None) -> Procedure:
-    world = FakeWorld(view or healthy(api=quiet()))
-    world.backup_locations = replace(LOCATIONS, stores=tuple(ConfiguredStore(n, never) for n in stores))
-    return plan_of(request, world)
+    context = FakeWorld(view or healthy(api=quiet()))
+    context.backup_locations = replace(LOCATIONS, stores=tuple(ConfiguredStore(n, never) for n in stores))
+    return plan_of(request, context)
 
 
 class TestPlan:
@@ -54,8 +54,8 @@ class TestPlan:
         assert keys(made) == [
             "check", "take", "verify", "bring", "prove", "second node", "manifest", "verdict",
         ]  # fmt: skip
-        assert made.decided.host == "masternode2" and made.decided.second == SECOND
-        assert made.step("second node").skippable
+        assert made.decision.host == "masternode2" and made.decision.second == SECOND
+        assert made.get_step("second node").skippable
         assert ("To", "this machine and masternode3") in made.summary
         assert any(reason.startswith("masternode3 gets a copy: 50G are free") for reason in made.reasons)
 
@@ -79,7 +79,7 @@ class TestPlan:
 
     def test_the_leader_only_if_no_follower_can(self) -> None:
         made = plan(with_endpoints(endpoint(1), endpoint(2), gone(3)), second_node=True)
-        assert (made.decided.host, made.decided.second) == ("masternode2", "masternode1")
+        assert (made.decision.host, made.decision.second) == ("masternode2", "masternode1")
 
     def test_no_room_elsewhere_is_said_and_the_backup_is_planned(self) -> None:
         view = each(lambda n: host(n) if n == 2 else with_facts(n, backup_disk=FULL))
@@ -99,22 +99,22 @@ class TestPlan:
         assert ("To", "this machine only: no other control plane node of prod is known") in made.summary
 
     def test_each_node_that_only_the_api_reaches_gets_its_debug_pod(self) -> None:
-        view = each(lambda n: replace(host(n), reach=Reach.API))
+        view = each(lambda n: replace(host(n), access_method=AccessMethod.API))
         made = asked(BackupRequest(), view=view)
         assert keys(made)[0] == "open masternode2"
         at = keys(made).index("open masternode3")
         assert keys(made)[at - 1 : at + 2] == ["prove", "open masternode3", "second node"]
-        assert made.step("open masternode3").skippable and not made.step("open masternode2").skippable
-        assert made.step("open masternode3").phase == made.step("second node").phase
+        assert made.get_step("open masternode3").skippable and not made.get_step("open masternode2").skippable
+        assert made.get_step("open masternode3").phase == made.get_step("second node").phase
 
     def test_a_plan_is_rebuilt_and_one_of_an_older_release_keeps_its_steps(self, tmp_path: Path) -> None:
-        made = asked(BackupRequest(), view=each(lambda n: replace(host(n), reach=Reach.API)))
+        made = asked(BackupRequest(), view=each(lambda n: replace(host(n), access_method=AccessMethod.API)))
         journal = Journal(tmp_path)
-        journal.begin(made, NOW)[0].close()
-        assert keys(resume(journal.read(made.id))) == keys(made)
+        journal.open_run(made, NOW)[0].close()
+        assert keys(rebuild_for_resume(journal.read_run(made.id))) == keys(made)
         assert (
-            rebuild_from_record(plan(), without=("second", "second_pod", "no_second")).decided
-            == plan().decided
+            rebuild_from_record(plan(), without=("second", "second_pod", "no_second")).decision
+            == plan().decision
         )
 
 
@@ -133,19 +133,22 @@ def copied(ground: Ground) -> Path:
 def test_three_verified_copies_all_the_same(two: Ground) -> None:
     finished, _ = two.take()
     assert finished.ending is Ending.DONE
-    assert "stored on masternode2, on masternode3 and here: 3 copies." in finished.sentence
+    assert "stored on masternode2, on masternode3 and here: 3 copies." in finished.message
     assert digests(copied(two)) == digests(two.host) == digests(two.kept)
-    assert set(digests(copied(two))) == {*NAMES, f"snapshot_{STAMP}{SUFFIX}"}
+    assert set(digests(copied(two))) == {*NAMES, f"snapshot_{STAMP}{MANIFEST_SUFFIX}"}
     assert {path.stat().st_mode & 0o777 for path in copied(two).iterdir()} == {0o600}
-    (known,) = two.world.look_at_places(0.0).known_backups
-    assert known.places == (HOST, SECOND, "here") and all(copy.proven for copy in known.copies)
+    (known,) = two.context.refresh_backup_listings(0.0).known_backups
+    assert known.location_labels == (HOST, SECOND, "here") and all(copy.is_verified for copy in known.copies)
 
 
 @pytest.mark.parametrize(("old", "incomplete"), [(5.0, False), (500.0, True)])
 def test_a_copy_on_its_way_is_not_called_incomplete(old: float, incomplete: bool) -> None:
-    part = FoundFile(SECOND, f"/home/core/backup/{STAMP}-{HOST}", f"{NAMES[0]}.part", 4096, NOW - old)
+    part = ListedFile(SECOND, f"/home/core/backup/{STAMP}-{HOST}", f"{NAMES[0]}.part", 4096, NOW - old)
     view = each(lambda n: with_facts(n, backups=(part,)) if n == 3 else host(n))
-    assert any(found.key.startswith("half-") for found in find(view, judge(view))) is incomplete
+    assert (
+        any(found.key.startswith("half-") for found in collect_findings(view, assess_cluster_health(view)))
+        is incomplete
+    )
 
 
 class Refusing(LocalRunner):
@@ -156,30 +159,30 @@ class Refusing(LocalRunner):
 
 
 def test_a_second_node_that_fails_is_skipped_and_the_answer_says_so(two: Ground) -> None:
-    two.world.runners[SECOND] = Refusing(SECOND)  # type: ignore[assignment]
-    finished, human = two.take(UserAnswer(Choice.SKIP, "its disk is old"))
+    two.context.runners[SECOND] = Refusing(SECOND)  # type: ignore[assignment]
+    finished, human = two.take(UserAnswer(UserChoice.SKIP, "its disk is old"))
     assert finished.ending is Ending.DONE
-    assert human.questions[0].sentence == "masternode3 takes no file."
+    assert human.questions[0].message == "masternode3 takes no file."
     told = "stored on masternode2 and here: 2 copies. There is none on masternode3. Skipped: its disk is old."
-    assert told in finished.sentence
+    assert told in finished.message
     assert digests(two.host) == digests(two.kept)
 
 
 def test_a_disk_that_filled_up_since_the_plan_gets_nothing(
     two: Ground, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from tests.unit.procedures.backup import test_backup_copies as copies
+    from tests.unit.procedures.backup import test_backup_copies
 
     made = two.plan()
     full = DiskSpace("/var", 1000 * MIB, 50 * MIB)
     monkeypatch.setattr(
-        copies,
+        test_backup_copies,
         "host",
         lambda n, **more: replace(with_facts(n, backup_disk=full) if n == 3 else host(n), **more),
     )
     monkeypatch.setattr(two, "plan", lambda: made)
-    finished, human = two.take(UserAnswer(Choice.SKIP, "full"))
-    assert "on masternode3 only 50M are free on /var" in human.questions[0].sentence
+    finished, human = two.take(UserAnswer(UserChoice.SKIP, "full"))
+    assert "on masternode3 only 50M are free on /var" in human.questions[0].message
     assert finished.ending is Ending.DONE and not two.hosts[SECOND].exists()
 
 
@@ -192,7 +195,7 @@ def test_killed_while_it_copies_it_goes_on(two: Ground) -> None:
     human.on.append((begins, lambda engine: engine.leave()))
     assert two.take(human=human)[0].ending is Ending.STOPPED
     finished, _ = two.resume()
-    assert finished.ending is Ending.DONE and "3 copies" in finished.sentence
+    assert finished.ending is Ending.DONE and "3 copies" in finished.message
     assert digests(copied(two)) == digests(two.kept)
 
 
@@ -206,9 +209,9 @@ def test_another_backup_of_the_same_second_on_that_node_stays(two: Ground) -> No
 
 def test_a_copy_is_removed_with_its_folder(two: Ground) -> None:
     two.take()
-    (known,) = two.world.look_at_places(0.0).known_backups
-    copy = next(copy for copy in known.copies if copy.place.name == SECOND)
+    (known,) = two.context.refresh_backup_listings(0.0).known_backups
+    copy = next(copy for copy in known.copies if copy.location.name == SECOND)
     folder = str(copied(two))
-    remove(two.world, replace(copy, set=replace(copy.set, directory=folder)))  # type: ignore[arg-type]
+    remove_backup_copy(two.context, replace(copy, file_set=replace(copy.file_set, directory=folder)))  # type: ignore[arg-type]
     assert list(two.hosts[SECOND].iterdir()) == []
-    assert known.copy_in(HERE) is not None and digests(two.host) == digests(two.kept)
+    assert known.find_copy(LOCAL_MACHINE) is not None and digests(two.host) == digests(two.kept)

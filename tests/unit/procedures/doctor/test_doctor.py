@@ -11,31 +11,31 @@ from pyrage import encrypt, x25519
 
 from etcdtui import errors
 from etcdtui.cli.doctor import format_results
-from etcdtui.config.clusters import ClusterConfig, Host, SshOptions
-from etcdtui.manual.pages import page
-from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.backups.verification import RESTORED, Check, Outcome
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
+from etcdtui.manual.pages import find_page
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
+from etcdtui.model.backups.verification import REHEARSAL_CHECK, Check, CheckOutcome
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import parse_report
 from etcdtui.procedures.doctor import hosts
-from etcdtui.procedures.doctor.api import check_api, judge_rights
-from etcdtui.procedures.doctor.backups import judge_backups
-from etcdtui.procedures.doctor.checkup import Task, are_hosts_known
-from etcdtui.procedures.doctor.places import check_folder, check_key, check_store
+from etcdtui.procedures.doctor.api import check_api, check_permissions
+from etcdtui.procedures.doctor.backups import check_backups
+from etcdtui.procedures.doctor.checkup import CheckTask, are_hosts_known
 from etcdtui.procedures.doctor.results import (
-    Code,
-    Result,
+    DoctorCode,
+    DoctorResult,
     Topic,
-    attribute,
-    blame_api,
+    assign_subject,
     choose_exit_code,
-    merge,
+    fold_into_api_failure,
+    merge_results,
 )
+from etcdtui.procedures.doctor.storage import check_directory, check_encryption_key, check_store
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.runner import CommandResult
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import Encryption, StoreConfig
 from etcdtui.stores.nexus import NexusSettings
@@ -64,7 +64,7 @@ class Answering:
         answer = next(self._answers)
         if isinstance(answer, Exception):
             raise answer
-        return Completed(tuple(argv), 1 if answer else 0, b"", answer)
+        return CommandResult(tuple(argv), 1 if answer else 0, b"", answer)
 
 
 def check_host(*answers):
@@ -75,33 +75,40 @@ def check_host(*answers):
 @pytest.mark.parametrize(
     ("error", "code"),
     [
-        (errors.TimedOut("late"), Code.UNREACHABLE),
-        (errors.ConnectionRefused("no"), Code.CONNECTION_REFUSED),
-        (errors.AuthFailed("no"), Code.LOGIN_REFUSED),
-        (errors.HostKeyChanged("no"), Code.HOST_KEY_CHANGED),
-        (errors.HostKeyUnknown("host", 22, "ssh-ed25519", "SHA256:x", ""), Code.HOST_KEY_UNKNOWN),
+        (errors.TimedOut("late"), DoctorCode.UNREACHABLE),
+        (errors.ConnectionRefused("no"), DoctorCode.CONNECTION_REFUSED),
+        (errors.AuthFailed("no"), DoctorCode.LOGIN_REFUSED),
+        (errors.HostKeyChanged("no"), DoctorCode.HOST_KEY_CHANGED),
+        (errors.HostKeyUnknown("host", 22, "ssh-ed25519", "SHA256:x", ""), DoctorCode.HOST_KEY_UNKNOWN),
     ],
 )
 def test_host_without_a_login_gets_one_result(error, code):
     (result,) = check_host(error)
-    assert (result.code, result.blocked) == (code, (Topic.SUDO, Topic.SCRIPTS, Topic.JOBS, Topic.ROOM))
+    assert (result.code, result.blocked) == (code, (Topic.SUDO, Topic.SCRIPTS, Topic.JOBS, Topic.DISK_SPACE))
 
 
 def test_sudo_with_a_password_blocks_what_needs_root():
     login, sudo = check_host(b"", b"sudo: a password is required")
-    assert (login.code, sudo.code, sudo.blocked) == (Code.OK, Code.SUDO_REFUSED, hosts.AS_ROOT)
+    assert (login.code, sudo.code, sudo.blocked) == (
+        DoctorCode.OK,
+        DoctorCode.SUDO_REFUSED,
+        hosts.ROOT_TOPICS,
+    )
 
 
 def test_host_that_falls_silent_is_unchecked_from_there_on():
     results = check_host(b"", b"", errors.TimedOut("late"))
-    assert list_codes(results) == [Code.OK, Code.OK, Code.NO_ANSWER]
-    assert (results[-1].blocked, choose_exit_code(results)) == ((Topic.JOBS, Topic.ROOM), 3)
+    assert list_codes(results) == [DoctorCode.OK, DoctorCode.OK, DoctorCode.NO_ANSWER]
+    assert (results[-1].blocked, choose_exit_code(results)) == ((Topic.JOBS, Topic.DISK_SPACE), 3)
 
 
 def test_script_of_no_known_release_is_told_from_a_missing_one():
     report = replace(parse_report("etcdtui restore\nend"), script="echo restored", tools="A=1")
-    assert hosts.judge_scripts("host", "node", report, []).code is Code.SCRIPT_UNKNOWN
-    assert hosts.judge_scripts("host", "node", report, ["/cluster-backup.sh"]).code is Code.SCRIPT_MISSING
+    assert hosts.evaluate_scripts("host", "node", report, []).code is DoctorCode.SCRIPT_UNKNOWN
+    assert (
+        hosts.evaluate_scripts("host", "node", report, ["/cluster-backup.sh"]).code
+        is DoctorCode.SCRIPT_MISSING
+    )
 
 
 @pytest.mark.parametrize(
@@ -110,17 +117,17 @@ def test_script_of_no_known_release_is_told_from_a_missing_one():
         ({}, errors.TimedOut("late"), True),
         ({}, errors.AuthFailed("its key is known"), False),
         ({"reach": "ssh"}, errors.TimedOut("late"), False),
-        ({"hosts": (Host("one", "192.0.2.1"),)}, errors.TimedOut("late"), False),
+        ({"hosts": (ConfiguredHost("one", "192.0.2.1"),)}, errors.TimedOut("late"), False),
         ({"ssh": SshOptions(identity="key")}, errors.TimedOut("late"), False),
     ],
 )
 def test_failing_ssh_is_unconfigured_only_where_nothing_speaks_of_it(changes, error, unconfigured):
-    assert hosts.lacks_ssh(replace(CONFIG, **changes), {"one": check_host(error)}) is unconfigured
+    assert hosts.is_ssh_unconfigured(replace(CONFIG, **changes), {"one": check_host(error)}) is unconfigured
 
 
 def test_job_folder_is_judged_without_being_made(tmp_path):
     def check(name):
-        return hosts.check_jobs(runner, Layout(jobs=str(tmp_path / name), sudo=())).code
+        return hosts.check_job_directory(runner, Layout(jobs=str(tmp_path / name), sudo=())).code
 
     runner = LocalRunner("here")
     (tmp_path / "open").mkdir()
@@ -128,13 +135,15 @@ def test_job_folder_is_judged_without_being_made(tmp_path):
     (tmp_path / "file").touch()
     codes = [check(name) for name in ("new/jobs", "open", "file/jobs")]
     runner.close()
-    assert codes == [Code.OK, Code.FOLDER_UNTRUSTED, Code.FOLDER_UNWRITABLE]
+    assert codes == [DoctorCode.OK, DoctorCode.DIRECTORY_UNTRUSTED, DoctorCode.DIRECTORY_UNWRITABLE]
     assert sorted(os.listdir(tmp_path)) == ["file", "open"]
 
 
 def test_missing_right_names_the_procedures_that_need_it():
-    (result,) = judge_rights(CONFIG, "", lambda right: (right.verb, right.resource) != ("delete", "secrets"))
-    assert (result.code, result.subjects) == (Code.RIGHT_MISSING, ("fix", "replace"))
+    (result,) = check_permissions(
+        CONFIG, "", lambda right: (right.verb, right.resource) != ("delete", "secrets")
+    )
+    assert (result.code, result.subjects) == (DoctorCode.PERMISSION_MISSING, ("fix", "replace"))
     assert result.details == ("delete secrets -n openshift-etcd",)
 
 
@@ -151,114 +160,124 @@ def test_missing_right_names_the_procedures_that_need_it():
     ],
 )
 def test_right_that_only_a_late_step_uses_is_asked_for(words, procedures):
-    (result,) = judge_rights(CONFIG, "", lambda right: str(right) != words)
+    (result,) = check_permissions(CONFIG, "", lambda right: str(right) != words)
     assert (result.details, result.subjects) == ((words,), procedures)
 
 
 def test_new_login_goes_to_the_configured_kubeconfig():
-    (result,) = judge_rights(replace(CONFIG, kubeconfig="/prod"), "", lambda right: False)
+    (result,) = check_permissions(replace(CONFIG, kubeconfig="/prod"), "", lambda right: False)
     assert result.commands == (("oc", "login", "--kubeconfig", "/prod"),)
 
 
 def test_member_without_a_host_is_unchecked():
-    assert hosts.explain_hostless(healthy()) == []
-    results = hosts.explain_hostless(healthy(hosts=(host(1), host(2))))
+    assert hosts.explain_members_without_host(healthy()) == []
+    results = hosts.explain_members_without_host(healthy(hosts=(host(1), host(2))))
     assert ([one.subjects for one in results], choose_exit_code(results)) == ([("masternode3",)], 3)
 
 
-@pytest.mark.parametrize(("current", "code"), [("mine", Code.OK), ("", Code.RIGHT_MISSING)])
+@pytest.mark.parametrize(("current", "code"), [("mine", DoctorCode.OK), ("", DoctorCode.PERMISSION_MISSING)])
 def test_one_namespace_for_debug_pods_is_enough(current, code):
-    results = judge_rights(CONFIG, current, lambda right: right.verb != "use" or right.namespace == "mine")
+    results = check_permissions(
+        CONFIG, current, lambda right: right.verb != "use" or right.namespace == "mine"
+    )
     assert list_codes(results) == [code]
 
 
 def test_read_only_cluster_needs_no_right_to_change():
-    results = judge_rights(replace(CONFIG, read_only=True), "", lambda right: right.verb != "patch")
-    assert list_codes(results) == [Code.OK, Code.NOT_CONFIGURED]
+    results = check_permissions(replace(CONFIG, read_only=True), "", lambda right: right.verb != "patch")
+    assert list_codes(results) == [DoctorCode.OK, DoctorCode.NOT_CONFIGURED]
 
 
 def test_refused_login_is_one_result_with_all_that_it_blocks():
     def log_in():
         raise errors.AuthFailed("expired")
 
-    (result,) = blame_api([*check_api(CONFIG, log_in), hosts.explain_no_host(CONFIG, healthy())])
-    assert (result.code, result.blocked[:2]) == (Code.LOGIN_REFUSED, (Topic.RIGHTS, Topic.SSH))
-    assert list_codes(check_api(replace(CONFIG, kubeconfig=None), log_in)) == [Code.NOT_CONFIGURED]
+    (result,) = fold_into_api_failure([*check_api(CONFIG, log_in), hosts.explain_no_host(CONFIG, healthy())])
+    assert (result.code, result.blocked[:2]) == (DoctorCode.LOGIN_REFUSED, (Topic.PERMISSIONS, Topic.SSH))
+    assert list_codes(check_api(replace(CONFIG, kubeconfig=None), log_in)) == [DoctorCode.NOT_CONFIGURED]
 
 
 def test_folder_without_room_is_full(tmp_path):
-    assert check_folder(Topic.LOCAL, tmp_path / "new", 1) is None
-    assert check_folder(Topic.LOCAL, tmp_path / "new", 2**62).code is Code.DISK_FULL
+    assert check_directory(Topic.LOCAL, tmp_path / "new", 1) is None
+    assert check_directory(Topic.LOCAL, tmp_path / "new", 2**62).code is DoctorCode.DISK_FULL
 
 
 def view_of(*copies, store=None):
-    places = [LocationView(HERE, Reading(copies, NIGHT)), *([LocationView(NAS, store)] if store else [])]
-    return healthy(now=NIGHT, places=tuple(places))
+    places = [
+        LocationView(LOCAL_MACHINE, Reading(copies, NIGHT)),
+        *([LocationView(NAS, store)] if store else []),
+    ]
+    return healthy(now=NIGHT, locations=tuple(places))
 
 
 def keep(folder, stamp, rehearsal=None):
     copy = placed(folder, stamp, "3.5.1", members=healthy().members.value.members)
-    checks = (*copy.manifest.checks, *([Check(RESTORED, rehearsal, "")] if rehearsal else []))
+    checks = (*copy.manifest.checks, *([Check(REHEARSAL_CHECK, rehearsal, "")] if rehearsal else []))
     return replace(copy, manifest=replace(copy.manifest, checks=checks))
 
 
 @pytest.mark.parametrize(
     ("kept", "codes"),
     [
-        ({}, [Code.BACKUP_UNVERIFIED]),  # the view has one on a host
-        ({JULY: None}, [Code.OK, Code.REHEARSAL_MISSING]),
-        ({JULY: Outcome.OK}, [Code.OK, Code.OK]),
-        ({MAY: Outcome.OK}, [Code.BACKUP_OLD, Code.OK]),
-        ({JULY: None, MAY: Outcome.OK}, [Code.OK, Code.REHEARSAL_OLD]),
-        ({JULY: None, MAY: Outcome.FAILED}, [Code.OK, Code.REHEARSAL_FAILED]),
+        ({}, [DoctorCode.BACKUP_UNVERIFIED]),  # the view has one on a host
+        ({JULY: None}, [DoctorCode.OK, DoctorCode.REHEARSAL_MISSING]),
+        ({JULY: CheckOutcome.OK}, [DoctorCode.OK, DoctorCode.OK]),
+        ({MAY: CheckOutcome.OK}, [DoctorCode.BACKUP_OLD, DoctorCode.OK]),
+        ({JULY: None, MAY: CheckOutcome.OK}, [DoctorCode.OK, DoctorCode.REHEARSAL_OLD]),
+        ({JULY: None, MAY: CheckOutcome.FAILED}, [DoctorCode.OK, DoctorCode.REHEARSAL_FAILED]),
     ],
 )
 def test_backups_are_judged_by_age_and_rehearsal(kept, codes, tmp_path):
     copies = (keep(tmp_path, stamp, rehearsal) for stamp, rehearsal in kept.items())
-    assert list_codes(judge_backups(view_of(*copies))) == codes
+    assert list_codes(check_backups(view_of(*copies))) == codes
 
 
 def test_unlisted_store_leaves_the_last_backup_unknown(tmp_path):
-    view = view_of(store=Reading(problem=Problem(Fault.ODD, "not mounted")))
-    assert list_codes(judge_backups(view)) == [Code.NO_ANSWER]
+    view = view_of(store=Reading(problem=Problem(Fault.UNEXPECTED_RESPONSE, "not mounted")))
+    assert list_codes(check_backups(view)) == [DoctorCode.NO_ANSWER]
     assert (
         check_store(view, StoreConfig("nas", DirectorySettings(tmp_path)), None)[0].code
-        is Code.LOCATION_UNLISTED
+        is DoctorCode.LOCATION_UNLISTED
     )
 
 
 def test_backup_is_not_called_missing_while_no_host_was_read():
     view = replace(view_of(), hosts=(host(1, facts=Reading(problem=Problem(Fault.SILENT, "late"))),))
-    assert list_codes(judge_backups(view)) == [Code.NO_ANSWER]
+    assert list_codes(check_backups(view)) == [DoctorCode.NO_ANSWER]
 
 
 @pytest.mark.parametrize(
     ("place", "first"),
-    [(HERE, "rehearse"), (NAS, "fetch"), (Location(LocationKind.HOST, "masternode1"), "backup")],
+    [(LOCAL_MACHINE, "rehearse"), (NAS, "fetch"), (Location(LocationKind.HOST, "masternode1"), "backup")],
 )
 def test_cure_of_a_missing_rehearsal_begins_where_the_backup_is(place, first, tmp_path):
-    copy = replace(keep(tmp_path, JULY), place=place)
-    found = copy.set.files if place.is_host else ()
+    copy = replace(keep(tmp_path, JULY), location=place)
+    found = copy.file_set.files if place.is_host else ()
     read = host(1, facts=Reading(replace(host(1).facts.value, backups=found), NIGHT))
-    view = healthy(now=NIGHT, hosts=(read,), places=(LocationView(place, Reading((copy,), NIGHT)),))
-    assert judge_backups(view)[-1].commands[0][1] == first
+    view = healthy(now=NIGHT, hosts=(read,), locations=(LocationView(place, Reading((copy,), NIGHT)),))
+    assert check_backups(view)[-1].commands[0][1] == first
 
 
 def test_remote_store_is_never_called_writable(tmp_path):
     store, empty = StoreConfig("nas", NexusSettings("https://nexus.invalid/repository/x")), Reading((), NIGHT)
     results = check_store(view_of(store=empty), store, None)
-    assert (results[0].code, choose_exit_code(results)) == (Code.NEEDS_WRITE, 0)
+    assert (results[0].code, choose_exit_code(results)) == (DoctorCode.NEEDS_WRITE, 0)
     lacking = check_store(view_of(keep(tmp_path, JULY), store=empty), store, None)[0]
-    assert (lacking.code, lacking.commands) == (Code.UPLOAD_MISSING, (("etcdtui", "backup"),))
+    assert (lacking.code, lacking.commands) == (DoctorCode.UPLOAD_MISSING, (("etcdtui", "backup"),))
 
 
 @pytest.mark.parametrize(
     ("held", "code"),
-    [("old new", Code.OK), ("old", Code.WRONG_KEY), ("new", Code.WRONG_KEY), ("", Code.BAD_CONFIGURATION)],
+    [
+        ("old new", DoctorCode.OK),
+        ("old", DoctorCode.WRONG_KEY),
+        ("new", DoctorCode.WRONG_KEY),
+        ("", DoctorCode.BAD_CONFIGURATION),
+    ],
 )
 def test_key_must_open_new_backups_and_the_stored_one(held, code, tmp_path):
     keys = {name: x25519.Identity.generate() for name in ("old", "new")}
-    plain = keep(tmp_path, JULY).set
+    plain = keep(tmp_path, JULY).file_set
     folder = os.path.basename(plain.directory)
     for file in plain.files:  # longer than the part that is read
         (tmp_path / folder / f"{file.name}.age").write_bytes(
@@ -270,32 +289,34 @@ def test_key_must_open_new_backups_and_the_stored_one(held, code, tmp_path):
         "nas", DirectorySettings(tmp_path), encryption=Encryption((str(keys["new"].to_public()),))
     )
     (tmp_path / "key").write_text("\n".join(str(keys[name]) for name in held.split()))
-    assert check_key(store, tmp_path / "key", (stored,)).code is code
-    assert check_key(store, None, (stored,)).code is Code.NOT_CONFIGURED
+    assert check_encryption_key(store, tmp_path / "key", (stored,)).code is code
+    assert check_encryption_key(store, None, (stored,)).code is DoctorCode.NOT_CONFIGURED
 
 
 def test_check_that_hangs_is_unchecked_after_its_deadline():
     released = threading.Event()
-    results = Task(Topic.STORE, released.wait, 0.01).wait()
+    results = CheckTask(Topic.STORE, released.wait, 0.01).wait()
     released.set()
-    assert list_codes(results) == [Code.NO_ANSWER]
+    assert list_codes(results) == [DoctorCode.NO_ANSWER]
 
 
-@pytest.mark.parametrize(("reach", "known"), [(Reach.API, False), (Reach.SSH, True)])
+@pytest.mark.parametrize(("reach", "known"), [(AccessMethod.API, False), (AccessMethod.SSH, True)])
 def test_first_timeout_through_the_api_is_no_verdict(reach, known):
-    silent = host(3, reach=reach, link=Reading(problem=Problem(Fault.SILENT, "late")))
+    silent = host(3, access_method=reach, link=Reading(problem=Problem(Fault.SILENT, "late")))
     assert are_hosts_known(healthy(hosts=(silent,))) is known
 
 
 def test_same_cause_on_several_hosts_is_one_result_and_foreign_text_stays_text():
-    results = [one for name in "ab" for one in attribute(name, check_host(errors.TimedOut(f"\x1b[2J{name}")))]
-    merged = merge([Result(Topic.KEY, Code.OK, "Fine."), *results])
+    results = [
+        one for name in "ab" for one in assign_subject(name, check_host(errors.TimedOut(f"\x1b[2J{name}")))
+    ]
+    merged = merge_results([DoctorResult(Topic.KEY, DoctorCode.OK, "Fine."), *results])
     assert [(one.topic, one.subjects) for one in merged] == [(Topic.SSH, ("a", "b")), (Topic.KEY, ())]
     assert (len(merged[0].details), choose_exit_code(merged)) == (2, 1)
     assert "\x1b" not in "".join(format_results("prod", merged, "abc"))
 
 
 def test_manual_lists_every_code_and_check():
-    listed = page("json").text.partition("## Doctor")[2].partition("\n## ")[0]
-    assert set(Code) <= set(re.findall(r"`([a-z-]+)`", listed))
-    assert re.findall(r"^\| `(\w+)`", page("doctor").text, re.MULTILINE) == list(Topic)
+    listed = find_page("json").text.partition("## Doctor")[2].partition("\n## ")[0]
+    assert set(DoctorCode) <= set(re.findall(r"`([a-z-]+)`", listed))
+    assert re.findall(r"^\| `(\w+)`", find_page("doctor").text, re.MULTILINE) == list(Topic)

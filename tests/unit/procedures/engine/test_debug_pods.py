@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.procedures.engine.debug_pods import opening
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from tests.procedures import command_step, procedure
 from tests.views import healthy
 
@@ -11,8 +11,8 @@ from tests.views import healthy
 def opened(made):
     """Keys of the steps where no host is reached by SSH. The procedure runs a command on masternode2."""
     view = healthy()
-    view = replace(view, hosts=tuple(replace(host, reach=Reach.API) for host in view.hosts))
-    return [step.key for step in opening(made, view).steps]
+    view = replace(view, hosts=tuple(replace(host, access_method=AccessMethod.API) for host in view.hosts))
+    return [step.key for step in add_debug_pod_steps(made, view).steps]
 
 
 def test_the_host_on_which_something_runs():

@@ -11,13 +11,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
-from etcdtui.procedures.engine.job_follower import is_of, job_of
+from etcdtui.procedures.engine.job_follower import is_job_of_run, make_job
 from etcdtui.procedures.engine.procedure import Goal, Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.remote.jobs import Job, JobState
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.remote.background_jobs import Job, JobState
 from etcdtui.remote.runner import Runner
 from tests.procedures import (
     CONFIRM,
@@ -50,7 +50,7 @@ class Host:
     def __post_init__(self) -> None:
         self.jobs.on_end = lambda: self.done.append("long")
 
-    def world(self) -> FakeWorld:
+    def context(self) -> FakeWorld:
         runner = FakeRunner()
         runner.on("short-thing", does=lambda: self.done.append("short"), out="member 41\n")
         return FakeWorld(None, runner)
@@ -61,13 +61,15 @@ class Host:
             job_step(
                 gate=CONFIRM,
                 prechecks=(yes(),),
-                verify=Goal(lambda w: CheckResult("long" in self.done, "files")),
+                goal=Goal(lambda w: CheckResult("long" in self.done, "files")),
             ),
             command_step(already_done=lambda w: CheckResult("short" in self.done, "moved")),
             check_step(
                 key="last",
-                verify=Goal(
-                    lambda w: CheckResult(w.output_of("long").startswith("one"), "the long thing said one"),
+                goal=Goal(
+                    lambda w: CheckResult(
+                        w.get_step_output("long").startswith("one"), "the long thing said one"
+                    ),
                     0.5,
                 ),
             ),
@@ -76,11 +78,13 @@ class Host:
     def once(self, journal: Journal) -> bool:
         """One life of etcdtui; False when it was killed."""
         try:
-            finished, _human = run(self.plan(), journal, *([go()] * 9), world=self.world(), jobs=self.jobs)
+            finished, _human = run(
+                self.plan(), journal, *([go()] * 9), context=self.context(), jobs=self.jobs
+            )
         except Killed:
             return False
         assert finished.ending is Ending.DONE, finished
-        assert finished.sentence == "the long thing said one"
+        assert finished.message == "the long thing said one"
         return True
 
     def check(self) -> None:
@@ -95,11 +99,11 @@ def test_killed_at_each_line(tmp_path: Path, cut: int, how: str) -> None:
     ended = host.once(CutJournal(tmp_path, cut, how))
     journal = Journal(tmp_path)
     if not ended:
-        assert all(r.unfinished or r.ending is Ending.DONE for r in journal.runs())
-        assert not any(r.alive for r in journal.runs() if r.who.pid == 0)
+        assert all(r.is_unfinished or r.ending is Ending.DONE for r in journal.list_runs())
+        assert not any(r.is_alive for r in journal.list_runs() if r.who.pid == 0)
         assert host.once(journal)
     host.check()
-    assert journal.read("test-1").ending is Ending.DONE
+    assert journal.read_run("test-1").ending is Ending.DONE
 
 
 @settings(max_examples=25)
@@ -116,7 +120,7 @@ def test_killed_again_and_again(cuts: list[tuple[int, str]]) -> None:
 def test_an_uninterrupted_run_is_shorter_than_the_cuts(tmp_path: Path) -> None:
     host = Host()
     assert host.once(Journal(tmp_path))
-    assert len(Journal(tmp_path).read("test-1").entries) < LINES - 1
+    assert len(Journal(tmp_path).read_run("test-1").entries) < LINES - 1
 
 
 def test_a_resumed_run_shows_its_output_from_the_beginning(tmp_path: Path) -> None:
@@ -129,7 +133,7 @@ def test_a_resumed_run_shows_its_output_from_the_beginning(tmp_path: Path) -> No
     finished, again = run(procedure(job_step()), Journal(tmp_path), jobs=jobs)
     assert finished.ending is Ending.DONE
     assert again.output == "one\ntwo\nthree\n" and jobs.begun == ["test-1-long"]
-    assert any(isinstance(e, StepChanged) and "found again" in e.sentence for e in again.events)
+    assert any(isinstance(e, StepChanged) and "found again" in e.message for e in again.events)
 
 
 def test_a_resumed_run_waits_for_its_host(tmp_path: Path) -> None:
@@ -146,7 +150,7 @@ def test_a_cancel_cut_in_the_middle_is_finished(tmp_path: Path) -> None:
     class Cut(CutJournal):
         pass
 
-    human = Human(UserAnswer(Choice.STOP))
+    human = Human(UserAnswer(UserChoice.STOP))
     human.on.append(
         (
             lambda e: isinstance(e, StepChanged) and e.state is StepState.RUNNING,
@@ -165,12 +169,12 @@ def test_a_cancel_cut_in_the_middle_is_finished(tmp_path: Path) -> None:
 def test_a_command_without_a_way_to_tell_is_asked_about(tmp_path: Path) -> None:
     runner = FakeRunner()
     runner.on("short-thing")
-    world = FakeWorld(None, runner)
+    context = FakeWorld(None, runner)
     plan = procedure(command_step())
     with pytest.raises(Killed):
-        run(plan, CutJournal(tmp_path, 3, "after"), world=world)  # header, running, command
-    finished, human = run(plan, Journal(tmp_path), UserAnswer(Choice.RETRY), world=world)
-    assert "Check if it ran" in human.questions[0].sentence
+        run(plan, CutJournal(tmp_path, 3, "after"), context=context)  # header, running, command
+    finished, human = run(plan, Journal(tmp_path), UserAnswer(UserChoice.RETRY), context=context)
+    assert "Check if it ran" in human.questions[0].message
     assert finished.ending is Ending.DONE and len(runner.ran) == 1
 
 
@@ -180,8 +184,8 @@ def test_a_job_whose_record_is_gone_does_not_begin_again(tmp_path: Path) -> None
     human.on.append((lambda e: bool(human.awaited), lambda engine: engine.leave()))
     run(procedure(job_step()), Journal(tmp_path), human=human, jobs=jobs)
     jobs.lying.clear()
-    _finished, again = run(procedure(job_step()), Journal(tmp_path), UserAnswer(Choice.STOP), jobs=jobs)
-    assert "no longer has a record" in again.questions[0].sentence
+    _finished, again = run(procedure(job_step()), Journal(tmp_path), UserAnswer(UserChoice.STOP), jobs=jobs)
+    assert "no longer has a record" in again.questions[0].message
     assert jobs.begun == ["test-1-long"]
 
 
@@ -192,13 +196,13 @@ def test_a_job_that_was_still_on_its_way_is_not_refused_for_its_own_work(tmp_pat
 
     def late(context: object) -> CheckResult:
         if not host.jobs.begun:
-            host.jobs.start(FakeRunner(), job_of("test-1", step, 1), 1.0)
+            host.jobs.start_job(FakeRunner(), make_job("test-1", step, 1), 1.0)
         return CheckResult(False, "the old data is in the way")
 
     plan = host.plan()
-    step = plan.step("long")
+    step = plan.get_step("long")
     again = replace(plan, steps=tuple(replace(s, prechecks=(late,)) if s is step else s for s in plan.steps))
-    finished, human = run(again, Journal(tmp_path), *([go()] * 9), world=host.world(), jobs=host.jobs)
+    finished, human = run(again, Journal(tmp_path), *([go()] * 9), context=host.context(), jobs=host.jobs)
     assert finished.ending is Ending.DONE, finished
     assert not [q for q in human.questions if q.state is StepState.FAILED]
     host.check()
@@ -207,36 +211,36 @@ def test_a_job_that_was_still_on_its_way_is_not_refused_for_its_own_work(tmp_pat
 class TestCancelled:
     """A job that was ended, between steps that have moved files on hosts."""
 
-    ASIDE = Change("the manifest of etcd", "mv back", "masternode2", "/etc/kubernetes/aside.yaml")
+    ASIDE = StepChange("the manifest of etcd", "mv back", "masternode2", "/etc/kubernetes/aside.yaml")
 
     def stopped(
-        self, journal: Journal, jobs: FakeJobs, *changes: Change
+        self, journal: Journal, jobs: FakeJobs, *changes: StepChange
     ) -> tuple[Finished, Procedure, FakeWorld]:
         """The end of a run whose second step was cancelled, and its plan."""
         runner = FakeRunner()
         runner.on("short-thing")
-        world = FakeWorld(None, runner)
+        context = FakeWorld(None, runner)
         plan = procedure(
-            command_step(changes=changes, verify=Goal(yes(paths=["/etc/kubernetes/aside.yaml"]))), job_step()
+            command_step(changes=changes, goal=Goal(yes(paths=["/etc/kubernetes/aside.yaml"]))), job_step()
         )
-        human = Human(UserAnswer(Choice.STOP))
+        human = Human(UserAnswer(UserChoice.STOP))
         human.on.append(
             (
                 lambda e: isinstance(e, StepChanged) and (e.step, e.state) == ("long", StepState.RUNNING),
                 lambda engine: engine.cancel(),
             )
         )
-        finished, _ = run(plan, journal, human=human, jobs=jobs, world=world)
-        return finished, plan, world
+        finished, _ = run(plan, journal, human=human, jobs=jobs, context=context)
+        return finished, plan, context
 
     def test_it_is_offered_again_while_files_are_moved_away(self, tmp_path: Path) -> None:
         journal, jobs = Journal(tmp_path), FakeJobs(endless=True)
-        ended, plan, world = self.stopped(journal, jobs, self.ASIDE)
-        assert ended.ending is Ending.STOPPED and ":resume offers to run it again" in ended.sentence
-        assert journal.read("test-1").resumable
+        ended, plan, context = self.stopped(journal, jobs, self.ASIDE)
+        assert ended.ending is Ending.STOPPED and ":resume offers to run it again" in ended.message
+        assert journal.read_run("test-1").is_resumable
         jobs.endless = False
-        finished, human = run(plan, journal, UserAnswer(Choice.RETRY), jobs=jobs, world=world)
-        assert "exit code 143" in human.questions[0].sentence
+        finished, human = run(plan, journal, UserAnswer(UserChoice.RETRY), jobs=jobs, context=context)
+        assert "exit code 143" in human.questions[0].message
         assert finished.ending is Ending.DONE and jobs.begun == ["test-1-long", "test-1-long-2"]
 
     def test_it_is_the_end_where_nothing_is_moved(self, tmp_path: Path) -> None:
@@ -245,14 +249,14 @@ class TestCancelled:
 
     def test_one_that_had_succeeded_is_gone_on_with(self, tmp_path: Path) -> None:
         class TooLate(FakeJobs):
-            def cancel(self, runner: Runner, job: Job, timeout: float) -> JobState:
+            def cancel_job(self, runner: Runner, job: Job, timeout: float) -> JobState:
                 self.lying[job.id].status = 0
-                return super().cancel(runner, job, timeout)
+                return super().cancel_job(runner, job, timeout)
 
         journal, jobs = Journal(tmp_path), TooLate(endless=True)
-        ended, plan, world = self.stopped(journal, jobs)
-        assert ended.ending is Ending.STOPPED and "had succeeded before" in ended.sentence
-        finished, _ = run(plan, journal, jobs=jobs, world=world)
+        ended, plan, context = self.stopped(journal, jobs)
+        assert ended.ending is Ending.STOPPED and "had succeeded before" in ended.message
+        finished, _ = run(plan, journal, jobs=jobs, context=context)
         assert finished.ending is Ending.DONE and jobs.begun == ["test-1-long"]
 
 
@@ -260,5 +264,5 @@ def test_a_step_that_names_a_long_host_has_a_job_of_its_own_too() -> None:
     run = "quorum-restore-20261218-200503-ab12"
     host = "control-plane-{}.ocp-production.fra1.hosting.example.com"
     steps = [job_step(key=f"stop etcd {host.format(number)}") for number in range(3)]
-    jobs = {job_of(run, step, attempt).id for step in steps for attempt in (1, 2)}
-    assert len(jobs) == 6 and all(is_of(job, run) for job in jobs)
+    jobs = {make_job(run, step, attempt).id for step in steps for attempt in (1, 2)}
+    assert len(jobs) == 6 and all(is_job_of_run(job, run) for job in jobs)

@@ -14,37 +14,37 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.config import clusters as config
+from etcdtui.config import clusters
 from etcdtui.errors import Unreachable
-from etcdtui.model.cluster.lock import STALE, Lock
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.cluster.reach import Reach
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
-from etcdtui.model.write_keys import WriteKey
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.hosts.host_way import HostWay
+from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Finished, Progress, StepChanged, UserAnswer
-from etcdtui.procedures.engine.history import history_of
-from etcdtui.procedures.engine.leftover_locks import explain_lock, over
-from etcdtui.procedures.engine.locks import Locks, lift_left
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.leftover_locks import explain_lock, explain_run_end
+from etcdtui.procedures.engine.locks import RunLocks, release_leftover_locks
 from etcdtui.procedures.engine.procedure import Procedure, Step, StepContext
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import EndRun
 from etcdtui.procedures.interruptions import Interruption
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.reports.run_text import in_full
+from etcdtui.procedures.reports.run_text import format_run_details
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import lock
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.lock import Claim, LockResult
-from etcdtui.remote.runner import Completed
+from etcdtui.remote.lock import LockClaim, LockResult
+from etcdtui.remote.runner import CommandResult
 from tests.procedures import (
     CONFIRM,
     QUICK,
@@ -57,14 +57,14 @@ from tests.procedures import (
     command_step,
     go,
     job_step,
+    procedure,
     run,
 )
-from tests.procedures import procedure as plain
 from tests.views import NAMES, NOW, healthy
 from tests.waiting import GIVE_UP, until
 
-OTHER = Claim("replace-of-john", "john@desk", "Replace masternode2", "prod")
-PACE = replace(QUICK, answer=10.0)
+OTHER = LockClaim("replace-of-john", "john@desk", "Replace masternode2", "prod")
+PACE = replace(QUICK, request_timeout=10.0)
 
 ROOT = Path(__file__).parents[4]
 AT_THE_GATE = """
@@ -85,7 +85,7 @@ run(planned, Journal(folder / "journal"), human=human, world=world, pace=PACE)
 class Host(LocalRunner):
     """A folder of this machine as a host that can go away."""
 
-    reach = Reach.SSH
+    reach = AccessMethod.SSH
 
     def __init__(self, name: str, layout: Layout) -> None:
         super().__init__(name)
@@ -95,7 +95,7 @@ class Host(LocalRunner):
 
     def run(
         self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = 1 << 20
-    ) -> Completed:
+    ) -> CommandResult:
         if self.down:
             raise Unreachable(f"{self.host} does not answer.")
         done = super().run(argv, timeout=timeout, stdin=stdin, limit=limit)
@@ -111,20 +111,20 @@ class Hosts(FakeWorld):
     def __init__(self, folder: Path) -> None:
         super().__init__(healthy())
         self.folder = folder
-        self.hosts = {name: Host(name, self.layout_of(name)) for name in NAMES}
+        self.hosts = {name: Host(name, self.get_layout(name)) for name in NAMES}
 
     def runner(self, host: str) -> Host:
         return self.hosts[host]
 
-    def layout_of(self, host: str) -> Layout:
+    def get_layout(self, host: str) -> Layout:
         return Layout(root=str(self.folder / host), sudo=())
 
     def lock_of(self, host: str) -> Path:
         return self.folder / host / "var/tmp/etcdtui/lock"
 
-    def claim(self, host: str, claim: Claim = OTHER, silent: float = 0.0) -> None:
+    def claim(self, host: str, claim: LockClaim = OTHER, silent: float = 0.0) -> None:
         """Somebody else's lock."""
-        lock.take(self.runner(host), self.layout_of(host), claim, 10.0)
+        lock.acquire_lock(self.runner(host), self.get_layout(host), claim, 10.0)
         then = time.time() - silent
         os.utime(self.lock_of(host), (then, then))
 
@@ -151,14 +151,14 @@ def journal(tmp_path: Path) -> Journal:
     return Journal(tmp_path / "journal")
 
 
-def change(world: Hosts, key: str = "first", **changes: object) -> Step:
+def change(context: Hosts, key: str = "first", **changes: object) -> Step:
     """A command that notes that it ran."""
-    argv = ("sh", "-c", f"echo {key} >>{world.folder}/done")
+    argv = ("sh", "-c", f"echo {key} >>{context.folder}/done")
     return command_step(**({"key": key, "title": f"Do the {key}", "argv": argv} | changes))
 
 
 def locking(*steps: Step, id_: str = "replace-of-jane") -> Procedure:
-    return replace(plain(*steps, id_=id_), title="Replace masternode3", kind="repair")
+    return replace(procedure(*steps, id_=id_), title="Replace masternode3", kind="repair")
 
 
 def seen(world: Hosts) -> Step:
@@ -172,8 +172,8 @@ def seen(world: Hosts) -> Step:
 
 def test_every_host_is_locked_from_the_first_change_to_the_end(world: Hosts, journal: Journal) -> None:
     before = replace(seen(world), key="before")
-    finished, human = run(locking(before, change(world), seen(world)), journal, world=world, pace=PACE)
-    told = {e.step: e.sentence for e in human.events if isinstance(e, StepChanged) and e.sentence}
+    finished, human = run(locking(before, change(world), seen(world)), journal, context=world, pace=PACE)
+    told = {e.step: e.message for e in human.events if isinstance(e, StepChanged) and e.message}
     assert told["before"] == "Locked: none."
     assert told["look"] == "Locked: masternode1 masternode2 masternode3."
     assert (finished.ending, world.ran, world.locked) == (Ending.DONE, ["first"], [])
@@ -181,8 +181,8 @@ def test_every_host_is_locked_from_the_first_change_to_the_end(world: Hosts, jou
 
 def test_a_procedure_that_asks_for_none_takes_none(world: Hosts, journal: Journal) -> None:
     world.claim("masternode1")
-    finished, _ = run(plain(change(world), seen(world)), journal, world=world, pace=PACE)
-    assert (finished.ending, finished.sentence) == (Ending.DONE, "Locked: masternode1.")
+    finished, _ = run(procedure(change(world), seen(world)), journal, context=world, pace=PACE)
+    assert (finished.ending, finished.message) == (Ending.DONE, "Locked: masternode1.")
 
 
 def test_a_second_operator_is_refused_and_told_who_is_at_it(world: Hosts, tmp_path: Path) -> None:
@@ -193,27 +193,27 @@ def test_a_second_operator_is_refused_and_told_who_is_at_it(world: Hosts, tmp_pa
         (lambda e: isinstance(e, StepChanged) and e.state is StepState.WAITING, lambda _: waiting.set())
     )
     steps = (change(world), change(world, "second", gate=CONFIRM))
-    engine = Engine(locking(*steps), world, Journal(tmp_path / "jane"), first, pace=PACE)
+    engine = Engine(locking(*steps), world, Journal(tmp_path / "jane"), first, intervals=PACE)
     first.engine = engine
     thread = threading.Thread(target=engine.run, daemon=True)
     thread.start()
     assert waiting.wait(GIVE_UP)
     theirs = locking(change(world, "theirs"), id_="replace-of-john")
-    finished, _ = run(theirs, Journal(tmp_path / "john"), world=world, pace=PACE)
+    finished, _ = run(theirs, Journal(tmp_path / "john"), context=world, pace=PACE)
     assert finished.ending is Ending.REFUSED
-    assert "is running “Replace masternode3” on prod" in finished.sentence
-    assert "Its lock is on masternode1. Two procedures at once can break quorum" in finished.sentence
+    assert "is running “Replace masternode3” on prod" in finished.message
+    assert "Its lock is on masternode1. Two procedures at once can break quorum" in finished.message
     assert len(world.locked) == 3
     engine.answer(go())
     thread.join(GIVE_UP)
     assert (world.ran, world.locked) == (["first", "second"], [])
-    finished, _ = run(replace(theirs, id="again"), Journal(tmp_path / "john"), world=world, pace=PACE)
+    finished, _ = run(replace(theirs, id="again"), Journal(tmp_path / "john"), context=world, pace=PACE)
     assert finished.ending is Ending.DONE
 
 
 def test_what_was_locked_on_the_way_to_a_refusal_is_free_again(world: Hosts, journal: Journal) -> None:
     world.claim("masternode2")
-    finished, _ = run(locking(change(world)), journal, world=world, pace=PACE)
+    finished, _ = run(locking(change(world)), journal, context=world, pace=PACE)
     assert finished.ending is Ending.REFUSED
     assert (world.locked, world.ran) == (["masternode2"], [])
 
@@ -221,32 +221,34 @@ def test_what_was_locked_on_the_way_to_a_refusal_is_free_again(world: Hosts, jou
 class TestStale:
     def test_it_is_broken_only_with_a_reason(self, world: Hosts, journal: Journal) -> None:
         for name in NAMES:
-            world.claim(name, silent=STALE + 60)
-        answers = (UserAnswer(Choice.BREAK), UserAnswer(Choice.BREAK, "John's laptop died"))
-        finished, human = run(locking(change(world)), journal, *answers, world=world, pace=PACE)
+            world.claim(name, silent=LOCK_STALE_SECONDS + 60)
+        answers = (UserAnswer(UserChoice.BREAK_LOCK), UserAnswer(UserChoice.BREAK_LOCK, "John's laptop died"))
+        finished, human = run(locking(change(world)), journal, *answers, context=world, pace=PACE)
         assert finished.ending is Ending.DONE
         asked = human.questions[0]
-        assert asked.choices == (Choice.BREAK, Choice.RETRY, Choice.STOP)
-        assert "john@desk began “Replace masternode2” on prod" in asked.sentence
-        assert "last sign of life 6 min ago" in asked.sentence and "is running" not in asked.sentence
-        assert "To break the lock, say in a few words why" in human.questions[1].sentence
+        assert asked.choices == (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
+        assert "john@desk began “Replace masternode2” on prod" in asked.message
+        assert "last sign of life 6 min ago" in asked.message and "is running" not in asked.message
+        assert "To break the lock, say in a few words why" in human.questions[1].message
         assert (world.ran, world.locked) == (["first"], [])
-        told = "\n".join(in_full(journal.read("replace-of-jane")))
+        told = "\n".join(format_run_details(journal.read_run("replace-of-jane")))
         assert "Broke the lock of john@desk (“Replace masternode2”): John's laptop died" in told
 
     def test_stopping_there_changes_nothing(self, world: Hosts, journal: Journal) -> None:
-        world.claim("masternode3", silent=STALE + 60)
-        finished, _ = run(locking(change(world)), journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
+        world.claim("masternode3", silent=LOCK_STALE_SECONDS + 60)
+        finished, _ = run(
+            locking(change(world)), journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE
+        )
         assert finished.ending is Ending.REFUSED
         assert (world.ran, world.locked) == ([], ["masternode3"])
 
     def test_one_that_still_lives_somewhere_is_not_broken_there(self, world: Hosts, journal: Journal) -> None:
-        world.claim("masternode1", silent=STALE + 60)
+        world.claim("masternode1", silent=LOCK_STALE_SECONDS + 60)
         world.claim("masternode3")
-        answers = (UserAnswer(Choice.BREAK, "it is old"),)
-        finished, _ = run(locking(change(world)), journal, *answers, world=world, pace=PACE)
+        answers = (UserAnswer(UserChoice.BREAK_LOCK, "it is old"),)
+        finished, _ = run(locking(change(world)), journal, *answers, context=world, pace=PACE)
         assert finished.ending is Ending.REFUSED
-        assert "is on masternode3" in finished.sentence
+        assert "is on masternode3" in finished.message
         assert (world.ran, world.locked) == ([], ["masternode3"])
 
     def test_whose_lock_was_broken_does_not_go_on(self, world: Hosts, journal: Journal) -> None:
@@ -256,19 +258,21 @@ class TestStale:
             for name in NAMES:
                 path = world.lock_of(name)
                 os.utime(path, (0, 0))
-                layout = world.layout_of(name)
-                lock.break_stale(world.runner(name), layout, OTHER, "replace-of-jane", "nobody there", 10.0)
+                layout = world.get_layout(name)
+                lock.break_stale_lock(
+                    world.runner(name), layout, OTHER, "replace-of-jane", "nobody there", 10.0
+                )
             assert human.engine is not None
             human.engine.answer(go())
 
-        human = Human(broken, UserAnswer(Choice.STOP))
-        pace = replace(PACE, stale=0.0)
+        human = Human(broken, UserAnswer(UserChoice.STOP))
+        pace = replace(PACE, max_precheck_age=0.0)
         steps = (change(world), change(world, "second", gate=CONFIRM))
-        finished, _ = run(locking(*steps), journal, human=human, world=world, pace=pace)
+        finished, _ = run(locking(*steps), journal, human=human, context=world, pace=pace)
         assert finished.ending is Ending.STOPPED
-        assert "john@desk is running" in finished.sentence
-        assert "The lock before it was broken: nobody there." in finished.sentence
-        assert "Its lock stays on the hosts" not in finished.sentence, "it is that of john"
+        assert "john@desk is running" in finished.message
+        assert "The lock before it was broken: nobody there." in finished.message
+        assert "Its lock stays on the hosts" not in finished.message, "it is that of john"
         assert world.ran == ["first"]
         assert world.locked == list(NAMES)  # john's
 
@@ -282,10 +286,10 @@ class TestInterrupted:
         first, second = (change(world, key, already_done=done(world, key)) for key in ("first", "second"))
         planned = locking(first, second)
         with pytest.raises(Killed):
-            run(planned, CutJournal(folder, cut, how), world=world, pace=PACE)
+            run(planned, CutJournal(folder, cut, how), context=world, pace=PACE)
         # Half-way it is always locked.
         assert world.locked == list(NAMES) or (world.locked == [] and world.ran in ([], ["first", "second"]))
-        finished, _ = run(planned, Journal(folder), world=world, pace=PACE)
+        finished, _ = run(planned, Journal(folder), context=world, pace=PACE)
         assert finished.ending is Ending.DONE, finished
         assert (world.ran, world.locked) == (["first", "second"], [])
 
@@ -301,28 +305,28 @@ class TestInterrupted:
             process.communicate()
         assert (world.ran, world.locked) == (["first"], list(NAMES))
         other, _ = run(
-            locking(change(world, "x"), id_="other"), Journal(tmp_path / "john"), world=world, pace=PACE
+            locking(change(world, "x"), id_="other"), Journal(tmp_path / "john"), context=world, pace=PACE
         )
         assert other.ending is Ending.REFUSED
-        assert "is running" in other.sentence, "of another machine's journal nothing is known"
-        ours, _ = run(locking(change(world, "x"), id_="ours"), journal, world=world, pace=PACE)
-        assert "It is not running any more: its process is gone" in ours.sentence
-        assert "at work" not in ours.sentence
+        assert "is running" in other.message, "of another machine's journal nothing is known"
+        ours, _ = run(locking(change(world, "x"), id_="ours"), journal, context=world, pace=PACE)
+        assert "It is not running any more: its process is gone" in ours.message
+        assert "at work" not in ours.message
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        finished, _ = run(planned, journal, go(), world=world, pace=PACE)
+        finished, _ = run(planned, journal, go(), context=world, pace=PACE)
         assert (finished.ending, world.ran, world.locked) == (Ending.DONE, ["first", "second"], [])
 
     def test_stopped_it_keeps_the_lock_until_it_is_gone_on_with(self, world: Hosts, journal: Journal) -> None:
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        finished, _ = run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
+        finished, _ = run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
         assert finished.ending is Ending.STOPPED
-        assert finished.sentence.endswith("Its lock stays on the hosts until it is resumed or abandoned.")
+        assert finished.message.endswith("Its lock stays on the hosts until it is resumed or abandoned.")
         assert world.locked == list(NAMES)
-        other, _ = run(locking(change(world, "x"), id_="other"), journal, world=world, pace=PACE)
+        other, _ = run(locking(change(world, "x"), id_="other"), journal, context=world, pace=PACE)
         assert other.ending is Ending.REFUSED
-        assert "It is a run of your own that was interrupted" in other.sentence
-        assert "It is not running any more: it was stopped." in other.sentence
-        finished, _ = run(planned, journal, go(), world=world, pace=PACE)
+        assert "It is a run of your own that was interrupted" in other.message
+        assert "It is not running any more: it was stopped." in other.message
+        finished, _ = run(planned, journal, go(), context=world, pace=PACE)
         assert (finished.ending, world.ran, world.locked) == (Ending.DONE, ["first", "second"], [])
 
     @pytest.mark.parametrize(("kind", "locked"), [("replace", list(NAMES)), ("leftovers", [])])
@@ -331,41 +335,41 @@ class TestInterrupted:
     ) -> None:
         planned = locking(change(world), change(world, "second", argv=("false",)))
         planned = replace(planned, kind=kind)
-        finished, _ = run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
+        finished, _ = run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
         assert (finished.ending, world.locked) == (Ending.FAILED, locked)
-        assert ("Its lock stays on the hosts" in finished.sentence) is bool(locked)
-        assert journal.read("replace-of-jane").half_done is bool(locked)
+        assert ("Its lock stays on the hosts" in finished.message) is bool(locked)
+        assert journal.read_run("replace-of-jane").is_half_done is bool(locked)
 
     def test_left_before_anything_ran_it_lifts_the_lock(self, world: Hosts, journal: Journal) -> None:
         human = Human(lambda: human.engine.leave() if human.engine else None)
         planned = locking(change(world, gate=CONFIRM))
-        finished, _ = run(planned, journal, human=human, world=world, pace=PACE)
+        finished, _ = run(planned, journal, human=human, context=world, pace=PACE)
         assert (finished.ending, world.locked) == (Ending.STOPPED, [])
 
     def test_the_lock_of_an_abandoned_run_of_ours_is_no_obstacle(
         self, world: Hosts, journal: Journal
     ) -> None:
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
+        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
         journal.abandon("replace-of-jane", "Done by hand.", NOW)
-        finished, _ = run(locking(change(world, "x"), id_="other"), journal, world=world, pace=PACE)
+        finished, _ = run(locking(change(world, "x"), id_="other"), journal, context=world, pace=PACE)
         assert (finished.ending, world.locked) == (Ending.DONE, [])
 
     def test_the_lock_of_an_abandoned_run_passes_on_without_a_gap(
         self, world: Hosts, journal: Journal
     ) -> None:
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
+        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
         journal.abandon("replace-of-jane", "Everything is put back.", NOW)
-        john, layout = LocalRunner("masternode1"), world.layout_of("masternode1")
+        john, layout = LocalRunner("masternode1"), world.get_layout("masternode1")
         tries: list[LockResult] = []
 
         def john_tries() -> None:
             if "x" not in world.ran:
-                tries.append(lock.take(john, layout, OTHER, 10.0).word)
+                tries.append(lock.acquire_lock(john, layout, OTHER, 10.0).result)
 
         world.hosts["masternode1"].then = john_tries
-        finished, _ = run(locking(change(world, "x"), id_="other"), journal, world=world, pace=PACE)
+        finished, _ = run(locking(change(world, "x"), id_="other"), journal, context=world, pace=PACE)
         john.close()
         assert (finished.ending, world.ran) == (Ending.DONE, ["first", "x"])
         assert set(tries) == {LockResult.HELD}
@@ -373,13 +377,13 @@ class TestInterrupted:
     def test_no_host_is_locked_after_the_end(self, world: Hosts, journal: Journal) -> None:
         """Who leaves while the hosts are being locked does not wait for the last of them."""
         planned = locking(change(world))
-        record, past = journal.begin(planned, NOW)
-        history = history_of(past.entries)
+        record, past = journal.open_run(planned, NOW)
+        history = build_history(past.entries)
         session = RunSession(record, history, Mailbox(), lambda event: None, world.now, PACE)
-        locks = Locks(planned, world, session, journal)
+        locks = RunLocks(planned, world, session, journal)
         locks.release(Finished(Ending.STOPPED, "Left."))
         with pytest.raises(EndRun):
-            locks.hold(planned.steps[0])
+            locks.acquire(planned.steps[0])
         record.close()
         assert world.locked == []
 
@@ -390,7 +394,7 @@ class TestInterrupted:
         leaving.on.append(
             (lambda e: isinstance(e, Progress) and "command on" in e.awaiting, lambda e: e.leave())
         )
-        run(planned, journal, human=leaving, world=world, jobs=jobs, pace=PACE)
+        run(planned, journal, human=leaving, context=world, jobs=jobs, pace=PACE)
         first = world.lock_of("masternode1")
         os.utime(first, (0, 0))
         human = Human()
@@ -400,22 +404,22 @@ class TestInterrupted:
                 lambda e: setattr(jobs, "endless", False),
             )
         )
-        pace = replace(PACE, alive=0.05)
-        finished, _ = run(planned, journal, human=human, world=world, jobs=jobs, pace=pace)
+        pace = replace(PACE, lock_refresh_interval=0.05)
+        finished, _ = run(planned, journal, human=human, context=world, jobs=jobs, pace=pace)
         assert (finished.ending, world.locked) == (Ending.DONE, [])
 
     def test_to_abandon_it_lifts_the_lock(self, world: Hosts, journal: Journal, tmp_path: Path) -> None:
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
+        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
         operations = Operations(cast(Any, world), tmp_path)
         operations.abandon(Interruption("replace-of-jane", "", ""), "Done by hand.")
         until(lambda: world.locked == [])
 
     def test_a_run_that_is_given_up_can_be_unlocked_at_once(self, world: Hosts, journal: Journal) -> None:
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
+        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
         world.hosts["masternode1"].down = True
-        left = lift_left(journal.read("replace-of-jane"), world)
+        left = release_leftover_locks(journal.read_run("replace-of-jane"), world)
         assert left == {"masternode1": "masternode1 does not answer."}
         assert world.locked == ["masternode1"]
 
@@ -423,45 +427,47 @@ class TestInterrupted:
         self, world: Hosts, journal: Journal
     ) -> None:
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
-        run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
-        assert over(journal, "replace-of-jane") == "it was stopped"
+        run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
+        assert explain_run_end(journal, "replace-of-jane") == "it was stopped"
         world.hosts["masternode1"].down = True
         journal.abandon("replace-of-jane", "Done by hand.", NOW)
-        lift_left(journal.read("replace-of-jane"), world)
+        release_leftover_locks(journal.read_run("replace-of-jane"), world)
         world.hosts["masternode1"].down = False
         seen = watched(world, "masternode1", lambda held: explain_lock(journal, held))
-        assert seen is not None and seen.over == "it was abandoned"
-        assert "is running" not in seen.sentence and "It is not running any more" in seen.sentence
+        assert seen is not None and seen.end_reason == "it was abandoned"
+        assert "is running" not in seen.description and "It is not running any more" in seen.description
         world.claim("masternode2")
         other = watched(world, "masternode2", lambda held: explain_lock(journal, held))
-        assert other is not None and (other.run, other.over) == (OTHER.run, "")
+        assert other is not None and (other.run, other.end_reason) == (OTHER.run, "")
 
     @pytest.mark.parametrize(("kind", "way_on"), [("restore", WriteKey.UNDO_RESTORE), ("replace", None)])
     def test_lock_of_an_abandoned_run_names_the_undo_or_nothing(
         self, world: Hosts, journal: Journal, kind: str, way_on: WriteKey | None
     ) -> None:
-        record, _ = journal.begin(replace(locking(change(world)), kind=kind), NOW)
+        record, _ = journal.open_run(replace(locking(change(world)), kind=kind), NOW)
         record.close()
         held = Lock("replace-of-jane", "jane", "", "prod", 9.0, 9.0)
-        assert explain_lock(journal, held).way_on is WriteKey.RESUME
+        assert explain_lock(journal, held).recovery_key is WriteKey.RESUME
         journal.abandon(held.run, "To undo it.", NOW)
-        assert explain_lock(journal, held).way_on is way_on
+        assert explain_lock(journal, held).recovery_key is way_on
 
     def test_one_that_runs_is_not_said_to_be_over(self, world: Hosts, journal: Journal) -> None:
         told: list[str] = []
 
         def at_the_gate() -> None:
-            told.append(over(journal, "replace-of-jane"))
+            told.append(explain_run_end(journal, "replace-of-jane"))
             assert human.engine is not None
             human.engine.answer(go())
 
         human = Human(at_the_gate)
-        finished, _ = run(locking(change(world, gate=CONFIRM)), journal, human=human, world=world, pace=PACE)
+        finished, _ = run(
+            locking(change(world, gate=CONFIRM)), journal, human=human, context=world, pace=PACE
+        )
         assert finished.ending is Ending.DONE and told == [""]
-        assert over(journal, "replace-of-jane") == "it has ended (done)"
+        assert explain_run_end(journal, "replace-of-jane") == "it has ended (done)"
 
     def test_a_command_that_may_still_run_is_not_forgotten(self, world: Hosts, journal: Journal) -> None:
-        record, _ = journal.begin(locking(change(world)), NOW)
+        record, _ = journal.open_run(locking(change(world)), NOW)
         told = {
             "job": "take-1",
             "host": "masternode2",
@@ -471,24 +477,24 @@ class TestInterrupted:
         record.write(NOW, "command", "first", **told)
         record.write(NOW, "finished", ending="stopped", sentence="")
         record.close()
-        assert over(journal, "replace-of-jane") == (
+        assert explain_run_end(journal, "replace-of-jane") == (
             "it was stopped; a command of it may still run on masternode2"
         )
 
     def test_cancelled_before_anything_ran_it_lifts_the_lock(self, world: Hosts, journal: Journal) -> None:
         planned = locking(change(world, gate=CONFIRM))
-        finished, _ = run(planned, journal, UserAnswer(Choice.STOP), world=world, pace=PACE)
+        finished, _ = run(planned, journal, UserAnswer(UserChoice.STOP), context=world, pace=PACE)
         assert (finished.ending, world.locked) == (Ending.CANCELLED, [])
 
 
-def watched(world: Hosts, name: str, explain: Callable[[Lock], Lock]) -> Lock | None:
+def watched(context: Hosts, name: str, explain: Callable[[Lock], Lock]) -> Lock | None:
     """The lock on a host as whoever watches the cluster sees it."""
     board = ClusterState(ClusterSettings("prod", False, False))
     board.add_host(name, name)
-    place = config.Host(name, name, layout=world.layout_of(name))
+    place = clusters.ConfiguredHost(name, name, layout=context.get_layout(name))
     selector = QueryHostSelector(board, lambda: None)
-    way = HostWay(place.layout, lambda: name, world.runner(name), None)
-    HostWatcher(place, way, board, selector, lambda host, access: None, explain).round()
+    way = HostTransport(place.layout, lambda: name, context.runner(name), None)
+    HostWatcher(place, way, board, selector, lambda host, access: None, explain).poll()
     facts = board.view().hosts[0].facts.value
     return facts.lock if facts else None
 
@@ -498,19 +504,19 @@ class TestHostGone:
         self, world: Hosts, journal: Journal
     ) -> None:
         world.hosts["masternode3"].down = True
-        finished, human = run(locking(change(world), seen(world)), journal, world=world, pace=PACE)
+        finished, human = run(locking(change(world), seen(world)), journal, context=world, pace=PACE)
         assert finished.ending is Ending.DONE
-        assert finished.sentence.startswith("Locked: masternode1 masternode2.")
+        assert finished.message.startswith("Locked: masternode1 masternode2.")
         told = "".join(getattr(e, "text", "") for e in human.events)
         assert told == "masternode3 is not locked: masternode3 does not answer.\n"
 
     def test_a_host_on_which_nothing_can_be_run_is_left_out(self, world: Hosts, journal: Journal) -> None:
         """It joined while the procedure ran, and only the API leads there."""
         world.hosts["masternode3"].down = True
-        joined = replace(world.shown.hosts[2], reach=Reach.API)
+        joined = replace(world.shown.hosts[2], access_method=AccessMethod.API)
         world.shown = replace(world.shown, hosts=(*world.shown.hosts[:2], joined))
-        finished, human = run(locking(change(world), seen(world)), journal, world=world, pace=PACE)
-        assert finished.ending is Ending.DONE and "could not be lifted" not in finished.sentence
+        finished, human = run(locking(change(world), seen(world)), journal, context=world, pace=PACE)
+        assert finished.ending is Ending.DONE and "could not be lifted" not in finished.message
         assert not [event for event in human.events if "not locked" in getattr(event, "text", "")]
 
     def test_a_host_that_is_known_to_be_down_is_not_waited_for(self, world: Hosts, journal: Journal) -> None:
@@ -520,15 +526,15 @@ class TestHostGone:
             for h in world.shown.hosts
         ]
         world.shown = replace(world.shown, hosts=tuple(hosts))
-        finished, _ = run(locking(change(world), seen(world)), journal, world=world, pace=PACE)
-        assert finished.sentence == "Locked: masternode1 masternode2."
+        finished, _ = run(locking(change(world), seen(world)), journal, context=world, pace=PACE)
+        assert finished.message == "Locked: masternode1 masternode2."
 
     def test_without_any_host_nothing_is_begun(self, world: Hosts, journal: Journal) -> None:
         for host in world.hosts.values():
             host.down = True
-        finished, _ = run(locking(change(world)), journal, world=world, pace=PACE)
+        finished, _ = run(locking(change(world)), journal, context=world, pace=PACE)
         assert finished.ending is Ending.REFUSED
-        assert "No host could be locked against a second operator. masternode1 does" in finished.sentence
+        assert "No host could be locked against a second operator. masternode1 does" in finished.message
 
     def test_a_host_that_is_away_for_a_moment_at_the_end_gives_its_lock_back_after_all(
         self, world: Hosts, journal: Journal
@@ -540,14 +546,14 @@ class TestHostGone:
             threading.Timer(0.1, lambda: setattr(host, "down", False)).start()
             return CheckResult(True, "Well.")
 
-        pace = replace(PACE, lift=5.0)
+        pace = replace(PACE, lock_release_timeout=5.0)
         finished, _ = run(
             locking(change(world), check_step(key="last", already_done=leave)),
             journal,
-            world=world,
+            context=world,
             pace=pace,
         )
-        assert (finished.sentence, world.locked) == ("Well.", [])
+        assert (finished.message, world.locked) == ("Well.", [])
 
     def test_gone_at_the_end_it_says_so_and_the_next_run_lifts_it(
         self, world: Hosts, journal: Journal
@@ -557,13 +563,13 @@ class TestHostGone:
             return CheckResult(True, "Well.")
 
         steps = (change(world), check_step(key="last", already_done=leave))
-        finished, _ = run(locking(*steps), journal, world=world, pace=PACE)
-        assert finished.sentence == (
+        finished, _ = run(locking(*steps), journal, context=world, pace=PACE)
+        assert finished.message == (
             "Well. The lock on masternode3 could not be lifted: masternode3 does not answer."
         )
         assert (finished.ending, world.locked) == (Ending.DONE, ["masternode3"])
         world.hosts["masternode3"].down = False
-        finished, _ = run(locking(change(world, "x"), id_="next"), journal, world=world, pace=PACE)
+        finished, _ = run(locking(change(world, "x"), id_="next"), journal, context=world, pace=PACE)
         assert (finished.ending, world.locked) == (Ending.DONE, [])
 
 
@@ -584,8 +590,8 @@ def test_it_shows_signs_of_life_while_a_human_thinks(world: Hosts, journal: Jour
 
     human = Human(think)
     steps = (change(world), change(world, "second", gate=CONFIRM))
-    pace = replace(PACE, alive=0.05)
-    finished, _ = run(locking(*steps), journal, human=human, world=world, pace=pace)
+    pace = replace(PACE, lock_refresh_interval=0.05)
+    finished, _ = run(locking(*steps), journal, human=human, context=world, pace=pace)
     assert (finished.ending, world.locked) == (Ending.DONE, [])
 
 
@@ -593,6 +599,6 @@ def test_a_run_refused_for_untrusted_folders_names_the_way_on(world: Hosts, jour
     for name in NAMES:
         world.lock_of(name).parent.mkdir(parents=True)
         world.lock_of(name).parent.chmod(0o777)
-    finished, _ = run(locking(change(world)), journal, world=world, pace=PACE)
+    finished, _ = run(locking(change(world)), journal, context=world, pace=PACE)
     assert (finished.ending, world.ran) == (Ending.REFUSED, [])
-    assert finished.sentence.count("sudo mv -T") == 1
+    assert finished.message.count("sudo mv -T") == 1

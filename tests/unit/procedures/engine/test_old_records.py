@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from etcdtui.openshift.watches import WatchResult
-from etcdtui.procedures.engine.history import history_of
-from etcdtui.procedures.journal.reader import Entry
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.journal.reader import JournalEntry
 
 
 def fact(sentence: str, name: str) -> object:
-    entry = Entry("run", 0.0, "state", "step", {"state": "done", "sentence": sentence})
-    return history_of([entry]).of("step").facts.get(name)
+    entry = JournalEntry("run", 0.0, "state", "step", {"state": "done", "sentence": sentence})
+    return build_history([entry]).get_step("step").facts.get(name)
 
 
 @pytest.mark.parametrize(
@@ -56,4 +56,6 @@ def test_what_a_sentence_told(sentence: str, name: str, value: object) -> None:
 
 def test_facts_that_were_recorded_are_all_there_is() -> None:
     told = {"state": "done", "sentence": "It is at revision 7.", "facts": {"revision": 9}}
-    assert history_of([Entry("run", 0.0, "state", "step", told)]).of("step").facts == {"revision": 9}
+    assert build_history([JournalEntry("run", 0.0, "state", "step", told)]).get_step("step").facts == {
+        "revision": 9
+    }

@@ -8,11 +8,11 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.phases import phases_of
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Procedure
-from etcdtui.procedures.journal.reader import Entry
+from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.procedures.restore import undo_plan
 from tests.support.records import record_plan
 from tests.unit.procedures.restore import test_restore_etcd_alone, test_restore_quorum
@@ -36,7 +36,7 @@ def plans() -> Iterator[tuple[str, Procedure]]:
     made = plan(looked(placed()))
     yield "of a backup", made
     answers = looked(placed(version="4.15.1", dirty=True), view=healthy())
-    yield "with risks to accept", plan(answers, backup=placed().set.stamp)
+    yield "with risks to accept", plan(answers, backup=placed().file_set.stamp)
     yield "without an API", plan(looked(placed(), view=lost(api_configured=False)))
     silent = Reading[float](None, None, Problem(Fault.SILENT, "No answer."), NOW - 60)
     hosts = (host(1), replace(host(2), link=silent), host(3))
@@ -49,12 +49,12 @@ def plans() -> Iterator[tuple[str, Procedure]]:
 def undone(made: Procedure) -> Procedure:
     ended = {"ending": "stopped", "sentence": "Stopped."}
     entries = (
-        Entry(made.id, NOW, "command", "stop etcd masternode1"),
-        Entry(made.id, NOW, "finished", "", ended),
-        Entry(made.id, NOW, "abandoned", "", {"reason": "So."}),
+        JournalEntry(made.id, NOW, "command", "stop etcd masternode1"),
+        JournalEntry(made.id, NOW, "finished", "", ended),
+        JournalEntry(made.id, NOW, "abandoned", "", {"reason": "So."}),
     )
     run = record_plan(made, entries)
-    return undo_plan.plan(run, procedure_id="undo-1", stamp="20260921-160000")
+    return undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000")
 
 
 PLANS = dict(plans())
@@ -68,7 +68,7 @@ def test_a_step_that_runs_something_declares_its_time_and_what_it_changes(made: 
 
 @pytest.mark.parametrize("made", PLANS.values(), ids=PLANS)
 def test_a_plan_has_few_phases_and_its_steps_are_read_at_a_glance(made: Procedure) -> None:
-    assert len(phases_of(made.steps)) <= 7 and all(step.phase for step in made.steps)
+    assert len(group_into_phases(made.steps)) <= 7 and all(step.phase for step in made.steps)
     for step in made.steps:
         if step.key.startswith(BACKUP):
             continue
@@ -76,9 +76,9 @@ def test_a_plan_has_few_phases_and_its_steps_are_read_at_a_glance(made: Procedur
         assert words[0].rstrip(",") in VERBS and len(words) <= 6, step.title
         for text in (
             step.title,
-            step.why,
+            step.explanation,
             step.gate.prompt,
-            step.cancel,
-            step.verify.alternatives if step.verify else "",
+            step.cancel_note,
+            step.goal.alternatives if step.goal else "",
         ):
             assert not STOPPED.search(text), f"{step.key}: {text}"

@@ -10,16 +10,16 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import AuthFailed, NotAllowed
-from etcdtui.model.cluster.lock import STALE
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.events import Progress, UserAnswer
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.interruptions import Interruption
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Choice, Ending
-from etcdtui.remote import jobs as real_jobs
-from etcdtui.remote.jobs import Job
+from etcdtui.procedures.states import Ending, UserChoice
+from etcdtui.remote import background_jobs
+from etcdtui.remote.background_jobs import Job
 from tests.procedures import CONFIRM, FakeJobs, Human, job_step, no, procedure, run
 from tests.unit.procedures.engine.test_locking import PACE, Hosts, change, locking, world
 from tests.views import NAMES, NOW
@@ -28,7 +28,7 @@ from tests.waiting import GIVE_UP, HANGS, until
 __all__ = ["world"]
 
 LOCKED_OUT = AuthFailed("masternode2 does not let core in.", "Load your SSH key.")
-RETRY, STOP = UserAnswer(Choice.RETRY), UserAnswer(Choice.STOP)
+RETRY, STOP = UserAnswer(UserChoice.RETRY), UserAnswer(UserChoice.STOP)
 
 
 def left_running(journal: Journal) -> FakeJobs:
@@ -47,8 +47,8 @@ def test_a_host_that_lets_nobody_in_is_asked_again_for_the_same_command(tmp_path
     jobs.endless, jobs.trouble["look"] = False, [LOCKED_OUT]
     finished, human = run(procedure(job_step()), journal, RETRY, jobs=jobs)
     (asked,) = human.questions
-    assert asked.choices == (Choice.RETRY, Choice.STOP), "the next step would run beside it"
-    assert "may still run on masternode2" in asked.sentence
+    assert asked.choices == (UserChoice.RETRY, UserChoice.STOP), "the next step would run beside it"
+    assert "may still run on masternode2" in asked.message
     assert (finished.ending, jobs.begun) == (Ending.DONE, ["test-1-long"])
 
 
@@ -57,7 +57,7 @@ def test_stopped_there_it_can_be_resumed(tmp_path: Path) -> None:
     jobs = left_running(journal)
     jobs.endless, jobs.trouble["look"] = False, [LOCKED_OUT]
     finished, _ = run(procedure(job_step()), journal, STOP, jobs=jobs)
-    assert finished.ending is Ending.STOPPED and journal.read("test-1").resumable
+    assert finished.ending is Ending.STOPPED and journal.read_run("test-1").is_resumable
     finished, _ = run(procedure(job_step()), journal, jobs=jobs)
     assert (finished.ending, jobs.begun) == (Ending.DONE, ["test-1-long"])
 
@@ -76,16 +76,16 @@ def test_one_that_does_not_end_by_force_is_ended_again(tmp_path: Path) -> None:
 def hanging(world: Hosts) -> Iterator[Job]:
     """A command on masternode2 that does not end."""
     job = Job("replace-of-jane-second", str(world.lock_of("masternode2").parent), ("sleep", str(HANGS)))
-    real_jobs.start(world.runner("masternode2"), job, GIVE_UP)
+    background_jobs.start_job(world.runner("masternode2"), job, GIVE_UP)
     yield job
-    real_jobs.cancel(world.runner("masternode2"), job, GIVE_UP)
+    background_jobs.cancel_job(world.runner("masternode2"), job, GIVE_UP)
 
 
-def stopped_with(journal: Journal, world: Hosts, job: Job) -> None:
+def stopped_with(journal: Journal, context: Hosts, job: Job) -> None:
     """A run that holds its locks, and of which ``job`` has no recorded end."""
-    planned = locking(change(world), change(world, "second", gate=CONFIRM))
-    run(planned, journal, STOP, world=world, pace=PACE)
-    record, _ = journal.begin(planned, NOW)
+    planned = locking(change(context), change(context, "second", gate=CONFIRM))
+    run(planned, journal, STOP, context=context, pace=PACE)
+    record, _ = journal.open_run(planned, NOW)
     told = {"job": job.id, "host": "masternode2", "directory": job.directory, "argv": list(job.argv)}
     record.write(NOW, "command", "second", **told)
     record.write(NOW, "finished", ending="stopped", sentence="")
@@ -99,8 +99,8 @@ def test_a_run_is_not_abandoned_while_its_command_runs(world: Hosts, tmp_path: P
     operations, left = Operations(cast(Any, world), tmp_path), Interruption("replace-of-jane", "", "")
     with pytest.raises(NotAllowed, match="still runs on masternode2"):
         operations.abandon(left, "It hangs.")
-    assert world.locked == list(NAMES) and journal.read("replace-of-jane").resumable
-    real_jobs.cancel(world.runner("masternode2"), hanging, GIVE_UP)
+    assert world.locked == list(NAMES) and journal.read_run("replace-of-jane").is_resumable
+    background_jobs.cancel_job(world.runner("masternode2"), hanging, GIVE_UP)
     operations.abandon(left, "It was ended.")
     until(lambda: world.locked == [])
 
@@ -113,11 +113,11 @@ def test_the_lock_of_an_abandoned_run_stays_while_its_command_runs(
     stopped_with(journal, world, hanging)
     journal.abandon("replace-of-jane", "masternode2 is gone.", NOW)
     other = locking(change(world, "x"), id_="other")
-    finished, _ = run(other, journal, world=world, pace=PACE)
+    finished, _ = run(other, journal, context=world, pace=PACE)
     assert finished.ending is Ending.REFUSED and world.ran == ["first"]
-    assert "a command of it may still run on masternode2" in finished.sentence
-    real_jobs.cancel(world.runner("masternode2"), hanging, GIVE_UP)
-    finished, _ = run(other, journal, world=world, pace=PACE)
+    assert "a command of it may still run on masternode2" in finished.message
+    background_jobs.cancel_job(world.runner("masternode2"), hanging, GIVE_UP)
+    finished, _ = run(other, journal, context=world, pace=PACE)
     assert (finished.ending, world.locked) == (Ending.DONE, [])
 
 
@@ -130,7 +130,7 @@ def test_what_a_change_needs_is_checked_under_the_lock(world: Hosts, tmp_path: P
         return CheckResult(True, "It is well.")
 
     step = change(world, already_done=no(), prechecks=(precheck,))
-    finished, _ = run(locking(step), Journal(tmp_path / "journal"), world=world, pace=PACE)
+    finished, _ = run(locking(step), Journal(tmp_path / "journal"), context=world, pace=PACE)
     assert finished.ending is Ending.DONE
     assert checked == [(list(NAMES), 2)], "the look that came before the lock does not count"
 
@@ -138,12 +138,12 @@ def test_what_a_change_needs_is_checked_under_the_lock(world: Hosts, tmp_path: P
 def test_a_stale_lock_is_not_broken_while_a_command_of_its_run_runs(world: Hosts, tmp_path: Path) -> None:
     """Whoever began it has closed the laptop, and cluster-restore.sh continues."""
     for name in NAMES:
-        world.claim(name, silent=STALE + 60)
+        world.claim(name, silent=LOCK_STALE_SECONDS + 60)
     first, second, third = world.shown.hosts
     assert second.facts.value is not None
     told = replace(second.facts.value, running_jobs=("replace-of-john-restore",))
     second = replace(second, facts=replace(second.facts, value=told))
     world.shown = replace(world.shown, hosts=(first, second, third))
-    finished, human = run(locking(change(world)), Journal(tmp_path / "journal"), world=world, pace=PACE)
+    finished, human = run(locking(change(world)), Journal(tmp_path / "journal"), context=world, pace=PACE)
     assert finished.ending is Ending.REFUSED and world.ran == human.questions == []
-    assert "A command of it still runs on masternode2: wait until it has ended." in finished.sentence
+    assert "A command of it still runs on masternode2: wait until it has ended." in finished.message

@@ -9,10 +9,10 @@ import pytest
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, Unreachable
 from etcdtui.procedures.engine.events import UserAnswer
-from etcdtui.procedures.engine.job_cleanup import tidy
+from etcdtui.procedures.engine.job_cleanup import clean_up_job_records
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Choice, Ending
-from etcdtui.remote.jobs import Job
+from etcdtui.procedures.states import Ending, UserChoice
+from etcdtui.remote.background_jobs import Job
 from tests.procedures import FakeJobs, job_step, procedure, run
 from tests.views import NOW
 
@@ -29,7 +29,7 @@ def test_every_attempt_is_forgotten(journal: Journal) -> None:
         jobs.status = 0
 
     jobs.on_end = well_from_now_on
-    finished, _ = run(procedure(job_step()), journal, UserAnswer(Choice.RETRY), jobs=jobs)
+    finished, _ = run(procedure(job_step()), journal, UserAnswer(UserChoice.RETRY), jobs=jobs)
     assert finished.ending is Ending.DONE
     assert jobs.begun == ["test-1-long", "test-1-long-2"] == jobs.forgotten
 
@@ -49,7 +49,7 @@ class Hosts:
 
 
 def left(journal: Journal, id_: str, *hosts: str, abandoned: bool = True) -> None:
-    record, _ = journal.begin(procedure(job_step(), id_=id_), NOW)
+    record, _ = journal.open_run(procedure(job_step(), id_=id_), NOW)
     for number, host in enumerate(hosts, 1):
         facts = {"job": f"{id_}-{number}", "directory": "/var/tmp/jobs", "argv": ["true"]}
         record.write(NOW, "command", "long", host=host, **facts)
@@ -60,7 +60,7 @@ def left(journal: Journal, id_: str, *hosts: str, abandoned: bool = True) -> Non
 
 def tidied(journal: Journal, hosts: Hosts) -> list[tuple[str, str]]:
     hosts.asked.clear()
-    tidy(journal, "test-9", hosts.forget, lambda: NOW)
+    clean_up_job_records(journal, "test-9", hosts.forget, lambda: NOW)
     return hosts.asked
 
 
@@ -92,7 +92,7 @@ def test_a_job_that_still_runs_keeps_its_record(journal: Journal) -> None:
 
 
 def test_a_record_that_names_no_proper_job_harms_nothing(journal: Journal) -> None:
-    record, _ = journal.begin(procedure(job_step(), id_="test-9"), NOW)
+    record, _ = journal.open_run(procedure(job_step(), id_="test-9"), NOW)
     for facts in ({"job": "../x", "directory": "/a"}, {"job": "x", "directory": "/"}, {"job": "x"}):
         record.write(NOW, "command", "long", host="m1", argv=["true"], **facts)
     record.close()

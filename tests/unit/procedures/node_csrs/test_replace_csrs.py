@@ -13,12 +13,12 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from etcdtui.errors import WriteUnconfirmed
-from etcdtui.openshift.api_objects import NODES
-from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT, V1
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT_SIGNER, V1_PATH
 from etcdtui.procedures.engine.events import StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.node_csrs.plan import CsrRequest
-from etcdtui.procedures.states import Choice, Ending
+from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
+from etcdtui.procedures.states import Ending, UserChoice
 from tests.procedures import Human, go, plan_of, run
 from tests.replacing import FakeApi, Situation, willing
 from tests.support.prechecks.scene import confirm_after
@@ -34,11 +34,11 @@ def asked(api: FakeApi, name: str, node: str, requestor: str = BOOTSTRAPPER) -> 
     )
     key = ec.generate_private_key(ec.SECP256R1())
     request = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
-    api.objects[f"{V1}/{name}"] = {
+    api.objects[f"{V1_PATH}/{name}"] = {
         "metadata": {"name": name, "uid": f"uid-{name}", "resourceVersion": "7"},
         "spec": {
             "request": base64.b64encode(request.public_bytes(serialization.Encoding.PEM)).decode(),
-            "signerName": CLIENT,
+            "signerName": CLIENT_SIGNER,
             "usages": ["digital signature", "client auth"],
             "username": requestor,
             "groups": ["system:serviceaccounts", "system:authenticated"],
@@ -72,108 +72,110 @@ class Metal(Situation):
         return [
             path.rpartition("/")[2]
             for path, made in self.api_.objects.items()
-            if path.startswith(V1) and (made.get("status") or {}).get("conditions")
+            if path.startswith(V1_PATH) and (made.get("status") or {}).get("conditions")
         ]
 
 
-def guided(world: Metal, *first: UserAnswer) -> Human:
+def guided(context: Metal, *first: UserAnswer) -> Human:
     human = willing()
     human.answers = list(first)
     human.on.append(
-        (lambda e: isinstance(e, StepChanged) and e.step == "host", lambda engine: world.rebuilt())
+        (lambda e: isinstance(e, StepChanged) and e.step == "host", lambda engine: context.rebuilt())
     )
     return human
 
 
 def test_the_new_host_is_let_in_and_the_stranger_is_not(tmp_path: Path) -> None:
-    world = Metal()
-    world.lets_in(3)
-    human = guided(world)
-    finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human)
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert world.approved() == ["csr-ours"]
+    context = Metal()
+    context.lets_in(3)
+    human = guided(context)
+    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
+    assert finished.ending is Ending.DONE, finished.message
+    assert context.approved() == ["csr-ours"]
     question = next(q for q in human.questions if q.step == "csr client")
     assert "csr-ours" in str(question.gate) and "masternode3" in str(question.gate)
     assert "intruder" not in str(question)
-    assert world.api_.objects[f"{V1}/csr-ours"]["metadata"]["resourceVersion"] == "7"
+    assert context.api_.objects[f"{V1_PATH}/csr-ours"]["metadata"]["resourceVersion"] == "7"
 
 
 def test_nothing_is_approved_without_a_yes(tmp_path: Path) -> None:
-    world = Metal()
-    human = guided(world)
+    context = Metal()
+    human = guided(context)
     human.on.append(
         (
-            lambda e: isinstance(e, StepChanged) and e.step == "csr client" and Choice.GO in e.choices,
-            lambda engine: setattr(human, "answers", [UserAnswer(Choice.STOP)]),
+            lambda e: (
+                isinstance(e, StepChanged) and e.step == "csr client" and UserChoice.PROCEED in e.choices
+            ),
+            lambda engine: setattr(human, "answers", [UserAnswer(UserChoice.STOP)]),
         )
     )
-    finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human)
-    assert finished.ending is Ending.STOPPED and world.approved() == []
+    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
+    assert finished.ending is Ending.STOPPED and context.approved() == []
 
 
 def test_a_host_that_was_built_under_another_name_is_let_in_after_a_look(tmp_path: Path) -> None:
-    world = Metal()
-    world.lets_in(4)
-    world.rebuilt = lambda: asked(world.api_, "csr-other", "masternode4")  # type: ignore[method-assign]
-    human = guided(world)
-    finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human)
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert world.approved() == ["csr-other"]
+    context = Metal()
+    context.lets_in(4)
+    context.rebuilt = lambda: asked(context.api_, "csr-other", "masternode4")  # type: ignore[method-assign]
+    human = guided(context)
+    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
+    assert finished.ending is Ending.DONE, finished.message
+    assert context.approved() == ["csr-other"]
     question = next(q for q in human.questions if q.step == "csr client")
     assert "csr-other" in str(question.gate) and "masternode4" in str(question.gate)
-    assert "Its name is not masternode3. Is it the new host for masternode3?" in question.sentence
-    assert f"{NODES}/masternode3" not in world.api_.objects, "rollouts would wait for it"
-    assert "Delete the old node" in next(q for q in human.questions if q.step == "old node").sentence
+    assert "Its name is not masternode3. Is it the new host for masternode3?" in question.message
+    assert f"{NODES_PATH}/masternode3" not in context.api_.objects, "rollouts would wait for it"
+    assert "Delete the old node" in next(q for q in human.questions if q.step == "old node").message
 
 
 def test_an_approval_whose_answer_was_lost_is_told(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("etcdtui.procedures.engine.patience.PAUSE", 0.01)
-    world = Situation()
-    world.api_.objects[f"{NODES}/masternode3"] = {"metadata": {"name": "masternode3"}, "status": {}}
-    asked(world.api_, "csr-ours", "masternode3")
-    put, lost = world.api_.put, [WriteUnconfirmed("The connection to the API dropped.")]
+    monkeypatch.setattr("etcdtui.procedures.engine.retry.RETRY_INTERVAL", 0.01)
+    context = Situation()
+    context.api_.objects[f"{NODES_PATH}/masternode3"] = {"metadata": {"name": "masternode3"}, "status": {}}
+    asked(context.api_, "csr-ours", "masternode3")
+    put, lost = context.api_.put, [WriteUnconfirmed("The connection to the API dropped.")]
 
     def dropping(path: str, body: Any) -> dict[str, Any]:
         put(path, body)
         raise lost.pop()
 
-    world.api_.put = dropping  # type: ignore[method-assign]
-    finished, _ = run(plan_of(CsrRequest(), world), Journal(tmp_path), go(), world=world)
+    context.api_.put = dropping  # type: ignore[method-assign]
+    finished, _ = run(plan_of(CsrRequest(), context), Journal(tmp_path), go(), context=context)
     assert (finished.ending, lost) == (Ending.DONE, [])
-    assert finished.sentence.startswith("Approved: csr-ours.") and finished.next_steps
+    assert finished.message.startswith("Approved: csr-ours.") and finished.next_steps
 
 
 def make_pending_request() -> Situation:
-    world = Situation()
-    world.api_.objects[f"{NODES}/masternode3"] = {"metadata": {"name": "masternode3"}, "status": {}}
-    asked(world.api_, "csr-ours", "masternode3")
-    return world
+    context = Situation()
+    context.api_.objects[f"{NODES_PATH}/masternode3"] = {"metadata": {"name": "masternode3"}, "status": {}}
+    asked(context.api_, "csr-ours", "masternode3")
+    return context
 
 
 def recreate_request(api: FakeApi) -> None:
-    api.objects[f"{V1}/csr-ours"]["metadata"]["uid"] = "another"
+    api.objects[f"{V1_PATH}/csr-ours"]["metadata"]["uid"] = "another"
 
 
 def deny_request(api: FakeApi) -> None:
-    api.objects[f"{V1}/csr-ours"]["status"] = {"conditions": [{"type": "Denied", "status": "True"}]}
+    api.objects[f"{V1_PATH}/csr-ours"]["status"] = {"conditions": [{"type": "Denied", "status": "True"}]}
 
 
 def delete_node(api: FakeApi) -> None:
-    del api.objects[f"{NODES}/masternode3"]
+    del api.objects[f"{NODES_PATH}/masternode3"]
 
 
 @pytest.mark.parametrize("fault", [recreate_request, deny_request, delete_node])
 def test_request_is_not_approved_after_a_change_at_the_gate(fault: Any, tmp_path: Path) -> None:
-    world = make_pending_request()
-    human = confirm_after(lambda: fault(world.api_))
-    run(plan_of(CsrRequest(), world), Journal(tmp_path), world=world, human=human)
-    assert human.questions and world.api_.wrote == []
+    context = make_pending_request()
+    human = confirm_after(lambda: fault(context.api_))
+    run(plan_of(CsrRequest(), context), Journal(tmp_path), context=context, human=human)
+    assert human.questions and context.api_.wrote == []
 
 
 @pytest.mark.parametrize("fault", [recreate_request, deny_request, delete_node])
 def test_request_is_not_approved_after_a_change_during_another_approval(fault: Any, tmp_path: Path) -> None:
-    world = make_pending_request()
-    asked(world.api_, "csr-first", "masternode3")
-    world.api_.on_write = lambda verb, path: fault(world.api_)
-    run(plan_of(CsrRequest(), world), Journal(tmp_path), go(), UserAnswer(Choice.STOP), world=world)
-    assert world.api_.wrote == [("put", "csr-first")]
+    context = make_pending_request()
+    asked(context.api_, "csr-first", "masternode3")
+    context.api_.on_write = lambda verb, path: fault(context.api_)
+    run(plan_of(CsrRequest(), context), Journal(tmp_path), go(), UserAnswer(UserChoice.STOP), context=context)
+    assert context.api_.wrote == [("put", "csr-first")]

@@ -5,27 +5,36 @@ from types import SimpleNamespace
 
 import pytest
 
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import SECRETS
-from etcdtui.model.advice.maintenance import may_take_down
-from etcdtui.model.advice.risks import Acceptance
-from etcdtui.model.advice.unsettled import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
-from etcdtui.model.cluster.health import Level, judge
-from etcdtui.model.findings.all_rules import find
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.advice.node_maintenance import check_take_down
+from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
+from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.openshift import quorum_guard
-from etcdtui.openshift.api_objects import ETCD
-from etcdtui.openshift.operators import redeployment, redeployment_reason, secret_names
+from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.openshift.operators import (
+    build_redeployment_patch,
+    get_redeployment_reason,
+    list_node_secret_names,
+)
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.engine.procedure import LEFT, NEXT_STEPS, PASSES_BY_ITSELF
-from etcdtui.procedures.operator.goals import check_settled
-from etcdtui.procedures.operator.wait import SILENT, STEADY_SECONDS, OperatorWait
+from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, NEXT_STEPS_FACT, TEMPORARY_REFUSAL_FACT
+from etcdtui.procedures.operator.goals import check_control_plane_settled
+from etcdtui.procedures.operator.wait import AWAITING_LEASE_MESSAGE, STEADY_SECONDS, OperatorWait
 from etcdtui.procedures.replace import rejoin_steps
-from etcdtui.procedures.replace.decision import Case, Command, Platform, ReplaceDecision
+from etcdtui.procedures.replace.decision import (
+    PlannedCommand,
+    PlatformDecision,
+    ReplaceDecision,
+    ReplacementCase,
+)
 from etcdtui.procedures.restore import undo_steps
-from etcdtui.procedures.restore.decision import ANSWERS, Master
+from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, ControlPlaneNode
 from etcdtui.procedures.restore.steps import etcd_only, final_checks, rollout, running_rollout
 from etcdtui.procedures.restore.steps.stop_hosts import list_stop_checks
-from etcdtui.refusals import Refusal
 from tests import restoring, views
 from tests.support.operated_cluster import NAMES, ONE, REAL_PACE, THREE, TWO, OperatedCluster
 
@@ -36,7 +45,7 @@ def cluster():
 
 
 def decide_restore(*off, **changes):
-    masters = [Master(name, name, Layout(), reached=name not in off) for name in NAMES]
+    masters = [ControlPlaneNode(name, name, Layout(), reached=name not in off) for name in NAMES]
     return replace(
         restoring.decided(), recovery=masters[0], others=tuple(masters[1:]), **{"etcd_only": True, **changes}
     )
@@ -57,11 +66,11 @@ def find_step(steps, key):
 
 def list_findings(cluster):
     view = cluster.view()
-    return {finding.code: finding for finding in find(view, judge(view))}
+    return {finding.code: finding for finding in collect_findings(view, assess_cluster_health(view))}
 
 
 def is_guard_off(cluster):
-    return quorum_guard.is_off(cluster.get(ETCD))
+    return quorum_guard.is_disabled(cluster.get(ETCD_PATH))
 
 
 # -- a restore
@@ -69,14 +78,14 @@ def is_guard_off(cluster):
 
 def test_restore_of_etcd_alone_ends_settled_without_a_forced_redeployment(cluster):
     cluster.restore()
-    run_steps(cluster, etcd_only.rollout(decide_restore()))
-    assert not is_guard_off(cluster) and redeployment_reason(cluster.get(ETCD)) == ""
+    run_steps(cluster, etcd_only.make_etcd_rollout_steps(decide_restore()))
+    assert not is_guard_off(cluster) and get_redeployment_reason(cluster.get(ETCD_PATH)) == ""
     assert cluster.stays_calm()
-    assert LEFT not in final_checks.report_remaining(decide_restore(), cluster.view())
+    assert INCOMPLETE_FACT not in final_checks.report_remaining_tasks(decide_restore(), cluster.view())
 
 
 def test_restore_of_one_node_leaves_the_guard_alone():
-    steps = etcd_only.rollout(replace(decide_restore(), others=()))
+    steps = etcd_only.make_etcd_rollout_steps(replace(decide_restore(), others=()))
     assert [step.key for step in steps] == ["redeploy etcd", "members", "stable"]
 
 
@@ -84,61 +93,66 @@ def test_forced_redeployment_of_an_older_release_ends_settled():
     cluster = OperatedCluster("4.16")
     cluster.restore()
     decision = decide_restore(etcd_only=False, guard=True)
-    run_steps(cluster, rollout.rollout_steps(decision)[:4])
-    assert cluster.wait_for(OperatorWait(check_settled, steady=True))[-1].allowed
+    run_steps(cluster, rollout.make_rollout_steps(decision)[:4])
+    assert cluster.wait_for(OperatorWait(check_control_plane_settled, steady=True))[-1].allowed
     assert not is_guard_off(cluster) and cluster.stays_calm()
 
 
 def test_status_from_before_the_outage_is_neither_trusted_nor_shown(cluster):
     cluster.restore(dead=(TWO, THREE))
-    stable = find_step(etcd_only.rollout(decide_restore(TWO, THREE)), "stable")
-    results = cluster.wait_for(stable.verify.check, limit=int(REAL_PACE.takeover) - 10)
-    assert {result.reason for result in results} == {SILENT}
+    stable = find_step(etcd_only.make_etcd_rollout_steps(decide_restore(TWO, THREE)), "stable")
+    results = cluster.wait_for(stable.goal.check, limit=int(REAL_PACE.takeover) - 10)
+    assert {result.reason for result in results} == {AWAITING_LEASE_MESSAGE}
 
 
 def test_blocking_guard_is_quoted_first_and_the_silence_does_not_count_as_a_stall(cluster):
     cluster.restore()
     started = cluster.now()
-    result, _ = cluster.run_step(find_step(etcd_only.rollout(decide_restore()), "redeploy etcd"))
+    result, _ = cluster.run_step(
+        find_step(etcd_only.make_etcd_rollout_steps(decide_restore()), "redeploy etcd")
+    )
     assert not result.allowed and GUARD_OFF_COMMAND in result.reason
     assert "RevisionControllerDegraded: CheckSafeToScaleCluster found 1 healthy" in result.reason
     assert "MissingStaticPod" not in result.reason
     assert cluster.now() - started > REAL_PACE.takeover + 2 * etcd_only.ROLLOUT_STALL_SECONDS
-    assert redeployment_reason(cluster.get(ETCD)) == f"recovery-{decide_restore().stamp}-from-7"
+    assert get_redeployment_reason(cluster.get(ETCD_PATH)) == f"recovery-{decide_restore().stamp}-from-7"
 
 
 def test_operator_that_never_becomes_stable_is_named(cluster):
     cluster.other_operators["network"] = "Progressing"
-    result, _ = cluster.run_step(find_step(etcd_only.rollout(decide_restore()), "stable"))
+    result, _ = cluster.run_step(find_step(etcd_only.make_etcd_rollout_steps(decide_restore()), "stable"))
     assert not result.allowed and "network is progressing: rolling." in result.reason
 
 
 def test_restore_with_one_host_off_waits_for_the_other_and_leaves_the_guard_off(cluster):
     cluster.restore(dead=(THREE,))
-    run_steps(cluster, etcd_only.rollout(decide_restore(THREE)))
-    assert [member.name for member in cluster.members()] == [ONE, TWO] and is_guard_off(cluster)
-    assert list_findings(cluster)[Code.RESTORE_POD].severity.name == "CRITICAL"
+    run_steps(cluster, etcd_only.make_etcd_rollout_steps(decide_restore(THREE)))
+    assert [member.name for member in cluster.list_members()] == [ONE, TWO] and is_guard_off(cluster)
+    assert list_findings(cluster)[FindingCode.RESTORE_POD].severity.name == "CRITICAL"
 
 
 def test_restore_with_two_hosts_off_lists_what_remains_and_following_that_settles_it(cluster):
     cluster.restore(dead=(TWO, THREE))
     decision = decide_restore(TWO, THREE)
-    run_steps(cluster, etcd_only.rollout(decision))
-    steps = final_checks.report_remaining(decision, cluster.view())[NEXT_STEPS]
+    run_steps(cluster, etcd_only.make_etcd_rollout_steps(decision))
+    steps = final_checks.report_remaining_tasks(decision, cluster.view())[NEXT_STEPS_FACT]
     assert steps[0].startswith(f"Do not restart {ONE}") and "drops all other members" in steps[0]
     assert steps[1].endswith(f"oc delete node {TWO}") and steps[2].endswith(f"oc delete node {THREE}")
     assert steps[3].startswith("Rebuild") and "quorum guard on" in steps[5]
 
     findings = list_findings(cluster)
-    assert {Code.RESTORE_POD, Code.QUORUM_GUARD_OFF} <= findings.keys()
-    assert findings[Code.MEMBERS_MISSING].next_step.endswith(f"oc delete node {TWO}")
+    assert {FindingCode.RESTORE_POD, FindingCode.QUORUM_GUARD_OFF} <= findings.keys()
+    assert findings[FindingCode.MEMBERS_MISSING].next_step.endswith(f"oc delete node {TWO}")
     for name in (TWO, THREE):
         cluster.delete_node(name)
     cluster.advance(900)
     findings = list_findings(cluster)
-    assert Code.RESTORE_POD not in findings and judge(cluster.view()).level is Level.DEGRADED
-    assert "2 missing nodes" in findings[Code.MEMBERS_MISSING].next_step
-    assert findings[Code.QUORUM_GUARD_OFF].next_step.startswith("When all 3 members vote")
+    assert (
+        FindingCode.RESTORE_POD not in findings
+        and assess_cluster_health(cluster.view()).level is HealthLevel.DEGRADED
+    )
+    assert "2 missing nodes" in findings[FindingCode.MEMBERS_MISSING].next_step
+    assert findings[FindingCode.QUORUM_GUARD_OFF].next_step.startswith("When all 3 members vote")
 
     for name in (TWO, THREE):
         cluster.rebuild(name)
@@ -149,30 +163,30 @@ def test_restore_with_two_hosts_off_lists_what_remains_and_following_that_settle
 
 def test_run_resumed_after_the_rebuild_leaves_the_guard_on_and_names_no_node_to_delete(cluster):
     decision = decide_restore(TWO, THREE)
-    run_steps(cluster, etcd_only.rollout(decision))
+    run_steps(cluster, etcd_only.make_etcd_rollout_steps(decision))
     assert not is_guard_off(cluster)
-    (only_step,) = final_checks.report_remaining(decision, cluster.view())[NEXT_STEPS]
+    (only_step,) = final_checks.report_remaining_tasks(decision, cluster.view())[NEXT_STEPS_FACT]
     assert "delete the old data" in only_step
 
 
 def test_restore_with_a_host_off_does_not_wait_for_operators_that_need_that_host(cluster):
     cluster.restore(dead=(TWO, THREE))
     cluster.other_operators["control-plane-machine-set"] = "Degraded"
-    run_steps(cluster, etcd_only.rollout(decide_restore(TWO, THREE)))
+    run_steps(cluster, etcd_only.make_etcd_rollout_steps(decide_restore(TWO, THREE)))
 
 
 def test_status_names_the_guard_that_blocks_a_restored_member(cluster):
     cluster.restore()
     cluster.advance(600)
-    finding = list_findings(cluster)[Code.MEMBERS_MISSING]
+    finding = list_findings(cluster)[FindingCode.MEMBERS_MISSING]
     assert finding.next_step.endswith(GUARD_OFF_COMMAND) and f"adding {TWO} and {THREE}" in finding.evidence
 
 
 @pytest.mark.parametrize("off", [(), (THREE,)])
-@pytest.mark.parametrize("make_steps", [etcd_only.rollout, rollout.rollout_steps])
+@pytest.mark.parametrize("make_steps", [etcd_only.make_etcd_rollout_steps, rollout.make_rollout_steps])
 def test_restore_without_a_kubeconfig_shows_the_commands_for_the_guard(make_steps, off):
     (step,) = make_steps(decide_restore(*off, api=False, guard=True))
-    commands = [manual.command for manual in step.by_hand]
+    commands = [manual.command for manual in step.manual_commands]
     assert commands[: len(off) + 1] == [*(f"oc delete node {name}" for name in off), GUARD_OFF_COMMAND]
     assert (commands[-1] == GUARD_ON_COMMAND) == (not off)
 
@@ -181,29 +195,33 @@ def test_restore_without_a_kubeconfig_shows_the_commands_for_the_guard(make_step
 
 
 def test_stop_of_a_host_waits_for_a_rollout_that_began_after_the_plan(cluster, monkeypatch):
-    monkeypatch.setattr(running_rollout, "state_of", lambda *_: SimpleNamespace(installer_running=False))
+    monkeypatch.setattr(
+        running_rollout, "read_restore_host_state", lambda *_: SimpleNamespace(installer_running=False)
+    )
     decision = decide_restore()
     wait, (*_, precheck) = (
-        running_rollout.make_wait_step(decision),
-        list_stop_checks(decision, decision.reached[0]),
+        running_rollout.make_wait_for_rollout_step(decision),
+        list_stop_checks(decision, decision.reachable_others[0]),
     )
-    facts = wait.verify.check(cluster).facts
-    cluster.fact = lambda step, name: facts.get(name)
+    facts = wait.goal.check(cluster).facts
+    cluster.get_fact = lambda step, name: facts.get(name)
     assert precheck(cluster).allowed
-    cluster.patch(ETCD, redeployment("by somebody else"))
-    cluster.advance_until(lambda: not cluster.rollout.done)
+    cluster.patch(ETCD_PATH, build_redeployment_patch("by somebody else"))
+    cluster.advance_until(lambda: not cluster.rollout.is_done)
     refusal = precheck(cluster)
-    assert refusal.code is Refusal.ROLLOUT_RUNNING and refusal.facts[PASSES_BY_ITSELF]
-    assert not wait.verify.check(cluster).allowed
-    assert cluster.wait_for(precheck)[-1].allowed and cluster.rollout.done
+    assert refusal.code is Refusal.ROLLOUT_RUNNING and refusal.facts[TEMPORARY_REFUSAL_FACT]
+    assert not wait.goal.check(cluster).allowed
+    assert cluster.wait_for(precheck)[-1].allowed and cluster.rollout.is_done
 
 
 def test_stop_of_a_host_ignores_a_stuck_rollout_whose_wait_was_skipped(cluster, monkeypatch):
-    monkeypatch.setattr(running_rollout, "state_of", lambda *_: SimpleNamespace(installer_running=False))
-    cluster.patch(ETCD, redeployment("by somebody else"))
-    cluster.advance_until(lambda: not cluster.rollout.done)
+    monkeypatch.setattr(
+        running_rollout, "read_restore_host_state", lambda *_: SimpleNamespace(installer_running=False)
+    )
+    cluster.patch(ETCD_PATH, build_redeployment_patch("by somebody else"))
+    cluster.advance_until(lambda: not cluster.rollout.is_done)
     decision = decide_restore()
-    assert running_rollout.check_no_installer(decision, decision.reached[0])(cluster).allowed
+    assert running_rollout.check_no_installer(decision, decision.reachable_others[0])(cluster).allowed
 
 
 # -- an undo
@@ -214,20 +232,23 @@ def test_undo_waits_for_the_operator_and_names_a_guard_that_was_off_before(clust
     cluster.api_is_up = False
     cluster.advance(120)
     cluster.api_is_up, started = True, cluster.now()
-    decision = decide_restore(accept=(Acceptance(ANSWERS, "", "", ""),))
-    result, _ = cluster.run_step(undo_steps.quorum_step(decision))
+    decision = decide_restore(accept=(AcceptableRisk(HAS_QUORUM_RISK, "", "", ""),))
+    result, _ = cluster.run_step(undo_steps.make_wait_for_old_cluster_step(decision))
     assert result.allowed and cluster.now() - started > REAL_PACE.takeover
-    assert result.facts[LEFT] == "the quorum guard is off"
+    assert result.facts[INCOMPLETE_FACT] == "the quorum guard is off"
 
 
 def test_undo_to_a_cluster_with_a_dead_node_does_not_wait_for_its_rollout(cluster):
-    cluster.patch(ETCD, redeployment("before the restore"))
+    cluster.patch(ETCD_PATH, build_redeployment_patch("before the restore"))
     cluster.advance_until(lambda: cluster.rollout.latest == 8)
     cluster.dead.add(THREE)
     cluster.advance(900)
-    decision = decide_restore(THREE, accept=(Acceptance(ANSWERS, "", "", ""),))
-    result, _ = cluster.run_step(undo_steps.quorum_step(decision))
-    assert result.allowed and result.facts[LEFT] == f"the rollout waits for {THREE}, which is not Ready"
+    decision = decide_restore(THREE, accept=(AcceptableRisk(HAS_QUORUM_RISK, "", "", ""),))
+    result, _ = cluster.run_step(undo_steps.make_wait_for_old_cluster_step(decision))
+    assert (
+        result.allowed
+        and result.facts[INCOMPLETE_FACT] == f"the rollout waits for {THREE}, which is not Ready"
+    )
 
 
 # -- a replacement
@@ -236,16 +257,25 @@ def test_undo_to_a_cluster_with_a_dead_node_does_not_wait_for_its_rollout(cluste
 def begin_replacement(cluster):
     """Up to the new voter. Returns the last check of a replacement."""
     members = tuple(views.member(number) for number in (1, 2, 3))
-    arguments = (0xC1, members[2], members, Case.CRASHING, "stamp", THREE, Layout(), Command(ONE, ()))
-    decision = ReplaceDecision(*arguments, Platform(operator=True))
+    arguments = (
+        0xC1,
+        members[2],
+        members,
+        ReplacementCase.CRASHING,
+        "stamp",
+        THREE,
+        Layout(),
+        PlannedCommand(ONE, ()),
+    )
+    decision = ReplaceDecision(*arguments, PlatformDecision(operator=True))
     cluster.turn_guard(off=True)
     cluster.stop(THREE)
     cluster.remove_member(THREE)
     cluster.advance(15)
     cluster.delete_secrets(THREE)
-    run_steps(cluster, [rejoin_steps.scale_up(decision)])
+    run_steps(cluster, [rejoin_steps.make_scale_up_step(decision)])
     cluster.turn_guard(off=False)
-    return rejoin_steps.health_steps(decision, secret_names(THREE))[0]
+    return rejoin_steps.make_health_steps(decision, list_node_secret_names(THREE))[0]
 
 
 @pytest.mark.parametrize("slow", ["sign", "settle"])
@@ -253,7 +283,9 @@ def test_replacement_ends_only_after_the_rollout_of_the_new_certificates(slow):
     """Also if the operator pauses for longer than any steady state is watched."""
     cluster = OperatedCluster(pace=replace(REAL_PACE, **{slow: 2 * STEADY_SECONDS}))
     run_steps(cluster, [begin_replacement(cluster)])
-    assert set(secret_names(THREE)) <= set(cluster.store.names(SECRETS)) and cluster.stays_calm()
+    assert (
+        set(list_node_secret_names(THREE)) <= set(cluster.store.list_names(SECRETS)) and cluster.stays_calm()
+    )
 
 
 def test_replacement_ends_settled_if_lease_and_revisions_cannot_be_read(cluster):
@@ -265,8 +297,8 @@ def test_replacement_ends_settled_if_lease_and_revisions_cannot_be_read(cluster)
 def test_wait_advises_deleting_a_dead_node_only_once_its_member_is_gone(cluster):
     cluster.turn_guard(off=True)
     cluster.dead.add(THREE)
-    cluster.patch(ETCD, redeployment("test"))
-    wait = OperatorWait(check_settled, steady=True)
+    cluster.patch(ETCD_PATH, build_redeployment_patch("test"))
+    wait = OperatorWait(check_control_plane_settled, steady=True)
     result = cluster.wait_for(wait, limit=600)[-1]
     assert not result.allowed and "replace its member" in result.reason and "oc delete" not in result.reason
     cluster.remove_member(THREE)
@@ -275,7 +307,7 @@ def test_wait_advises_deleting_a_dead_node_only_once_its_member_is_gone(cluster)
 
 
 def test_steady_wait_begins_again_after_an_outage_of_the_api(cluster):
-    wait = OperatorWait(check_settled, steady=True)
+    wait = OperatorWait(check_control_plane_settled, steady=True)
     assert not cluster.wait_for(wait, limit=100)[-1].allowed
     cluster.api_is_up = False
     assert not cluster.wait_for(wait, limit=300)[-1].allowed
@@ -287,14 +319,14 @@ def test_steady_wait_begins_again_after_an_outage_of_the_api(cluster):
 
 
 def list_refusals(cluster):
-    return {reason.code for reason in may_take_down(cluster.view(), 0xA2).reasons}
+    return {reason.code for reason in check_take_down(cluster.view(), 0xA2).reasons}
 
 
 def test_maintenance_is_refused_while_a_rollout_is_still_to_come(cluster):
     assert Refusal.ROLLOUT_RUNNING not in list_refusals(cluster)
     cluster.member_list[2] = replace(cluster.member_list[2], id="b1")
-    assert cluster.rollout.done and Refusal.ROLLOUT_RUNNING in list_refusals(cluster)
-    assert Code.ROLLOUT_DUE in list_findings(cluster)
+    assert cluster.rollout.is_done and Refusal.ROLLOUT_RUNNING in list_refusals(cluster)
+    assert FindingCode.ROLLOUT_DUE in list_findings(cluster)
 
 
 def test_maintenance_is_refused_while_a_member_runs_the_restore_pod(cluster):

@@ -10,18 +10,25 @@ from unittest.mock import Mock
 import pytest
 
 from etcdtui.errors import Cancelled
-from etcdtui.model.advice.space import advise_deletions
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.advice.space_advice import advise_deletions
+from etcdtui.model.cluster.database_usage import KeyGroup, SpaceUsage
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
-from etcdtui.model.space import Group, Space
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import LocalWork
-from etcdtui.procedures.repair.nospace_gain import DELETE, GAIN, LONGEST, MEASURE, START, predict_gain
+from etcdtui.procedures.repair.nospace_gain import (
+    GAIN_LABEL,
+    MEASURE_STEP_KEY,
+    MEASURE_TIMEOUT,
+    SNAPSHOT_START_TIMEOUT,
+    TOO_LARGE_LABEL,
+    predict_gain,
+)
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from tests.procedures import FakeWorld, plan_of
 from tests.views import MIB, NOW, endpoint, healthy, status
 
-REPORTS = Group(
+REPORTS = KeyGroup(
     "scanreports.audit.example.com", "blue", 9, 95 * MIB, 0, "/kubernetes.io/a.b/scanreports/blue/"
 )
 
@@ -33,20 +40,20 @@ def make_full(version: str = "3.5.21") -> ClusterView:
     return replace(healthy(), endpoints=tuple(endpoint(n, status=one) for n, one in statuses.items()))
 
 
-def fill(*groups: Group) -> Space:
-    return Space(100 * MIB, 98 * MIB, groups)
+def fill(*groups: KeyGroup) -> SpaceUsage:
+    return SpaceUsage(100 * MIB, 98 * MIB, groups)
 
 
 class Measured(FakeWorld):
     """Sends its snapshot in ``seconds``."""
 
-    def __init__(self, space: Space, seconds: int = 0) -> None:
+    def __init__(self, space: SpaceUsage, seconds: int = 0) -> None:
         super().__init__(make_full())
         self.space, self.seconds, self.elapsed = space, seconds, 0
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
-    ) -> Space:
+    ) -> SpaceUsage:
         for second in range(self.seconds):
             self.elapsed = second
             progress("", self.elapsed, self.seconds)
@@ -58,49 +65,52 @@ class Measured(FakeWorld):
 def test_plan_names_what_to_delete_before_its_first_change() -> None:
     made = plan_of(NospaceRequest(), Measured(fill(REPORTS)))
     command = "oc delete scanreports.audit.example.com -n blue --all"
-    assert made.warning and made.summary[0][0] == GAIN
+    assert made.warning and made.summary[0][0] == GAIN_LABEL
     assert command in dict(made.summary).values()
-    assert command in dict(made.step("compact").gate.facts).values()
+    assert command in dict(made.get_step("compact").gate.facts).values()
     assert not any("scanreports" in word for step in made.steps for word in step.argv)
 
 
 def test_plan_names_nothing_to_delete_where_history_fills_it() -> None:
     space = fill(replace(REPORTS, live=10 * MIB, history=88 * MIB))
     made = plan_of(NospaceRequest(), Measured(space))
-    assert space.smallest == 10 * MIB and "90M" in dict(made.summary)[GAIN]
-    assert not made.warning and DELETE not in dict(made.summary)
+    assert space.size_after_defrag == 10 * MIB and "90M" in dict(made.summary)[GAIN_LABEL]
+    assert not made.warning and TOO_LARGE_LABEL not in dict(made.summary)
 
 
 def test_plan_has_the_same_steps_when_measuring_fails() -> None:
     failed = plan_of(NospaceRequest(), FakeWorld(make_full()))
     measured = plan_of(NospaceRequest(), Measured(fill(REPORTS)))
     assert [step.key for step in failed.steps] == [step.key for step in measured.steps]
-    assert "2.0M" in dict(failed.summary)[GAIN] and not failed.warning
+    assert "2.0M" in dict(failed.summary)[GAIN_LABEL] and not failed.warning
 
 
 @pytest.mark.parametrize(
-    ("seconds", "most", "ends"), [(25, 25, True), (40, LONGEST, False), (600, START + 1, False)]
+    ("seconds", "most", "ends"),
+    [(25, 25, True), (40, MEASURE_TIMEOUT, False), (600, SNAPSHOT_START_TIMEOUT + 1, False)],
 )
 def test_measuring_is_given_up_when_it_cannot_end_in_time(seconds: int, most: float, ends: bool) -> None:
-    world = Measured(fill(REPORTS), seconds)
-    predicted = predict_gain(world, world.shown, lambda: world.elapsed)
-    assert world.elapsed <= most and ends == (not predicted.postponed)
+    context = Measured(fill(REPORTS), seconds)
+    predicted = predict_gain(context, context.shown, lambda: context.elapsed)
+    assert context.elapsed <= most and ends == (not predicted.postponed)
 
 
 def test_step_measures_a_large_database_and_names_what_to_delete(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("etcdtui.procedures.repair.nospace_gain.START", -1.0)
-    world = Measured(fill(REPORTS), seconds=600)
-    made = plan_of(NospaceRequest(), world)
-    first, ask = made.steps[0], made.step("compact").ask
-    assert first.key == MEASURE and first.gate.optional and isinstance(first.action, LocalWork) and ask
-    assert DELETE not in dict(ask(world).facts) and GAIN in dict(ask(world).facts)
+    monkeypatch.setattr("etcdtui.procedures.repair.nospace_gain.SNAPSHOT_START_TIMEOUT", -1.0)
+    context = Measured(fill(REPORTS), seconds=600)
+    made = plan_of(NospaceRequest(), context)
+    first, ask = made.steps[0], made.get_step("compact").make_gate
+    assert (
+        first.key == MEASURE_STEP_KEY and first.gate.optional and isinstance(first.action, LocalWork) and ask
+    )
+    assert TOO_LARGE_LABEL not in dict(ask(context).facts) and GAIN_LABEL in dict(ask(context).facts)
     report = Mock(cancelled=threading.Event())
-    world.ended[MEASURE] = first.action.run(world, report)
-    assert report.moved.called
-    assert "oc delete scanreports.audit.example.com -n blue --all" in dict(ask(world).facts).values()
+    context.ended[MEASURE_STEP_KEY] = first.action.run(context, report)
+    assert report.report_progress.called
+    assert "oc delete scanreports.audit.example.com -n blue --all" in dict(ask(context).facts).values()
     report.cancelled.set()
     with pytest.raises(Cancelled):
-        first.action.run(world, report)
+        first.action.run(context, report)
     assert first.action.run(FakeWorld(make_full()), report).allowed, "a failure must not hold up the repair"
 
 
@@ -118,24 +128,30 @@ def test_step_measures_a_large_database_and_names_what_to_delete(monkeypatch: py
         (replace(REPORTS, kind="secrets"), "3.5.1", "oc get secrets -n blue"),
         (replace(REPORTS, kind="nodes", namespace=""), "3.5.21", "oc get nodes"),
         (replace(REPORTS, kind="events", namespace="default"), "3.5.21", "oc delete events -n default --all"),
-        (Group("x", "", 1, MIB, 0, "/a;b/", kubernetes=False), "3.5.21", "etcdctl del --prefix -- '/a;b/'"),
-        (Group("x", "", 1, MIB, 0, "/a\u200b/", kubernetes=False), "3.5.21", ""),
+        (
+            KeyGroup("x", "", 1, MIB, 0, "/a;b/", kubernetes=False),
+            "3.5.21",
+            "etcdctl del --prefix -- '/a;b/'",
+        ),
+        (KeyGroup("x", "", 1, MIB, 0, "/a\u200b/", kubernetes=False), "3.5.21", ""),
     ],
 )
 def test_command_deletes_only_what_the_cluster_can_do_without(
-    group: Group, version: str, command: str
+    group: KeyGroup, version: str, command: str
 ) -> None:
-    (deletion,) = advise_deletions(fill(group), judge(make_full(version)).members)
+    (deletion,) = advise_deletions(fill(group), assess_cluster_health(make_full(version)).members)
     assert deletion.command == command
 
 
 def test_groups_are_named_until_the_rest_fits() -> None:
     groups = [replace(REPORTS, namespace=f"n{n}", live=(5 if n in (3, 7) else 1) * MIB) for n in range(90)]
-    named = advise_deletions(fill(*groups), judge(make_full()).members)
+    named = advise_deletions(fill(*groups), assess_cluster_health(make_full()).members)
     assert [one.group.namespace for one in named] == ["n3", "n7"]
 
 
 def test_kind_is_named_and_no_small_group_when_many_namespaces_fill_it() -> None:
     events = [replace(REPORTS, kind="events", namespace=f"n{n}", live=MIB) for n in range(94)]
-    (named,) = advise_deletions(fill(replace(REPORTS, live=2 * MIB), *events), judge(make_full()).members)
+    (named,) = advise_deletions(
+        fill(replace(REPORTS, live=2 * MIB), *events), assess_cluster_health(make_full()).members
+    )
     assert named.command == "oc get events -A"

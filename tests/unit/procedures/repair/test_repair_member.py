@@ -9,53 +9,63 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.platform import NodeFacts
-from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Try
+from etcdtui.model.cluster.probe import (
+    ConnectionAttempt,
+    ContainerInfo,
+    HostInspection,
+    MemberProbeResult,
+    Port,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.members import MemberList
-from etcdtui.model.readings import Reading
-from etcdtui.openshift.host.chrony import in_words, parse_tracking
-from etcdtui.openshift.host.disk_usage import Usage, parse_usage
-from etcdtui.openshift.host.repair_scripts import parse_state, put_back, state_script
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.host.chrony import describe_time_source, parse_tracking
+from etcdtui.openshift.host.disk_usage import PathSize, parse_usage
+from etcdtui.openshift.host.repair_scripts import (
+    build_restore_manifest_command,
+    build_state_script,
+    parse_state,
+)
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
+from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.repair import member_plan
-from etcdtui.procedures.repair.member_checks import spared
+from etcdtui.procedures.repair.member_checks import check_can_stop_etcd
 from etcdtui.procedures.states import Ending, GateKind
 from tests.procedures import FakeRunner, FakeWorld, Human, plan_of, run
 from tests.views import NOW, api, endpoint, gone, healthy, member, with_endpoints
 
-FROZEN = ContainerSeen("4f2a", "running", process="T", started=NOW - 9000)
-ENDED = ContainerSeen("4f2a", "exited", exit_code=0)
+FROZEN = ContainerInfo("4f2a", "running", process_state="T", started=NOW - 9000)
+ENDED = ContainerInfo("4f2a", "exited", exit_code=0)
 
 
 class World(FakeWorld):
     """Everybody tried masternode3 in vain; its own host tells ``own``."""
 
-    def __init__(self, own: HostSeen, view: ClusterView | None = None) -> None:
+    def __init__(self, own: HostInspection, view: ClusterView | None = None) -> None:
         super().__init__(view or with_endpoints(endpoint(1), endpoint(2), gone(3)), FakeRunner("masternode3"))
         self.own = own
 
-    def examine(self, member_id: int, hear: object) -> Probe:
+    def probe_member(self, member_id: int, on_progress: object) -> MemberProbeResult:
         problem = gone(3).status.problem
         tries = tuple(
-            Try(host, Port.CLIENT, "192.168.50.12:2379", problem=problem)
+            ConnectionAttempt(host, Port.CLIENT, "192.168.50.12:2379", problem=problem)
             for host in ("masternode1", "masternode2")
         )
-        return Probe(NOW, tries, self.own, took=0.5)
+        return MemberProbeResult(NOW, tries, self.own, duration=0.5)
 
 
-def own(**changes: object) -> HostSeen:
-    base = HostSeen("masternode3", "masternode3", 0.0, True, "/m", True, (ENDED,), "active")
+def own(**changes: object) -> HostInspection:
+    base = HostInspection("masternode3", "masternode3", 0.0, True, "/m", True, (ENDED,), "active")
     return replace(base, **changes)  # type: ignore[arg-type]
 
 
-def planned(world: World) -> Procedure:
-    return plan_of(member_plan.RepairRequest(0xA3), world)
+def planned(context: World) -> Procedure:
+    return plan_of(member_plan.RepairRequest(0xA3), context)
 
 
 @pytest.mark.parametrize(
@@ -66,10 +76,10 @@ def planned(world: World) -> Procedure:
         (own(containers=(FROZEN,)), "sudo -n crictl stop --timeout=1 4f2a"),
     ],
 )
-def test_the_cause_decides_the_command(seen: HostSeen, command: str) -> None:
+def test_the_cause_decides_the_command(seen: HostInspection, command: str) -> None:
     made = planned(World(seen))
     assert " ".join(made.steps[0].argv) == command
-    assert made.steps[-1].key == "follow" and made.locks
+    assert made.steps[-1].key == "follow" and made.needs_locks
 
 
 def test_the_node_is_known_where_a_former_member_has_the_same_name() -> None:
@@ -82,7 +92,7 @@ def test_the_node_is_known_where_a_former_member_has_the_same_name() -> None:
         api=api(nodes=(node,)),
     )
     made = planned(World(own(containers=(FROZEN,)), view))
-    assert made.decided.name == "masternode3"
+    assert made.decision.name == "masternode3"
 
 
 def test_a_kubelet_in_an_unknown_state_is_restarted() -> None:
@@ -95,25 +105,25 @@ def test_an_interrupted_one_is_made_again_from_its_record(tmp_path: Path) -> Non
     made, journal = planned(World(own(containers=(FROZEN,)))), Journal(tmp_path)
     human = Human()
     human.on.append((lambda event: True, lambda engine: engine.leave()))
-    world = World(own(containers=(FROZEN,)))
-    world.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet active\nend\n")
-    finished, _ = run(replace(made, lockless=True), journal, world=world, human=human)
-    assert finished.ending is Ending.STOPPED, finished.sentence
-    assert resume(journal.read(made.id)).steps[0].argv == made.steps[0].argv
+    context = World(own(containers=(FROZEN,)))
+    context.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet active\nend\n")
+    finished, _ = run(replace(made, lockless=True), journal, context=context, human=human)
+    assert finished.ending is Ending.STOPPED, finished.message
+    assert rebuild_for_resume(journal.read_run(made.id)).steps[0].argv == made.steps[0].argv
 
 
 def test_nothing_runs_when_the_cause_is_gone(tmp_path: Path) -> None:
     made = replace(planned(World(own(containers=(FROZEN,)))), lockless=True)
-    world = World(own(kubelet="inactive"))
-    world.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet inactive\nend\n")  # type: ignore[attr-defined]
-    finished, _ = run(made, Journal(tmp_path), world=world)
-    assert finished.ending is Ending.REFUSED and "another one by now" in finished.sentence
+    context = World(own(kubelet="inactive"))
+    context.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet inactive\nend\n")  # type: ignore[attr-defined]
+    finished, _ = run(made, Journal(tmp_path), context=context)
+    assert finished.ending is Ending.REFUSED and "another one by now" in finished.message
 
 
 def test_no_fitting_repair_says_what_to_do() -> None:
     with pytest.raises(NotAllowed, match="no repair is needed"):
-        world = World(own(), healthy())
-        plan_of(member_plan.RepairRequest(0xA1), world)
+        context = World(own(), healthy())
+        plan_of(member_plan.RepairRequest(0xA1), context)
     with pytest.raises(NotAllowed) as told:
         planned(World(own(containers=(replace(ENDED, exit_code=2, attempt=9),))))
     assert "cannot be repaired in place" in told.value.message and ":replace" in told.value.hint
@@ -123,47 +133,51 @@ def test_no_fitting_repair_says_what_to_do() -> None:
 
 def test_a_container_is_not_ended_where_its_vote_may_count() -> None:
     two_away = with_endpoints(endpoint(1), gone(2), gone(3))
-    assert judge(two_away).member(0xA1) is not None
-    assert not spared(two_away, 0xA3, Cause.HUNG).allowed
-    assert "masternode2 is down" in spared(two_away, 0xA3, Cause.HUNG).reason
-    assert spared(two_away, 0xA3, Cause.FROZEN).allowed, "a frozen process does not vote"
-    assert spared(with_endpoints(endpoint(1), endpoint(2), gone(3)), 0xA3, Cause.HUNG).allowed
+    assert assess_cluster_health(two_away).find_member(0xA1) is not None
+    assert not check_can_stop_etcd(two_away, 0xA3, Cause.HUNG).allowed
+    assert "masternode2 is down" in check_can_stop_etcd(two_away, 0xA3, Cause.HUNG).reason
+    assert check_can_stop_etcd(two_away, 0xA3, Cause.FROZEN).allowed, "a frozen process does not vote"
+    assert check_can_stop_etcd(with_endpoints(endpoint(1), endpoint(2), gone(3)), 0xA3, Cause.HUNG).allowed
 
 
 def test_the_manifest_is_found_where_people_put_it_and_copied_back(tmp_path: Path) -> None:
     layout = Layout(root=str(tmp_path), sudo=())
     for folder in (layout.manifests, "/home/core", f"{layout.resources}/etcd-pod-8", "/tmp"):
-        Path(layout.at(folder)).mkdir(parents=True)
-    revision = Path(layout.at(f"{layout.resources}/etcd-pod-8/etcd-pod.yaml"))
+        Path(layout.resolve(folder)).mkdir(parents=True)
+    revision = Path(layout.resolve(f"{layout.resources}/etcd-pod-8/etcd-pod.yaml"))
     revision.write_text('{"metadata":{"labels":{"revision":"8"}}}')
-    moved = Path(layout.at("/home/core/etcd-pod.yaml"))
+    moved = Path(layout.resolve("/home/core/etcd-pod.yaml"))
     moved.write_text("metadata:\n  labels:\n    revision: '8'\n")
-    planted = Path(layout.at("/tmp/etcd-pod.yaml"))
+    planted = Path(layout.resolve("/tmp/etcd-pod.yaml"))
     planted.write_text('{"metadata":{"labels":{"revision":"99"}}}')
     planted.chmod(0o666)
     for file in (revision, moved):
         file.chmod(0o600)
 
     def looked() -> tuple[str, ...]:
-        done = subprocess.run(state_script(layout), capture_output=True, text=True, check=True)
+        done = subprocess.run(build_state_script(layout), capture_output=True, text=True, check=True)
         return tuple(done.stdout.splitlines())
 
     state = parse_state(looked())
-    assert not state.manifest and state.best is not None and state.best.path == str(moved)
-    command = put_back(layout, state.best.path)
+    assert (
+        not state.has_manifest
+        and state.best_candidate is not None
+        and state.best_candidate.path == str(moved)
+    )
+    command = build_restore_manifest_command(layout, state.best_candidate.path)
     subprocess.run(command, check=True)
-    assert parse_state(looked()).manifest and moved.exists()
+    assert parse_state(looked()).has_manifest and moved.exists()
     again = subprocess.run(command, capture_output=True, text=True, check=False)
     assert again.returncode != 0 and "is there already" in again.stderr
 
 
 def test_what_chrony_says_is_read() -> None:
     text = "Reference ID    : C0A83201 (ntp1)\nSystem time     : 90.5 seconds fast of NTP time\n"
-    assert in_words(parse_tracking(text)) == "chrony follows ntp1, 90.5 s off"
+    assert describe_time_source(parse_tracking(text)) == "chrony follows ntp1, 90.5 s off"
     assert not parse_tracking("Reference ID    : 00000000 ()\nLeap status     : Not synchronised\n").server
-    assert in_words(parse_tracking("nonsense")) == "chrony has no time server"
+    assert describe_time_source(parse_tracking("nonsense")) == "chrony has no time server"
     heard = parse_tracking(f"{text}Ref time (UTC)  : Fri Dec 18 09:00:00 2026\n", 1_797_599_400.0)
-    assert heard.lost and in_words(heard) == "chrony has not heard ntp1 for 4 h 10 m"
+    assert heard.is_unsynchronized and describe_time_source(heard) == "chrony has not heard ntp1 for 4 h 10 m"
 
 
 def test_the_folders_that_fill_a_disk_are_told_once() -> None:
@@ -174,16 +188,16 @@ def test_the_folders_that_fill_a_disk_are_told_once() -> None:
         "folder x\t/odd",
     )
     found = parse_usage(lines)
-    assert found.old == (Usage("/var/lib/etcd-replaced-x", 2 << 20),)
-    assert found.folders == (Usage("/var/log", 800 * 1024),)
+    assert found.old_member_data == (PathSize("/var/lib/etcd-replaced-x", 2 << 20),)
+    assert found.directories == (PathSize("/var/log", 800 * 1024),)
 
 
 def test_a_healthy_member_whose_node_waits_for_a_certificate(monkeypatch: pytest.MonkeyPatch) -> None:
     node = NodeFacts("masternode1", "192.168.50.10", ready=False)
-    world = World(own(), healthy(api=api(nodes=(node,))))
+    context = World(own(), healthy(api=api(nodes=(node,))))
     asked = replace(planned(World(own())), kind="requests")
     monkeypatch.setattr(member_plan.CsrRequest, "plan", lambda *_: asked)
-    assert plan_of(member_plan.RepairRequest(0xA1), world).kind == "requests"
+    assert plan_of(member_plan.RepairRequest(0xA1), context).kind == "requests"
 
 
 def test_a_manifest_is_put_back_by_a_typed_name_where_no_quorum_lists_the_member() -> None:
@@ -191,9 +205,9 @@ def test_a_manifest_is_put_back_by_a_typed_name_where_no_quorum_lists_the_member
     found = "state\nkubelet active\nrevision 8 /r/etcd-pod-8/etcd-pod.yaml\nend\n"
 
     def gate(view: ClusterView) -> GateKind:
-        world = World(own(manifest=False), view)
-        world.runners["masternode3"].on("etcdtui-repair-state", out=found)  # type: ignore[attr-defined]
-        return planned(world).steps[0].gate.kind
+        context = World(own(has_manifest=False), view)
+        context.runners["masternode3"].on("etcdtui-repair-state", out=found)  # type: ignore[attr-defined]
+        return planned(context).steps[0].gate.kind
 
     assert gate(with_endpoints(endpoint(1), endpoint(2), gone(3))) is GateKind.CONFIRM
     assert gate(with_endpoints(gone(1), gone(2), gone(3))) is GateKind.PHRASE

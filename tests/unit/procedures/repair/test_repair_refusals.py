@@ -9,27 +9,34 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, TimeSource
-from etcdtui.model.cluster.probe import ContainerSeen, HostSeen, Port, Probe, Shown, Try
-from etcdtui.model.cluster.reach import Reach
+from etcdtui.model.cluster.probe import (
+    ConnectionAttempt,
+    ContainerInfo,
+    HostInspection,
+    MemberProbeResult,
+    Port,
+    ServerCertificate,
+)
 from etcdtui.model.cluster.view import EndpointView
-from etcdtui.model.diagnosis.causes import NEED_SSH, REPAIRED_HERE, Cause
-from etcdtui.model.problems import Fault
-from etcdtui.model.readings import Reading
+from etcdtui.model.diagnosis.causes import CAUSES_NEEDING_SSH, REPAIRABLE_CAUSES, Cause
+from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair import member_plan
-from etcdtui.procedures.states import Choice, Ending, StepState
-from etcdtui.refusals import Refusal
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.repairing import is_temporary
 from tests.procedures import FakeRunner, FakeWorld, Human, go, plan_of, run
 from tests.views import MIB, NOW, endpoint, gone, healthy, with_endpoints
 
 M3 = 0xA3
-RUNS = ContainerSeen("4f2a", "running", process="S", started=NOW - 9000)
+RUNS = ContainerInfo("4f2a", "running", process_state="S", started=NOW - 9000)
 FREE, FULL = DiskSpace("/var", 100 * MIB, 50 * MIB), DiskSpace("/var", 100 * MIB, 0)
-FINE = HostSeen("masternode3", "masternode3", 0.0, True, "/m", True, (RUNS,), "active", disk=FREE)
+FINE = HostInspection("masternode3", "masternode3", 0.0, True, "/m", True, (RUNS,), "active", disk=FREE)
 ENDED = replace(RUNS, state="exited", exit_code=0)
 STATE = "state\nmanifest\nkubelet active\nrevision 8 /r/etcd-pod-8/etcd-pod.yaml\nend\n"
 CHRONY = "Reference ID    : C0A83201 (ntp1)\nSystem time     : 90.5 seconds fast of NTP time\n"
@@ -39,30 +46,35 @@ CHRONY = "Reference ID    : C0A83201 (ntp1)\nSystem time     : 90.5 seconds fast
 class Ailment:
     """What its host tells, and what the others see of it."""
 
-    own: HostSeen
+    own: HostInspection
     third: EndpointView
     certificate: int = 0  # openssl's code for what it shows
     ends: float = NOW + 9e7  # the certificate that lies on its host
 
 
 AILMENTS = {
-    Cause.PROCESS_ENDED: Ailment(replace(FINE, containers=(ENDED,), kubelet="inactive"), gone(3)),
+    Cause.PROCESS_EXITED: Ailment(replace(FINE, containers=(ENDED,), kubelet="inactive"), gone(3)),
     Cause.KUBELET_STOPPED: Ailment(replace(FINE, kubelet="inactive"), endpoint(3)),
-    Cause.FROZEN: Ailment(replace(FINE, containers=(replace(RUNS, process="T"),)), gone(3)),
+    Cause.FROZEN: Ailment(replace(FINE, containers=(replace(RUNS, process_state="T"),)), gone(3)),
     Cause.HUNG: Ailment(FINE, gone(3, Fault.SILENT)),
-    Cause.MANIFEST_AWAY: Ailment(replace(FINE, manifest=False, containers=(ENDED,)), gone(3)),
-    Cause.EXPIRED: Ailment(FINE, gone(3, Fault.TLS), 10),
-    Cause.MISNAMED: Ailment(FINE, gone(3, Fault.TLS), 62),
-    Cause.UNTRUSTED: Ailment(FINE, gone(3, Fault.TLS), 20),
-    Cause.CLOCK: Ailment(replace(FINE, clock_offset=90.0), endpoint(3)),
-    Cause.CLOCK_ALONE: Ailment(replace(FINE, time_source=TimeSource()), endpoint(3)),
-    Cause.EXPIRES: Ailment(FINE, endpoint(3), ends=NOW + 86400),
-    Cause.DISK_FILLS: Ailment(replace(FINE, disk=replace(FREE, free=6 * MIB)), endpoint(3)),
+    Cause.MANIFEST_MISSING: Ailment(replace(FINE, has_manifest=False, containers=(ENDED,)), gone(3)),
+    Cause.CERTIFICATE_EXPIRED: Ailment(FINE, gone(3, Fault.TLS), 10),
+    Cause.CERTIFICATE_NAME_MISMATCH: Ailment(FINE, gone(3, Fault.TLS), 62),
+    Cause.CERTIFICATE_UNTRUSTED: Ailment(FINE, gone(3, Fault.TLS), 20),
+    Cause.CLOCK_SKEW: Ailment(replace(FINE, clock_offset=90.0), endpoint(3)),
+    Cause.NO_TIME_SERVER: Ailment(replace(FINE, time_source=TimeSource()), endpoint(3)),
+    Cause.CERTIFICATE_EXPIRING: Ailment(FINE, endpoint(3), ends=NOW + 86400),
+    Cause.DISK_ALMOST_FULL: Ailment(replace(FINE, disk=replace(FREE, free=6 * MIB)), endpoint(3)),
     Cause.DISK_FULL: Ailment(replace(FINE, disk=FULL), endpoint(3)),
 }
 # A clock that is right and a disk with room are what was wanted.
-BY_ITSELF = {Cause.CLOCK, Cause.CLOCK_ALONE, Cause.DISK_FULL, Cause.DISK_FILLS}
-RESTARTS_ALL = {Cause.EXPIRED, Cause.EXPIRES, Cause.MISNAMED, Cause.UNTRUSTED}
+BY_ITSELF = {Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER, Cause.DISK_FULL, Cause.DISK_ALMOST_FULL}
+RESTARTS_ALL = {
+    Cause.CERTIFICATE_EXPIRED,
+    Cause.CERTIFICATE_EXPIRING,
+    Cause.CERTIFICATE_NAME_MISMATCH,
+    Cause.CERTIFICATE_UNTRUSTED,
+}
 
 
 class Api:
@@ -90,42 +102,44 @@ class World(FakeWorld):
     def heal(self) -> None:
         self.ailment, self.shown = None, healthy()
 
-    def objects(self) -> Any:
+    def get_api_client(self) -> Any:
         return Api()
 
-    def examine(self, member_id: int, hear: object) -> Probe:
+    def probe_member(self, member_id: int, on_progress: object) -> MemberProbeResult:
         seen = self.ailment or Ailment(FINE, endpoint(3))
-        told = Try("", Port.CLIENT, "192.168.50.12:2379", problem=seen.third.status.problem)
+        told = ConnectionAttempt("", Port.CLIENT, "192.168.50.12:2379", problem=seen.third.status.problem)
         if seen.certificate:
-            shown = Shown("CN = masternode3", "CN = somebody", NOW - 9000, NOW - 3600, ("masternode3",))
-            told = replace(told, connected=True, certificate=shown, verified=seen.certificate)
+            shown = ServerCertificate(
+                "CN = masternode3", "CN = somebody", NOW - 9000, NOW - 3600, ("masternode3",)
+            )
+            told = replace(told, connected=True, certificate=shown, verify_code=seen.certificate)
         elif seen.third.status.problem is None:
             told = replace(told, connected=True)
         tries = tuple(replace(told, host=host) for host in ("masternode1", "masternode2"))
-        return Probe(NOW, tries, seen.own, took=0.5)
+        return MemberProbeResult(NOW, tries, seen.own, duration=0.5)
 
 
-def planned(world: World) -> Procedure:
-    return plan_of(member_plan.RepairRequest(M3), world)
+def planned(context: World) -> Procedure:
+    return plan_of(member_plan.RepairRequest(M3), context)
 
 
 def test_every_cause_with_a_repair_is_here() -> None:
-    assert set(AILMENTS) == REPAIRED_HERE - {Cause.QUOTA} == set(member_plan.REPAIRS)
+    assert set(AILMENTS) == REPAIRABLE_CAUSES - {Cause.QUOTA} == set(member_plan.REPAIR_BY_CAUSE)
 
 
 @pytest.mark.parametrize("cause", AILMENTS, ids=lambda cause: cause.name)
 def test_nothing_runs_once_the_cause_is_gone(cause: Cause, tmp_path: Path) -> None:
-    world = World(AILMENTS[cause])
-    made = planned(world)
-    assert made.decided.cause is cause
-    assert made.locks, "whoever else changes the cluster is found by the lock"
-    world.heal()
-    host = world.runners["masternode3"]
+    context = World(AILMENTS[cause])
+    made = planned(context)
+    assert made.decision.cause is cause
+    assert made.needs_locks, "whoever else changes the cluster is found by the lock"
+    context.heal()
+    host = context.runners["masternode3"]
     host.on("etcdtui-repair-state", out="state\nkubelet inactive\nend\n")  # nothing says that it is done
     host.ran.clear()
-    finished, _ = run(replace(made, lockless=True), Journal(tmp_path), go(), world=world)
+    finished, _ = run(replace(made, lockless=True), Journal(tmp_path), go(), context=context)
     assert cause in BY_ITSELF or (
-        finished.ending is Ending.REFUSED and "no repair is needed" in finished.sentence
+        finished.ending is Ending.REFUSED and "no repair is needed" in finished.message
     )
     assert not [argv for argv in host.ran if "etcdtui-repair-state" not in argv], "it only looked"
 
@@ -133,23 +147,25 @@ def test_nothing_runs_once_the_cause_is_gone(cause: Cause, tmp_path: Path) -> No
 @pytest.mark.parametrize("cause", AILMENTS, ids=lambda cause: cause.name)
 def test_only_what_could_cost_the_quorum_waits_for_another_member(cause: Cause) -> None:
     """A start, a manifest, a clock and free space take nobody's vote; a frozen process has none."""
-    world = World(AILMENTS[cause], gone(2))
+    context = World(AILMENTS[cause], gone(2))
     if cause in RESTARTS_ALL | {Cause.HUNG}:
         with pytest.raises(NotAllowed) as told:
-            planned(world)
+            planned(context)
         assert told.value.code is Refusal.MEMBER_UNHEALTHY and "masternode2 is down" in told.value.message
-        assert told.value.way is not None
+        assert told.value.next_step is not None
     else:
-        assert planned(world).steps
+        assert planned(context).steps
 
 
-@pytest.mark.parametrize("cause", sorted(NEED_SSH))
+@pytest.mark.parametrize("cause", sorted(CAUSES_NEEDING_SSH))
 def test_repair_that_needs_ssh_is_refused_through_the_api_before_the_host_is_asked(cause):
-    world = World(AILMENTS[cause])
-    world.shown = replace(world.shown, hosts=tuple(replace(h, reach=Reach.API) for h in world.shown.hosts))
+    context = World(AILMENTS[cause])
+    context.shown = replace(
+        context.shown, hosts=tuple(replace(h, access_method=AccessMethod.API) for h in context.shown.hosts)
+    )
     with pytest.raises(NotAllowed, match="needs SSH"):
-        planned(world)
-    assert not world.runners["masternode3"].ran
+        planned(context)
+    assert not context.runners["masternode3"].ran
 
 
 @pytest.mark.parametrize(
@@ -158,18 +174,18 @@ def test_repair_that_needs_ssh_is_refused_through_the_api_before_the_host_is_ask
         (AILMENTS[Cause.FROZEN].own, True),
         (FINE, True),
         (replace(FINE, load=9.0), False),
-        (replace(FINE, containers=(replace(RUNS, process="D"),)), False),
-        (replace(FINE, whole=False), False),
+        (replace(FINE, containers=(replace(RUNS, process_state="D"),)), False),
+        (replace(FINE, has_host_access=False), False),
         (None, False),
     ],
     ids=["suspended", "hangs", "overloaded", "disk hangs", "pod alone read", "nothing read"],
 )
 def test_container_that_is_silent_to_the_api_is_stopped_only_if_its_host_confirms(on_host, allowed):
     silent = gone(3, Fault.SILENT)
-    world = World(Ailment(replace(FINE, whole=False, load=9.0), silent))
-    step = planned(world).step("end")
-    world.ailment = Ailment(on_host, silent)
-    assert all(check(world).allowed for check in step.prechecks) is allowed
+    context = World(Ailment(replace(FINE, has_host_access=False, load=9.0), silent))
+    step = planned(context).get_step("end")
+    context.ailment = Ailment(on_host, silent)
+    assert all(check(context).allowed for check in step.prechecks) is allowed
 
 
 @pytest.mark.parametrize(
@@ -207,21 +223,21 @@ class Away(Api):
 def test_after_an_outage_of_the_api_a_certificate_is_renewed_only_if_all_others_are_healthy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("etcdtui.procedures.engine.patience.PAUSE", 0.01)
-    world, api = World(AILMENTS[Cause.EXPIRES]), Away()
-    world.objects = lambda: api  # type: ignore[method-assign]
-    made = planned(world)
-    human = Human(go(), UserAnswer(Choice.STOP))
+    monkeypatch.setattr("etcdtui.procedures.engine.retry.RETRY_INTERVAL", 0.01)
+    context, api = World(AILMENTS[Cause.CERTIFICATE_EXPIRING]), Away()
+    context.get_api_client = lambda: api  # type: ignore[method-assign]
+    made = planned(context)
+    human = Human(go(), UserAnswer(UserChoice.STOP))
 
     def outage(engine: object) -> None:
         api.silent = 3
-        world.shown = replace(world.shown, endpoints=(endpoint(1), gone(2), endpoint(3)))
+        context.shown = replace(context.shown, endpoints=(endpoint(1), gone(2), endpoint(3)))
 
     human.on.append(
         (lambda e: isinstance(e, StepChanged) and (e.step, e.state) == ("secrets", StepState.RUNNING), outage)
     )
-    finished, _ = run(replace(made, lockless=True), Journal(tmp_path), human=human, world=world)
-    assert finished.ending is Ending.STOPPED and "masternode2 is down" in finished.sentence
+    finished, _ = run(replace(made, lockless=True), Journal(tmp_path), human=human, context=context)
+    assert finished.ending is Ending.STOPPED and "masternode2 is down" in finished.message
     assert api.changed == []
 
 
@@ -230,10 +246,10 @@ def test_after_an_outage_of_the_api_a_certificate_is_renewed_only_if_all_others_
     [
         replace(FINE, time_source=TimeSource(disabled=True)),
         replace(FINE, clock_offset=90.0, time_source=TimeSource(disabled=True)),
-        replace(FINE, clock_offset=90.0, time_source=TimeSource(instead="PTP")),
+        replace(FINE, clock_offset=90.0, time_source=TimeSource(alternative_source="PTP")),
     ],
 )
-def test_chronyd_is_not_started_where_it_is_disabled_or_ptp_runs(own: HostSeen) -> None:
+def test_chronyd_is_not_started_where_it_is_disabled_or_ptp_runs(own: HostInspection) -> None:
     with pytest.raises(NotAllowed) as refused:
         planned(World(Ailment(own, endpoint(3))))
     assert refused.value.code is Refusal.NO_TIME_SERVER

@@ -3,10 +3,10 @@
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.openshift.operators import SECRETS
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.openshift.operators import SECRETS_PATH
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.states import GateKind
-from etcdtui.refusals import Refusal
 from tests.procedures import plan_of
 from tests.support.prechecks import repair
 from tests.support.prechecks.scene import fail_second_member
@@ -17,11 +17,11 @@ GUARDED = [make for make in repair.SCENES if make is not repair.RepairDisk]
 
 def plan_after(scene, fault):
     fault(scene)
-    return plan_of(RepairRequest(member(3).id), scene.world)
+    return plan_of(RepairRequest(member(3).id), scene.context)
 
 
-def list_refusals(plan, world):
-    results = [check(world) for step in plan.steps for check in step.prechecks]
+def list_refusals(plan, context):
+    results = [check(context) for step in plan.steps for check in step.prechecks]
     return {result.code for result in results if not result.allowed}
 
 
@@ -39,7 +39,7 @@ def test_repair_of_a_stuck_node_passes_after_a_typed_phrase(make, fault, code):
         GateKind.PHRASE,
         False,
     )
-    assert not list_refusals(plan, scene.world)
+    assert not list_refusals(plan, scene.context)
 
 
 @pytest.mark.parametrize("make", [repair.RepairHungContainer, repair.RepairCertificate])
@@ -47,20 +47,20 @@ def test_accepted_update_does_not_override_the_quorum(make):
     scene = make()
     plan = plan_after(scene, repair.update_node)
     fail_second_member(scene)
-    assert Refusal.QUORUM_AT_RISK in list_refusals(plan, scene.world)
+    assert Refusal.QUORUM_AT_RISK in list_refusals(plan, scene.context)
 
 
 def test_disk_is_freed_during_an_update_without_a_phrase():
     scene = repair.RepairDisk()
     plan = plan_after(scene, repair.update_node)
-    assert not plan.decided.accept and not list_refusals(plan, scene.world)
+    assert not plan.decision.accept and not list_refusals(plan, scene.context)
 
 
 @pytest.mark.parametrize("deleted", [False, True])
 def test_renewal_during_a_rollout_is_refused_and_names_the_node(deleted):
     scene = repair.RepairCertificate()
-    objects = scene.world.objects().objects
-    for path in [path for path in objects if deleted and path.startswith(SECRETS)]:
+    objects = scene.context.get_api_client().objects
+    for path in [path for path in objects if deleted and path.startswith(SECRETS_PATH)]:
         del objects[path]
     with pytest.raises(NotAllowed, match="masternode2") as refusal:
         plan_after(scene, repair.begin_rollout)

@@ -9,26 +9,26 @@ from unittest.mock import Mock
 import pytest
 
 from etcdtui.errors import DatabaseFull, NotAllowed
-from etcdtui.model.cluster.key_hashes import HashAnswer, compare
+from etcdtui.model.cluster.key_hashes import HashResponse, compare_key_hashes
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import EndpointView
-from etcdtui.model.members import MemberList
-from etcdtui.model.readings import Reading
-from etcdtui.openshift.api_objects import ETCD
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import HostCommand
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.move_aside import move
-from etcdtui.procedures.registry import rebuild
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.move_aside import build_move_command
+from etcdtui.procedures.registry import rebuild_procedure
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import FakeJobs, Human, run
 from tests.replacing import FakeApi, Situation, Willing, one_down
 from tests.support.records import record_plan
 from tests.views import NOW, endpoint, gone, member
 
 
-def walk(world: Situation, journal: Journal) -> tuple[Finished, Human]:
-    return run(world.plan(), journal, world=world, human=Willing())
+def walk(context: Situation, journal: Journal) -> tuple[Finished, Human]:
+    return run(context.plan(), journal, context=context, human=Willing())
 
 
 def steps_done(human: Human) -> list[str]:
@@ -37,22 +37,22 @@ def steps_done(human: Human) -> list[str]:
 
 def said(human: Human, step: str) -> str:
     return next(
-        e.sentence
+        e.message
         for e in reversed(human.events)
         if isinstance(e, StepChanged) and e.step == step and e.state is StepState.DONE
     )
 
 
-def verbs(world: Situation) -> list[str]:
+def verbs(context: Situation) -> list[str]:
     """What was changed on hosts and in the member list, in order."""
     words = ("remove", "add", "promote")
-    return [next((w for w in words if w in argv), argv[-1].rpartition("/")[2]) for argv in world.ran]
+    return [next((w for w in words if w in argv), argv[-1].rpartition("/")[2]) for argv in context.ran]
 
 
 def test_a_machine_that_is_gone(tmp_path: Path) -> None:
-    world = Situation()
-    finished, human = walk(world, Journal(tmp_path))
-    assert finished.ending is Ending.DONE, finished.sentence
+    context = Situation()
+    finished, human = walk(context, Journal(tmp_path))
+    assert finished.ending is Ending.DONE, finished.message
     assert steps_done(human) == [
         "state",
         *("right one", "guard off", "remove", "old node", "secrets"),
@@ -61,8 +61,8 @@ def test_a_machine_that_is_gone(tmp_path: Path) -> None:
         *("scale", "csr late", "guard on", "whole", "hash", "static pods"),
         "report",
     ]
-    assert verbs(world) == ["remove"]
-    assert [w for w in world.api_.wrote if w[0] != "patch"] == [
+    assert verbs(context) == ["remove"]
+    assert [w for w in context.api_.wrote if w[0] != "patch"] == [
         ("delete", "masternode3"),
         ("delete", "etcd-peer-masternode3"),
         ("delete", "etcd-serving-masternode3"),
@@ -70,17 +70,17 @@ def test_a_machine_that_is_gone(tmp_path: Path) -> None:
         ("delete", "prod-master-2"),
         ("create", "prod-master-3"),
     ]
-    assert not world.api_.guard_off
-    assert "masternode3 (a3) is replaced by masternode4 (b4)" in finished.sentence
+    assert not context.api_.guard_off
+    assert "masternode3 (a3) is replaced by masternode4 (b4)" in finished.message
     assert "asked masternode1 and masternode2" in said(human, "remove")
     assert "tolerates 1 failure" in said(human, "whole")
     assert said(human, "hash") == "All 3 members hold identical keys at revision 900."
     assert "m6i.xlarge" in human.output and "providerID" not in human.output
     asked = next(q.gate for q in human.questions if q.step == "machine new")
     assert asked is not None and "d shows it in full" in asked.facts[0][1]
-    record = Journal(tmp_path).read("replace-1")
-    skipped = next(e for e in record.entries if e.step == "backup" and e.text("state") == "skipped")
-    assert skipped.text("sentence") == "Skipped: the last one is good enough"
+    record = Journal(tmp_path).read_run("replace-1")
+    skipped = next(e for e in record.entries if e.step == "backup" and e.get_text("state") == "skipped")
+    assert skipped.get_text("sentence") == "Skipped: the last one is good enough"
     assert "# masternode3 was replaced: the node is not ready\n- removed: masternode3, ID a3" in human.output
     assert "- machine deleted: prod-master-2\n- machine made: prod-master-3\n" in human.output
 
@@ -93,18 +93,18 @@ def test_the_name_is_asked_with_the_arithmetic(tmp_path: Path) -> None:
 
 
 def test_a_crash_loop_on_a_host_that_answers(tmp_path: Path) -> None:
-    world = Situation(one_down(crashing=True))
-    finished, human = walk(world, Journal(tmp_path))
-    assert finished.ending is Ending.DONE, finished.sentence
+    context = Situation(one_down(crashing=True))
+    finished, human = walk(context, Journal(tmp_path))
+    assert finished.ending is Ending.DONE, finished.message
     order = steps_done(human)
     assert order.index("stop") < order.index("aside") < order.index("guard off") < order.index("remove")
     assert "host" not in order and order.index("secrets") < order.index("redeploy") < order.index("scale")
-    manifest, data, removal = world.ran
-    assert manifest == move(("sudo", "-n"), *manifest[-2:])
+    manifest, data, removal = context.ran
+    assert manifest == build_move_command(("sudo", "-n"), *manifest[-2:])
     assert manifest[-2] == "/etc/kubernetes/manifests/etcd-pod.yaml"
     assert manifest[-1].startswith("/etc/kubernetes/etcd-pod.replaced-20")
     assert data[-1].startswith("/var/lib/etcd-replaced-20") and removal[-1] == "a3"
-    reason = world.api_.objects[ETCD]["spec"]["forceRedeploymentReason"]
+    reason = context.api_.objects[ETCD_PATH]["spec"]["forceRedeploymentReason"]
     assert reason.startswith("single-master-recovery-20")
 
 
@@ -113,84 +113,88 @@ def test_the_released_record_still_finds_the_data_where_it_put_it() -> None:
     run = record_plan(made)
     (told,) = run.parameters["members"]
     assert told.pop("beside")
-    old = rebuild(run)
+    old = rebuild_procedure(run)
     stamp = told["stamp"]
-    assert old.step("aside").argv[-1] == f"/var/lib/etcd/member-replaced-{stamp}"
-    assert made.step("aside").argv[-1] == f"/var/lib/etcd-replaced-{stamp}"
+    assert old.get_step("aside").argv[-1] == f"/var/lib/etcd/member-replaced-{stamp}"
+    assert made.get_step("aside").argv[-1] == f"/var/lib/etcd-replaced-{stamp}"
 
 
 def test_data_on_a_mount_of_its_own_stays_there_and_that_is_said(tmp_path: Path) -> None:
     view = one_down(crashing=True)
     facts = view.hosts[2].facts
     assert facts.value is not None
-    mounted = replace(view.hosts[2], facts=replace(facts, value=replace(facts.value, data_mounted=True)))
-    world = Situation(replace(view, hosts=(*view.hosts[:2], mounted)))
-    assert "cluster-restore.sh" in world.plan().step("aside").why
-    finished, human = walk(world, Journal(tmp_path))
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert world.ran[1][-1].startswith("/var/lib/etcd/member-replaced-20")
+    mounted = replace(
+        view.hosts[2], facts=replace(facts, value=replace(facts.value, data_is_mount_point=True))
+    )
+    context = Situation(replace(view, hosts=(*view.hosts[:2], mounted)))
+    assert "cluster-restore.sh" in context.plan().get_step("aside").explanation
+    finished, human = walk(context, Journal(tmp_path))
+    assert finished.ending is Ending.DONE, finished.message
+    assert context.ran[1][-1].startswith("/var/lib/etcd/member-replaced-20")
     assert "- /var/lib/etcd on masternode3 is a mount of its own" in human.output
 
 
 def test_data_that_would_be_copied_is_not_moved(tmp_path: Path) -> None:
-    world = Situation(one_down(crashing=True))
-    world.lying.add("apart")
-    finished, _ = walk(world, Journal(tmp_path))
-    assert finished.ending is not Ending.DONE and "is on another mount than" in finished.sentence
-    assert len(world.ran) == 1
+    context = Situation(one_down(crashing=True))
+    context.lying.add("apart")
+    finished, _ = walk(context, Journal(tmp_path))
+    assert finished.ending is not Ending.DONE and "is on another mount than" in finished.message
+    assert len(context.ran) == 1
 
 
 def test_wiped_data_needs_no_moving(tmp_path: Path) -> None:
-    world = Situation(one_down(crashing=True))
-    world.lying = {"manifest"}
-    finished, human = walk(world, Journal(tmp_path))
-    assert finished.ending is Ending.DONE and verbs(world)[-1] == "remove" and len(world.ran) == 2
+    context = Situation(one_down(crashing=True))
+    context.lying = {"manifest"}
+    finished, human = walk(context, Journal(tmp_path))
+    assert finished.ending is Ending.DONE and verbs(context)[-1] == "remove" and len(context.ran) == 2
     assert said(human, "aside") == "There is no data of etcd on masternode3."
 
 
 def test_a_machine_set_makes_the_new_machine_itself(tmp_path: Path) -> None:
-    world = Situation(objects=FakeApi.openshift(sets=True))
-    finished, human = walk(world, Journal(tmp_path))
-    assert finished.ending is Ending.DONE, finished.sentence
+    context = Situation(objects=FakeApi.openshift(sets=True))
+    finished, human = walk(context, Journal(tmp_path))
+    assert finished.ending is Ending.DONE, finished.message
     assert "machine old" in steps_done(human) and "machine new" not in steps_done(human)
-    assert ("delete", "prod-master-2") in world.api_.wrote
-    assert not any(verb == "create" for verb, _ in world.api_.wrote)
+    assert ("delete", "prod-master-2") in context.api_.wrote
+    assert not any(verb == "create" for verb, _ in context.api_.wrote)
 
 
 def test_bare_metal_is_rebuilt_by_a_human(tmp_path: Path) -> None:
-    world = Situation(objects=FakeApi.openshift(machines=False))
+    context = Situation(objects=FakeApi.openshift(machines=False))
     human = Willing()
     human.on.append(
-        (lambda e: isinstance(e, StepChanged) and e.step == "host", lambda engine: world.joined(4))
+        (lambda e: isinstance(e, StepChanged) and e.step == "host", lambda engine: context.joined(4))
     )
-    made = world.plan()
-    assert "(BMC, PXE or ISO)" in made.step("host").why
-    finished, _ = run(made, Journal(tmp_path), world=world, human=human)
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert not any(name.startswith("prod-master") for _, name in world.api_.wrote)
+    made = context.plan()
+    assert "(BMC, PXE or ISO)" in made.get_step("host").explanation
+    finished, _ = run(made, Journal(tmp_path), context=context, human=human)
+    assert finished.ending is Ending.DONE, finished.message
+    assert not any(name.startswith("prod-master") for _, name in context.api_.wrote)
 
 
 def test_without_an_operator_the_guide_adds_and_promotes(tmp_path: Path) -> None:
-    world = Situation(one_down(crashing=True), FakeApi())
+    context = Situation(one_down(crashing=True), FakeApi())
     human = Willing()
 
     def start(engine: object) -> None:
-        world.joined(3)
-        *rest, new = world.members
-        world.set_members([*rest, replace(new, learner=True)])
+        context.joined(3)
+        *rest, new = context.members
+        context.set_members([*rest, replace(new, learner=True)])
 
     human.on.append((lambda e: isinstance(e, StepChanged) and e.step == "start", start))
-    made = world.plan()
+    made = context.plan()
     assert (
-        "ETCD_INITIAL_CLUSTER=masternode1=https://192.168.50.10:2380,masternode2=" in made.step("start").why
+        "ETCD_INITIAL_CLUSTER=masternode1=https://192.168.50.10:2380,masternode2="
+        in made.get_step("start").explanation
     )
     assert (
-        "masternode3=https://192.168.50.12:2380 ETCD_INITIAL_CLUSTER_STATE=existing" in made.step("start").why
+        "masternode3=https://192.168.50.12:2380 ETCD_INITIAL_CLUSTER_STATE=existing"
+        in made.get_step("start").explanation
     )
-    finished, _ = run(made, Journal(tmp_path), world=world, human=human)
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert verbs(world)[2:] == ["remove", "add", "promote"]
-    assert not world.api_.wrote
+    finished, _ = run(made, Journal(tmp_path), context=context, human=human)
+    assert finished.ending is Ending.DONE, finished.message
+    assert verbs(context)[2:] == ["remove", "add", "promote"]
+    assert not context.api_.wrote
 
 
 @pytest.mark.parametrize(("version", "guarded"), [("4.9.33", False), ("4.10.0", True), ("4.20.1", True)])
@@ -202,27 +206,27 @@ def test_the_guard_by_version(version: str, guarded: bool) -> None:
 def test_a_guard_that_was_off_before_stays_off(tmp_path: Path) -> None:
     objects = FakeApi.openshift()
     overrides = {"useUnsupportedUnsafeNonHANonProductionUnstableEtcd": True}
-    objects.objects[ETCD]["spec"]["unsupportedConfigOverrides"] = dict(overrides)
-    world = Situation(objects=objects)
-    finished, _ = walk(world, Journal(tmp_path))
-    assert finished.ending is Ending.DONE and world.api_.guard_off
+    objects.objects[ETCD_PATH]["spec"]["unsupportedConfigOverrides"] = dict(overrides)
+    context = Situation(objects=objects)
+    finished, _ = walk(context, Journal(tmp_path))
+    assert finished.ending is Ending.DONE and context.api_.guard_off
 
 
 def test_other_overrides_survive(tmp_path: Path) -> None:
     objects = FakeApi.openshift()
-    objects.objects[ETCD]["spec"]["unsupportedConfigOverrides"] = {"other": 1}
-    world = Situation(objects=objects)
-    walk(world, Journal(tmp_path))
-    assert world.api_.objects[ETCD]["spec"]["unsupportedConfigOverrides"] == {"other": 1}
+    objects.objects[ETCD_PATH]["spec"]["unsupportedConfigOverrides"] = {"other": 1}
+    context = Situation(objects=objects)
+    walk(context, Journal(tmp_path))
+    assert context.api_.objects[ETCD_PATH]["spec"]["unsupportedConfigOverrides"] == {"other": 1}
 
 
 def test_the_api_that_falls_silent_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("etcdtui.procedures.engine.patience.PAUSE", 0.01)
-    world = Situation()
+    monkeypatch.setattr("etcdtui.procedures.engine.retry.RETRY_INTERVAL", 0.01)
+    context = Situation()
     human = Willing()
 
     def silence(engine: object) -> None:
-        world.api_.silent = 5
+        context.api_.silent = 5
 
     human.on.append(
         (
@@ -230,51 +234,56 @@ def test_the_api_that_falls_silent_is_waited_for(tmp_path: Path, monkeypatch: py
             silence,
         )
     )
-    finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human)
+    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
     assert finished.ending is Ending.DONE and "Waiting for the API" in human.output
 
 
 def test_write_to_a_full_database_fails_its_step_instead_of_waiting(tmp_path):
-    world = Situation()
-    world.api_.patch = Mock(side_effect=DatabaseFull("etcd is full."))
-    finished, human = walk(world, Journal(tmp_path))
-    assert finished.ending is Ending.FAILED and "etcd is full" in finished.sentence
+    context = Situation()
+    context.api_.patch = Mock(side_effect=DatabaseFull("etcd is full."))
+    finished, human = walk(context, Journal(tmp_path))
+    assert finished.ending is Ending.FAILED and "etcd is full" in finished.message
     assert human.questions[-1].step == "guard off"
 
 
 def test_different_keys_are_no_success(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    world = Situation()
-    odd = compare(9, [HashAnswer("a", 1), HashAnswer("b", 2)])
-    monkeypatch.setattr("etcdtui.procedures.replace.rejoin_steps.compare_hashes", lambda world, without: odd)
-    finished, human = walk(world, Journal(tmp_path))
-    assert finished.ending is Ending.FAILED and "The keys DIFFER" in finished.sentence
+    context = Situation()
+    odd = compare_key_hashes(9, [HashResponse("a", 1), HashResponse("b", 2)])
+    monkeypatch.setattr(
+        "etcdtui.procedures.replace.rejoin_steps.compare_hashes", lambda context, without: odd
+    )
+    finished, human = walk(context, Journal(tmp_path))
+    assert finished.ending is Ending.FAILED and "The keys DIFFER" in finished.message
     assert human.questions[-1].step == "hash"
 
 
 def test_a_young_backup_is_enough(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    young = lambda world: CheckResult(True, "A proven backup off the cluster is 4 min old.")  # noqa: E731
-    monkeypatch.setattr("etcdtui.procedures.replace.backup_steps.fresh_backup", young)
+    young = lambda context: CheckResult(True, "A proven backup off the cluster is 4 min old.")  # noqa: E731
+    monkeypatch.setattr("etcdtui.procedures.replace.backup_steps.check_fresh_backup", young)
     _, human = walk(Situation(), Journal(tmp_path))
     assert not [q for q in human.questions if q.step in {"take", "backup"}]
 
 
 def test_without_a_backup_it_waits_and_a_reason_is_wanted(tmp_path: Path) -> None:
-    answers = [UserAnswer(Choice.NO), UserAnswer(Choice.SKIP, " "), UserAnswer(Choice.STOP)]
-    finished, human = run(Situation().plan(), Journal(tmp_path), *answers, world=Situation())
+    answers = [UserAnswer(UserChoice.NO), UserAnswer(UserChoice.SKIP, " "), UserAnswer(UserChoice.STOP)]
+    finished, human = run(Situation().plan(), Journal(tmp_path), *answers, context=Situation())
     assert finished.ending is Ending.CANCELLED
     assert [q.step for q in human.questions] == ["take", "backup", "backup"]
-    assert "say in a few words why" in human.questions[2].sentence
+    assert "say in a few words why" in human.questions[2].message
 
 
 @pytest.mark.parametrize(
     "then",
-    [[UserAnswer(Choice.SKIP, "the script is broken")], [UserAnswer(Choice.RETRY), UserAnswer(Choice.NO)]],
+    [
+        [UserAnswer(UserChoice.SKIP, "the script is broken")],
+        [UserAnswer(UserChoice.RETRY), UserAnswer(UserChoice.NO)],
+    ],
     ids=["skipped", "declined the second time"],
 )
 def test_after_a_backup_that_failed_nothing_more_is_asked_of_it(
     tmp_path: Path, then: list[UserAnswer]
 ) -> None:
-    answers = [UserAnswer(Choice.GO), *then]
+    answers = [UserAnswer(UserChoice.PROCEED), *then]
 
     class Taking(Willing):
         def __call__(self, event: Event) -> None:
@@ -285,9 +294,9 @@ def test_after_a_backup_that_failed_nothing_more_is_asked_of_it(
             else:
                 super().__call__(event)
 
-    world, human = Situation(), Taking()
+    context, human = Situation(), Taking()
     jobs = FakeJobs(status=1)
-    finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human, jobs=jobs)
+    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human, jobs=jobs)
     assert finished.ending is Ending.DONE and answers == []
     asked = [q.step for q in human.questions if q.step != "take"]
     assert asked[0] == "backup", "neither its check nor its copy"
@@ -296,9 +305,7 @@ def test_after_a_backup_that_failed_nothing_more_is_asked_of_it(
 def test_what_a_backup_would_need_is_passed_over_without_one(tmp_path: Path) -> None:
     _, human = walk(Situation(), Journal(tmp_path))
     passed = {
-        e.step: e.sentence
-        for e in human.events
-        if isinstance(e, StepChanged) and e.state is StepState.SKIPPED
+        e.step: e.message for e in human.events if isinstance(e, StepChanged) and e.state is StepState.SKIPPED
     }
     assert passed.pop("take") == "Skipped: you said no."
     assert passed.pop("backup").startswith("Skipped: the last one")
@@ -307,12 +314,12 @@ def test_what_a_backup_would_need_is_passed_over_without_one(tmp_path: Path) -> 
 
 
 def test_a_removal_that_etcd_refuses_is_explained(tmp_path: Path) -> None:
-    world = Situation()
-    world.refuses = {"remove": "etcdserver: unhealthy cluster"}
+    context = Situation()
+    context.refuses = {"remove": "etcdserver: unhealthy cluster"}
     human = Willing()
-    finished, _ = run(world.plan(), Journal(tmp_path), world=world, human=human)
-    assert finished.ending is Ending.FAILED and "Wait a few seconds and try again" in finished.sentence
-    assert world.ran == [] and world.api_.guard_off
+    finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
+    assert finished.ending is Ending.FAILED and "Wait a few seconds and try again" in finished.message
+    assert context.ran == [] and context.api_.guard_off
 
 
 def test_the_plan_names_the_case_and_the_arithmetic() -> None:
@@ -332,19 +339,19 @@ def test_of_two_that_failed_one_is_made_whole_first(tmp_path: Path) -> None:
         api=Reading(),
         api_configured=False,
     )
-    world, human = Situation(view, FakeApi()), Willing()
+    context, human = Situation(view, FakeApi()), Willing()
 
     def start(engine: object) -> None:
-        world.joined(3)
-        *rest, made = world.members
-        world.set_members([*rest, replace(made, learner=True)])
+        context.joined(3)
+        *rest, made = context.members
+        context.set_members([*rest, replace(made, learner=True)])
 
     human.on.append((lambda e: isinstance(e, StepChanged) and e.step == "start", start))
     with pytest.raises(NotAllowed, match="masternode5 comes after masternode3"):
-        world.plan(0xA5, marked=[0xA3, 0xA5])
-    finished, _ = run(world.plan(marked=[0xA3, 0xA5]), Journal(tmp_path), world=world, human=human)
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert verbs(world)[2:] == ["remove", "add", "promote"]
+        context.plan(0xA5, marked=[0xA3, 0xA5])
+    finished, _ = run(context.plan(marked=[0xA3, 0xA5]), Journal(tmp_path), context=context, human=human)
+    assert finished.ending is Ending.DONE, finished.message
+    assert verbs(context)[2:] == ["remove", "add", "promote"]
     assert "asked masternode1, masternode2 and masternode4" in said(human, "remove")
     assert "1 other member failed before" in said(human, "whole")
     assert "All 4 members hold identical keys" in said(human, "hash")
@@ -370,8 +377,8 @@ def test_steps_that_change_something_say_how_that_is_undone_or_what_stopping_lea
 
 def test_stopping_says_what_cannot_be_taken_back() -> None:
     steps = {step.key: step for step in Situation().plan().steps}
-    assert "Once removed" in steps["remove"].cancel
-    assert "guard stays off" in steps["guard off"].cancel
-    assert "guard stays off" in steps["guard on"].cancel
-    assert "has started continues" in steps["machine old"].cancel
-    assert "was requested is created" in steps["machine new"].cancel
+    assert "Once removed" in steps["remove"].cancel_note
+    assert "guard stays off" in steps["guard off"].cancel_note
+    assert "guard stays off" in steps["guard on"].cancel_note
+    assert "has started continues" in steps["machine old"].cancel_note
+    assert "was requested is created" in steps["machine new"].cancel_note

@@ -8,19 +8,19 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.member_removal import refuses_additions
-from etcdtui.model.cluster.platform import Condition, NodeFacts, OperatorWord, PodFacts
+from etcdtui.model.advice.member_removal import find_addition_blocker
+from etcdtui.model.cluster.platform import NodeFacts, OperatorCondition, OperatorMemberReport, PodFacts
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import MemberList
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
-from etcdtui.openshift.api_objects import NODES
-from etcdtui.openshift.machines import MACHINES
-from etcdtui.openshift.operators import SECRETS
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.machine_api import MACHINES_PATH
+from etcdtui.openshift.operators import SECRETS_PATH
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
-from etcdtui.procedures.replace import guard_debt as debts
+from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.replace import guard_reminder
 from etcdtui.procedures.states import Ending, StepState
 from tests.procedures import CutJournal, Killed, run
 from tests.replacing import FakeApi, Situation, Willing, machine, make_dead_node, reply
@@ -49,7 +49,7 @@ def two_down(**changes: object) -> ClusterView:
         api=api(
             nodes=tuple(NodeFacts(n, "192.168.50.1", n in NAMES[:3]) for n in NAMES),
             pods=tuple(PodFacts(f"etcd-{n}", n, 4, 4, "Running") for n in NAMES[:3]),
-            word=OperatorWord(3, 5, told, NOW - 60),
+            member_report=OperatorMemberReport(3, 5, told, NOW - 60),
         ),
     )
     return replace(base, **changes)  # type: ignore[arg-type]
@@ -60,15 +60,15 @@ class Five(Situation):
 
     def __init__(self) -> None:
         super().__init__(two_down())
-        self.api_.objects = {k: v for k, v in self.api_.objects.items() if not k.startswith(SECRETS)}
-        del self.api_.objects[f"{NODES}/masternode3"]
+        self.api_.objects = {k: v for k, v in self.api_.objects.items() if not k.startswith(SECRETS_PATH)}
+        del self.api_.objects[f"{NODES_PATH}/masternode3"]
         for number in (3, 4):
-            self.api_.objects[f"{NODES}/{NAMES[number]}"] = make_dead_node(NAMES[number])
-            self.api_.objects[f"{MACHINES}/prod-master-{number}"] = machine(number)
+            self.api_.objects[f"{NODES_PATH}/{NAMES[number]}"] = make_dead_node(NAMES[number])
+            self.api_.objects[f"{MACHINES_PATH}/prod-master-{number}"] = machine(number)
 
     def joined(self, number: int) -> None:
         assert not {FOUR, FIVE} & {m.id for m in self.members}, "nobody is added while one is not well"
-        assert not self.api_.get_list(NODES), "the installer waits for a dead node"
+        assert not self.api_.get_list(NODES_PATH), "the installer waits for a dead node"
         made = member(number, id=0xB0 + number)
         self.set_members([*self.members, made])
         told = Reading(status(number, member_id=made.id), NOW - 0.5)
@@ -77,13 +77,15 @@ class Five(Situation):
         facts = api(
             nodes=tuple(NodeFacts(n, "192.168.50.1", True) for n in names),
             pods=tuple(PodFacts(f"etcd-{n}", n, 4, 4, "Running") for n in names),
-            word=OperatorWord(len(names), len(names), f"{len(names)} members are available", NOW),
-            conditions=(Condition("NodeInstallerProgressing", "False", "AllNodesAtLatestRevision"),),
+            member_report=OperatorMemberReport(
+                len(names), len(names), f"{len(names)} members are available", NOW
+            ),
+            conditions=(OperatorCondition("NodeInstallerProgressing", "False", "AllNodesAtLatestRevision"),),
         )
         self.shown = replace(self.shown, endpoints=(*self.shown.endpoints, new), api=facts)
 
     def _operate(self, verb: str, path: str) -> None:
-        if verb == "create" and path.startswith(MACHINES):
+        if verb == "create" and path.startswith(MACHINES_PATH):
             self.joined(int(path.rpartition("-")[2]) + 1)
 
 
@@ -96,58 +98,62 @@ class Agrees(Willing):
             super().__call__(event)  # type: ignore[arg-type]
 
 
-def removals(world: Situation) -> list[str]:
-    return [argv[-1] for argv in world.ran if "remove" in argv]
+def removals(context: Situation) -> list[str]:
+    return [argv[-1] for argv in context.ran if "remove" in argv]
 
 
 def test_both_leave_before_one_comes_and_the_second_only_after_the_first(tmp_path: Path) -> None:
-    world, human = Five(), Agrees()
-    made = world.plan(FOUR, marked=[FOUR, FIVE])
+    context, human = Five(), Agrees()
+    made = context.plan(FOUR, marked=[FOUR, FIVE])
     assert made.title == "Replace masternode4 and masternode5 in prod"
     assert any("leave the member list one after the other" in reason for reason in made.reasons)
     reasons = " ".join(made.reasons)
     assert "3 of 3 healthy after it, 2 needed; now 3 of 4" in reasons
-    assert made.step("scale 2").title == "Wait for the new member (masternode5)"
+    assert made.get_step("scale 2").title == "Wait for the new member (masternode5)"
     keys = [step.key for step in made.steps]
     assert len(set(keys)) == len(keys)
     order = ["remove", "right one 2", "remove 2", "old node", "old node 2"]
     order += ["machine new", "scale", "machine new 2", "scale 2", "whole"]
     assert [key for key in keys if key in order] == order
-    finished, _ = run(made, Journal(tmp_path), world=world, human=human)
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert removals(world) == ["a4", "a5"] and not world.api_.guard_off and not world.locked
-    assert {m.id for m in world.members} == {0xA1, 0xA2, 0xA3, 0xB6, 0xB7}
+    finished, _ = run(made, Journal(tmp_path), context=context, human=human)
+    assert finished.ending is Ending.DONE, finished.message
+    assert removals(context) == ["a4", "a5"] and not context.api_.guard_off and not context.locked
+    assert {m.id for m in context.members} == {0xA1, 0xA2, 0xA3, 0xB6, 0xB7}
     done = {
-        e.step: e.sentence for e in human.events if isinstance(e, StepChanged) and e.state is StepState.DONE
+        e.step: e.message for e in human.events if isinstance(e, StepChanged) and e.state is StepState.DONE
     }
     assert "masternode6" in done["scale"] and "masternode7" in done["scale 2"]
     assert "masternode6" in done["node"] and "masternode7" in done["node 2"]
     assert "5/5 members healthy, no alarm, tolerates 2 failures." in done["whole"]
-    assert "masternode4 (a4) and masternode5 (a5) are replaced by" in finished.sentence
+    assert "masternode4 (a4) and masternode5 (a5) are replaced by" in finished.message
 
 
 @pytest.mark.parametrize("cut", range(1, 200, 7))
 def test_killed_at_any_line_it_goes_on(tmp_path: Path, cut: int) -> None:
-    world = Five()
-    made = world.plan(FOUR, marked=[FOUR, FIVE])
+    context = Five()
+    made = context.plan(FOUR, marked=[FOUR, FIVE])
     try:
-        finished, _ = run(made, CutJournal(tmp_path, cut, "after"), world=world, human=Agrees())
+        finished, _ = run(made, CutJournal(tmp_path, cut, "after"), context=context, human=Agrees())
     except Killed:
-        runs = Journal(tmp_path).runs("prod")
-        assert bool(debts.owed(runs)) or not world.api_.guard_off
-        again = resume(runs[0]) if runs else made
-        finished, _ = run(again, Journal(tmp_path), world=world, human=Agrees())
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert removals(world) == ["a4", "a5"] and not world.api_.guard_off and not world.locked
+        runs = Journal(tmp_path).list_runs("prod")
+        assert bool(guard_reminder.find_guard_reminders(runs)) or not context.api_.guard_off
+        again = rebuild_for_resume(runs[0]) if runs else made
+        finished, _ = run(again, Journal(tmp_path), context=context, human=Agrees())
+    assert finished.ending is Ending.DONE, finished.message
+    assert removals(context) == ["a4", "a5"] and not context.api_.guard_off and not context.locked
 
 
 def test_what_was_decided_comes_back_from_the_record() -> None:
     made = Five().plan(FOUR, marked=[FOUR, FIVE])
-    first, second = made.decided.members
+    first, second = made.decision.members
     assert [m.id for m in first.together] == [m.id for m in second.together] == [FOUR, FIVE]
-    assert (first.before, [m.id for m in first.after]) == ((), [FIVE])
-    assert ([m.id for m in second.before], second.after) == ([FOUR], ())
-    assert FOUR not in {m.id for m in second.members} and second.voters == 5 and second.tolerance == 2
+    assert (first.replaced_earlier, [m.id for m in first.replaced_later]) == ((), [FIVE])
+    assert ([m.id for m in second.replaced_earlier], second.replaced_later) == ([FOUR], ())
+    assert (
+        FOUR not in {m.id for m in second.members}
+        and second.final_voter_count == 5
+        and second.final_failure_tolerance == 2
+    )
     names = {str(d.platform.successor["metadata"]["name"]) for d in (first, second)}
     assert names == {"prod-master-5", "prod-master-6"} and first.stamp != second.stamp
     assert "masternode5=" not in first.initial_cluster
@@ -168,11 +174,11 @@ def test_where_etcd_adds_although_one_is_away_the_second_waits_for_its_own_guide
         replace(e, status=replace(e.status, value=replace(e.status.value, version="3.5.30")))  # type: ignore[type-var]
         for e in two_down().endpoints
     )
-    world = Situation(two_down(endpoints=told), FakeApi())
-    assert refuses_additions(world.shown, operator=False) == ""
-    made = world.plan(FOUR, marked=[FOUR, FIVE])
+    context = Situation(two_down(endpoints=told), FakeApi())
+    assert find_addition_blocker(context.shown, operator=False) == ""
+    made = context.plan(FOUR, marked=[FOUR, FIVE])
     assert [step.key for step in made.steps if step.key.startswith("remove")] == ["remove"]
     old = Situation(two_down(), FakeApi())
-    assert refuses_additions(old.shown, operator=False) == "etcd 3.5.14"
+    assert find_addition_blocker(old.shown, operator=False) == "etcd 3.5.14"
     keys = [step.key for step in old.plan(FOUR, marked=[FOUR, FIVE]).steps]
     assert keys.index("remove 2") < keys.index("add") < keys.index("add 2")

@@ -4,22 +4,27 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.errors import Forbidden, Invalid, NotAllowed
-from etcdtui.model.cluster.platform import OPERATORS, Condition, NodeFacts, OperatorFacts
-from etcdtui.openshift.api_objects import NODES
-from etcdtui.openshift.machines import MACHINE_SETS, MACHINES
-from etcdtui.procedures.engine.procedure import WARNING
+from etcdtui.errors import Forbidden, InvalidObject, NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.platform import (
+    CONTROL_PLANE_OPERATORS,
+    NodeFacts,
+    OperatorCondition,
+    OperatorFacts,
+)
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.machine_api import MACHINE_SETS_PATH, MACHINES_PATH
+from etcdtui.procedures.engine.procedure import WARNING_FACT
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.registry import resume
+from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending
-from etcdtui.refusals import Refusal
 from tests.procedures import procedure, run
 from tests.replacing import FakeApi, Situation, Willing, one_down
 from tests.support.prechecks.replacement import ReplaceLostMachine
 from tests.support.prechecks.scene import fail_second_member
 from tests.support.records import record_plan
 
-OLD_NODE = f"{NODES}/masternode3"
+OLD_NODE = f"{NODES_PATH}/masternode3"
 DELETION = "oc delete node masternode3"
 
 
@@ -57,17 +62,17 @@ def test_node_that_is_already_deleted_gets_no_step():
 
 def test_new_node_of_the_old_name_is_kept_while_it_is_not_ready(tmp_path):
     scene = ReplaceLostMachine().advance_to("old node")
-    scene.world.api_.objects[OLD_NODE]["metadata"]["uid"] = "of-the-rebuilt-host"
-    finished, _ = run(procedure(scene.step), Journal(tmp_path), world=scene.world, human=Willing())
-    assert finished.ending is Ending.DONE and OLD_NODE in scene.world.api_.objects
+    scene.context.api_.objects[OLD_NODE]["metadata"]["uid"] = "of-the-rebuilt-host"
+    finished, _ = run(procedure(scene.step), Journal(tmp_path), context=scene.context, human=Willing())
+    assert finished.ending is Ending.DONE and OLD_NODE in scene.context.api_.objects
 
 
 def test_node_that_is_ready_again_stays_with_a_warning_against_rebuilding_under_it():
     cluster = Situation(objects=FakeApi.openshift(machines=False))
-    step = cluster.plan().step("old node")
+    step = cluster.plan().get_step("old node")
     cluster.api_.objects[OLD_NODE]["status"]["conditions"][0]["status"] = "True"
     result = step.already_done(cluster)
-    assert result.allowed and DELETION in result.facts[WARNING]
+    assert result.allowed and DELETION in result.facts[WARNING_FACT]
 
 
 @pytest.mark.parametrize("machines", [True, False])
@@ -79,18 +84,18 @@ def test_older_record_resumes_with_its_own_steps(machines):
     if not machines:
         steps.insert([step.key for step in steps].index("scale"), deletion)
     older = replace(record, steps=tuple(steps))
-    assert list_keys(resume(older)) == list_keys(older)
+    assert list_keys(rebuild_for_resume(older)) == list_keys(older)
 
 
 def test_wait_for_a_host_under_its_old_node_names_the_deletion():
     cluster = Situation(objects=FakeApi.openshift(machines=False))
-    result = cluster.plan().step("node").verify.check(cluster)
+    result = cluster.plan().get_step("node").goal.check(cluster)
     assert not result.allowed and DELETION in result.reason
 
 
 def test_wait_for_the_new_node_goes_on_while_the_old_one_is_registered_again():
     cluster = Situation(objects=FakeApi.openshift(machines=False))
-    check = cluster.plan().step("node").verify.check
+    check = cluster.plan().get_step("node").goal.check
     cluster.joined(4)
     assert check(cluster).allowed
     add_unready_node(cluster, "masternode3")
@@ -109,7 +114,7 @@ def test_plan_warns_of_a_dead_node_that_it_does_not_replace():
 )
 def test_member_that_the_operator_restarts_after_the_deletion_is_waited_for(progressing, code, tmp_path):
     scene = ReplaceLostMachine().advance_to("secrets")
-    change_facts(scene.world, conditions=(Condition("NodeInstallerProgressing", progressing, ""),))
+    change_facts(scene.context, conditions=(OperatorCondition("NodeInstallerProgressing", progressing, ""),))
     fail_second_member(scene)
     finished, started = scene.run_step(tmp_path)
     assert (finished.code, started) == (code, False)
@@ -128,12 +133,12 @@ def test_member_that_the_operator_restarts_after_the_deletion_is_waited_for(prog
 )
 def test_last_wait_covers_the_scheduler_on_the_rebuilt_host(changes, passes, warns):
     cluster = Situation()
-    check = cluster.plan().step("static pods").verify.check
+    check = cluster.plan().get_step("static pods").goal.check
     cluster.joined(3)
-    *others, scheduler = (OperatorFacts(name, True, False, False) for name in OPERATORS)
+    *others, scheduler = (OperatorFacts(name, True, False, False) for name in CONTROL_PLANE_OPERATORS)
     change_facts(cluster, operators=(*others, replace(scheduler, **changes)))
     result = check(cluster)
-    assert (result.allowed, WARNING in result.facts) == (passes, warns)
+    assert (result.allowed, WARNING_FACT in result.facts) == (passes, warns)
 
 
 def fail_at(cluster, verb, failing_path, error):
@@ -153,8 +158,8 @@ def test_plan_tries_both_deletions_and_writes_nothing():
     assert (cluster.api_.tried, cluster.api_.wrote) == (["prod-master-2", "masternode3"], [])
 
 
-@pytest.mark.parametrize("error", [Forbidden, Invalid])
-@pytest.mark.parametrize("path", [f"{MACHINES}/prod-master-2", OLD_NODE])
+@pytest.mark.parametrize("error", [Forbidden, InvalidObject])
+@pytest.mark.parametrize("path", [f"{MACHINES_PATH}/prod-master-2", OLD_NODE])
 def test_plan_is_refused_when_a_webhook_denies_a_deletion(path, error):
     cluster = Situation()
     fail_at(cluster, "delete", path, error('admission webhook "managed" denied the request.'))
@@ -165,11 +170,11 @@ def test_plan_is_refused_when_a_webhook_denies_a_deletion(path, error):
 
 def test_plan_is_made_when_a_webhook_cannot_do_a_dry_run():
     cluster = Situation()
-    fail_at(cluster, "delete", OLD_NODE, Invalid('admission webhook "old" does not support dry run.'))
+    fail_at(cluster, "delete", OLD_NODE, InvalidObject('admission webhook "old" does not support dry run.'))
     assert "old node" in list_keys(cluster.plan())
 
 
-@pytest.mark.parametrize("path", [MACHINES, MACHINE_SETS])
+@pytest.mark.parametrize("path", [MACHINES_PATH, MACHINE_SETS_PATH])
 def test_plan_is_refused_when_a_list_is_forbidden(path):
     cluster = Situation(objects=FakeApi.openshift(sets=True))
     fail_at(cluster, "get_list", path, Forbidden("It may not be listed.", "Ask for the right to list it."))

@@ -9,18 +9,18 @@ from typing import cast
 import pytest
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.cluster.platform import NodeFacts, OperatorWord, PodFacts
-from etcdtui.model.cluster.probe import MachineSeen, Probe
+from etcdtui.model.cluster.platform import NodeFacts, OperatorMemberReport, PodFacts
+from etcdtui.model.cluster.probe import MachineInfo, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.members import Member, MemberList
-from etcdtui.model.readings import Reading
-from etcdtui.openshift.machines import MACHINES
+from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.machine_api import MACHINES_PATH
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.operator.wait import STEADY_RENEWALS
-from etcdtui.procedures.registry import resume
-from etcdtui.procedures.replace.death_evidence import signs_of
-from etcdtui.procedures.replace.judgement import Standing
+from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
+from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.verdict import judge_removal
 from etcdtui.procedures.states import Ending
 from tests.procedures import run
@@ -37,11 +37,11 @@ def with_one_more(extra: Member) -> ClusterView:
     """Three nodes with a living member each, and one member more, which is dead."""
     called = extra.name or "NAME-PENDING-192.168.50.18"
     trouble = "is unhealthy" if extra.name else "has not started"
-    told = OperatorWord(3, 4, f"3 of 4 members are available, {called} {trouble}", NOW - 60)
+    told = OperatorMemberReport(3, 4, f"3 of 4 members are available, {called} {trouble}", NOW - 60)
     return healthy(
         members=Reading(MemberList(0xC1, (*(member(n) for n in (1, 2, 3)), extra), 0xA1), NOW - 1),
         endpoints=(*(endpoint(n) for n in (1, 2, 3)), *((gone(9),) if extra.name else ())),
-        api=api(word=told, replicas=3),
+        api=api(member_report=told, replicas=3),
     )
 
 
@@ -66,27 +66,27 @@ class Removing(Willing):
     ids=["bootstrap", "unstarted", "namesake"],
 )
 def test_a_member_that_no_node_needs_is_only_removed(tmp_path: Path, extra: Member, phrase: str) -> None:
-    world = Situation(with_one_more(extra))
-    marked = judge_removal(world.shown, LEFT, (LEFT,))
-    assert marked.standing is Standing.ALLOWED and marked.only_removed
-    made = world.plan(LEFT)
+    context = Situation(with_one_more(extra))
+    marked = judge_removal(context.shown, LEFT, (LEFT,))
+    assert marked.status is RemovalStatus.ALLOWED and marked.is_removal_only
+    made = context.plan(LEFT)
     assert made.title.startswith("Remove ") and not made.warning
     keys = [step.key for step in made.steps]
     assert keys[0] == "state" and keys[-6:] == ["backup", "right one", "remove", "whole", "hash", "report"]
-    finished, _ = run(made, Journal(tmp_path), world=world, human=Removing(phrase))
-    assert finished.ending is Ending.DONE, finished.sentence
-    assert [argv[-1] for argv in world.ran] == ["a9"], "nothing else is changed on any host"
-    assert not world.api_.wrote, "neither guard nor secrets nor machines"
-    assert "(a9) is removed. 3/3 members healthy" in finished.sentence
-    again = resume(Journal(tmp_path).runs("prod")[0])
+    finished, _ = run(made, Journal(tmp_path), context=context, human=Removing(phrase))
+    assert finished.ending is Ending.DONE, finished.message
+    assert [argv[-1] for argv in context.ran] == ["a9"], "nothing else is changed on any host"
+    assert not context.api_.wrote, "neither guard nor secrets nor machines"
+    assert "(a9) is removed. 3/3 members healthy" in finished.message
+    again = rebuild_for_resume(Journal(tmp_path).list_runs("prod")[0])
     assert [step.key for step in again.steps] == [step.key for step in made.steps]
 
 
 def test_a_member_that_the_operator_adds_again_is_not_one_too_many() -> None:
-    world = Situation(with_one_more(UNSTARTED))
-    whole = world.plan(LEFT).step("whole").verify
+    context = Situation(with_one_more(UNSTARTED))
+    whole = context.plan(LEFT).get_step("whole").goal
     names = (*NAMES, "masternode4")
-    world.shown = healthy(
+    context.shown = healthy(
         members=Reading(MemberList(0xC1, tuple(member(n) for n in range(1, 5)), 0xA1), NOW - 1),
         endpoints=tuple(endpoint(n) for n in range(1, 5)),
         api=api(
@@ -95,20 +95,20 @@ def test_a_member_that_the_operator_adds_again_is_not_one_too_many() -> None:
         ),
     )
     assert whole is not None
-    *_, verdict = (whole.check(cast(StepContext, world)) for _ in range(STEADY_RENEWALS + 2))
+    *_, verdict = (whole.check(cast(StepContext, context)) for _ in range(STEADY_RENEWALS + 2))
     assert verdict.allowed and verdict.reason.startswith("4/4 members healthy"), verdict.reason
 
 
 def test_it_stays_when_a_new_node_waits_for_it_meanwhile(tmp_path: Path) -> None:
-    world = Situation(with_one_more(UNSTARTED))
-    made = world.plan(LEFT)
+    context = Situation(with_one_more(UNSTARTED))
+    made = context.plan(LEFT)
     nodes = tuple(NodeFacts(name, "192.168.50.1", True) for name in (*NAMES, "masternode9"))
-    facts = world.shown.api
+    facts = context.shown.api
     assert facts.value is not None
-    world.shown = replace(world.shown, api=replace(facts, value=replace(facts.value, nodes=nodes)))
-    finished, _ = run(made, Journal(tmp_path), world=world, human=Removing("a9"))
-    assert finished.ending is Ending.REFUSED and world.ran == []
-    assert "may need" in finished.sentence
+    context.shown = replace(context.shown, api=replace(facts, value=replace(facts.value, nodes=nodes)))
+    finished, _ = run(made, Journal(tmp_path), context=context, human=Removing("a9"))
+    assert finished.ending is Ending.REFUSED and context.ran == []
+    assert "may need" in finished.message
 
 
 def test_what_no_node_needs_goes_before_a_member_is_replaced() -> None:
@@ -119,33 +119,33 @@ def test_what_no_node_needs_goes_before_a_member_is_replaced() -> None:
         view,
         members=Reading(MemberList(0xC1, five, 0xA1), NOW - 1),
         endpoints=(*(endpoint(n) for n in range(1, 5)), gone(5), gone(9)),
-        api=api(word=None, replicas=5, nodes=nodes, pods=()),
+        api=api(member_report=None, replicas=5, nodes=nodes, pods=()),
     )
-    assert "remove etcd-bootstrap first" in judge_removal(view, 0xA5, (0xA5,)).sentence
-    assert judge_removal(view, LEFT, (LEFT,)).only_removed
+    assert "remove etcd-bootstrap first" in judge_removal(view, 0xA5, (0xA5,)).message
+    assert judge_removal(view, LEFT, (LEFT,)).is_removal_only
 
 
 def test_the_host_of_a_living_namesake_is_not_asked_for_though_a_node_is_missing() -> None:
     view = with_one_more(FORMER)
     assert view.api.value is not None
     view = replace(view, api=replace(view.api, value=replace(view.api.value, replicas=5)))
-    assert judge_removal(view, LEFT, (LEFT,)).standing is Standing.EXAMINING
-    asked = Probe(began=NOW, tries=(tried("masternode1"), tried("masternode2")))
+    assert judge_removal(view, LEFT, (LEFT,)).status is RemovalStatus.DIAGNOSING
+    asked = MemberProbeResult(started_at=NOW, attempts=(tried("masternode1"), tried("masternode2")))
     judged = judge_removal(view, LEFT, (LEFT,), probe=asked)
-    assert judged.standing is Standing.ALLOWED and judged.only_removed, judged
-    untried = judge_removal(view, LEFT, (LEFT,), probe=Probe(began=NOW, took=1.0))
-    assert untried.standing is Standing.REFUSED and "could not be checked" in untried.sentence
+    assert judged.status is RemovalStatus.ALLOWED and judged.is_removal_only, judged
+    untried = judge_removal(view, LEFT, (LEFT,), probe=MemberProbeResult(started_at=NOW, duration=1.0))
+    assert untried.status is RemovalStatus.REFUSED and "could not be checked" in untried.message
 
 
 def test_nothing_is_to_go_first_where_nothing_can_go() -> None:
     view = replace(with_one_more(BOOTSTRAP), endpoints=(endpoint(1), endpoint(2), gone(3), gone(9)))
     for one in (0xA3, LEFT):
-        assert "too few members respond for a quorum" in judge_removal(view, one, (one,)).sentence
+        assert "too few members respond for a quorum" in judge_removal(view, one, (one,)).message
 
 
 def test_a_healthy_member_is_refused_by_both() -> None:
     marked = judge_removal(healthy(), 0xA1, (0xA1,))
-    assert marked.standing is Standing.NEEDLESS
+    assert marked.status is RemovalStatus.UNNECESSARY
     with pytest.raises(NotAllowed, match="masternode1 is healthy: nothing to replace"):
         Situation(healthy()).plan(0xA1)
 
@@ -157,7 +157,7 @@ def test_a_control_plane_that_others_look_after(topology: str, why: str) -> None
     view = one_down()
     assert view.api.value is not None
     view = replace(view, api=replace(view.api, value=replace(view.api.value, topology=topology)))
-    assert why in judge_removal(view, DEAD, (DEAD,)).sentence
+    assert why in judge_removal(view, DEAD, (DEAD,)).message
     with pytest.raises(NotAllowed, match=why):
         Situation(view).plan()
 
@@ -165,20 +165,20 @@ def test_a_control_plane_that_others_look_after(topology: str, why: str) -> None
 def bare_metal() -> FakeApi:
     objects = FakeApi.openshift()
     for path, machine in objects.objects.items():
-        if path.startswith(MACHINES):
+        if path.startswith(MACHINES_PATH):
             machine["spec"]["providerSpec"]["value"]["kind"] = "BareMetalMachineProviderSpec"
     return objects
 
 
 def test_a_bare_metal_machine_is_refused_before_anything_is_deleted() -> None:
-    world = Situation(objects=bare_metal())
+    context = Situation(objects=bare_metal())
     with pytest.raises(NotAllowed, match="a new Machine gets no host before you register one"):
-        world.plan()
-    assert not world.api_.wrote and not world.ran
-    seen = Probe(
-        took=0.1, tries=(tried("masternode1"),), machine=MachineSeen("prod-master-2", bare_metal=True)
+        context.plan()
+    assert not context.api_.wrote and not context.ran
+    seen = MemberProbeResult(
+        duration=0.1, attempts=(tried("masternode1"),), machine=MachineInfo("prod-master-2", bare_metal=True)
     )
-    assert judge_removal(world.shown, DEAD, (DEAD,), probe=seen).standing is Standing.REFUSED
+    assert judge_removal(context.shown, DEAD, (DEAD,), probe=seen).status is RemovalStatus.REFUSED
 
 
 def test_etcd_on_bare_metal_that_answers_is_replaced_in_place() -> None:
@@ -192,6 +192,6 @@ def test_a_node_without_a_control_plane_label_is_no_missing_node(ready: bool) ->
     view = one_down(
         api=api(nodes=tuple(NodeFacts(n, "", True) for n in NAMES[:2]), other_nodes=(other,), pods=())
     )
-    said = [sign.sentence for sign in signs_of(view, member(3))]
+    said = [sign.description for sign in collect_view_evidence(view, member(3))]
     assert not any("has no node" in sentence for sentence in said)
     assert any("not Ready" in sentence for sentence in said) is not ready

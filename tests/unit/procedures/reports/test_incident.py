@@ -10,22 +10,22 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.health import judge
-from etcdtui.model.cluster.measurements.history import FAILED, Event, Figure, History
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.measurements.history import FAILED_READ, GraphMetric, MetricHistory, TimelineEvent
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.codes import Code
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.procedures.engine.procedure import Procedure, Step
-from etcdtui.procedures.journal.report_files import keep
+from etcdtui.procedures.journal.report_files import save_report
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.reports.incident import Incident, Timeline, markdown
-from etcdtui.procedures.reports.incident_chart import chart
+from etcdtui.procedures.reports.incident import Incident, Timeline, format_markdown
+from etcdtui.procedures.reports.incident_chart import draw_chart
 from tests.procedures import Decision, FakeWorld, run
 from tests.views import NOW, healthy, member
 
 DOWN = Finding(
-    Code.MEMBER_FAILED,
+    FindingCode.MEMBER_FAILED,
     "down",
     Severity.CRITICAL,
     "masternode3 is down.",
@@ -33,7 +33,7 @@ DOWN = Finding(
     "Look.",
     "masternode3",
 )
-SLOW = Finding(Code.MEMBER_SLOW, "slow", Severity.WARNING, "masternode2 is slow.")
+SLOW = Finding(FindingCode.MEMBER_SLOW, "slow", Severity.WARNING, "masternode2 is slow.")
 
 
 @pytest.fixture(autouse=True)
@@ -46,33 +46,41 @@ def incident(
     view: ClusterView | None = None, timeline: Timeline | None = None, *commands: CommandRecord
 ) -> Incident:
     view, timeline = view or healthy(), timeline or Timeline()
-    return Incident(view, judge(view), (DOWN,), timeline.happenings, commands, NOW - 60, timeline.forgotten)
+    return Incident(
+        view,
+        assess_cluster_health(view),
+        (DOWN,),
+        timeline.events,
+        commands,
+        NOW - 60,
+        timeline.dropped_count,
+    )
 
 
 def test_findings_come_and_go() -> None:
     timeline = Timeline()
-    timeline.take(NOW - 30, [DOWN])
-    timeline.take(NOW - 20, [replace(DOWN, evidence="other words"), SLOW])
-    timeline.take(NOW - 10, [SLOW])
-    told = [(h.at - NOW, h.came, h.finding.key) for h in timeline.happenings]
+    timeline.update(NOW - 30, [DOWN])
+    timeline.update(NOW - 20, [replace(DOWN, evidence="other words"), SLOW])
+    timeline.update(NOW - 10, [SLOW])
+    told = [(h.at - NOW, h.appeared, h.finding.key) for h in timeline.events]
     assert told == [(-30, True, "down"), (-20, True, "slow"), (-10, False, "down")]
     assert timeline.since == NOW - 30
 
 
 def test_one_that_grows_graver_is_told_again() -> None:
     timeline = Timeline()
-    timeline.take(NOW, [SLOW])
-    timeline.take(NOW, [replace(SLOW, severity=Severity.CRITICAL)])
-    assert [h.finding.severity for h in timeline.happenings] == [Severity.WARNING, Severity.CRITICAL]
+    timeline.update(NOW, [SLOW])
+    timeline.update(NOW, [replace(SLOW, severity=Severity.CRITICAL)])
+    assert [h.finding.severity for h in timeline.events] == [Severity.WARNING, Severity.CRITICAL]
 
 
 def test_a_timeline_is_bounded_and_says_what_it_forgot() -> None:
-    timeline = Timeline(kept=4)
+    timeline = Timeline(max_events=4)
     for n in range(6):
-        timeline.take(NOW + n, [DOWN] if n % 2 == 0 else [])
-    assert len(timeline.happenings) == 4
-    assert timeline.forgotten == 2
-    assert "2 older lines forgotten" in markdown(incident(None, timeline), ())
+        timeline.update(NOW + n, [DOWN] if n % 2 == 0 else [])
+    assert len(timeline.events) == 4
+    assert timeline.dropped_count == 2
+    assert "2 older lines forgotten" in format_markdown(incident(None, timeline), ())
 
 
 def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
@@ -81,14 +89,14 @@ def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
     procedure = Procedure(
         "maintenance", "maintenance-1", "prod", "Maintenance of masternode2", Decision(), (step,)
     )
-    run(procedure, journal, world=FakeWorld(healthy()))
+    run(procedure, journal, context=FakeWorld(healthy()))
     timeline = Timeline()
-    timeline.take(NOW - 30, [DOWN])
-    timeline.take(NOW - 5, [])
+    timeline.update(NOW - 30, [DOWN])
+    timeline.update(NOW - 5, [])
     command = CommandRecord(
-        1, NOW - 20, "masternode1", "sudo -n etcdctl member list", "…", 1, 0.5, "refused", times=3
+        1, NOW - 20, "masternode1", "sudo -n etcdctl member list", "…", 1, 0.5, "refused", repeat_count=3
     )
-    text = markdown(incident(None, timeline, command), journal.runs("prod"))
+    text = format_markdown(incident(None, timeline, command), journal.list_runs("prod"))
     assert text.startswith("# Incident on prod\n")
     assert "| masternode1 | 00000000000000a1 | healthy | leader |" in text or "| masternode1 |" in text
     assert "**critical**: masternode3 is down. connection refused" in text
@@ -101,9 +109,9 @@ def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
 def test_old_procedures_are_left_out(tmp_path: Path) -> None:
     journal = Journal(tmp_path)
     procedure = Procedure("x", "x-1", "prod", "Long ago", Decision(), (Step("a", "A", "B"),))
-    run(procedure, journal, world=FakeWorld(healthy()))
+    run(procedure, journal, context=FakeWorld(healthy()))
     later = replace(healthy(), now=time.time() + NOW + 90_000)
-    assert "Long ago" not in markdown(incident(later), journal.runs())
+    assert "Long ago" not in format_markdown(incident(later), journal.list_runs())
 
 
 def test_foreign_text_is_no_markup() -> None:
@@ -114,7 +122,7 @@ def test_foreign_text_is_no_markup() -> None:
     members = (replace(member(1), name=nasty), *told.members[1:])
     view = replace(view, name=nasty, members=replace(view.members, value=replace(told, members=members)))
     command = CommandRecord(1, NOW, "masternode1", "echo '```\n# heading'", "…", 0, 0.1)
-    text = markdown(incident(view, None, command), ())
+    text = format_markdown(incident(view, None, command), ())
     assert "\x1b" not in text
     assert "\u202e" not in text
     assert "<script>" not in text
@@ -135,15 +143,15 @@ def test_secrets_are_left_out() -> None:
         "token=t0k",
     )
     timeline = Timeline()
-    timeline.take(NOW, [replace(DOWN, evidence="secret_access_key=s3cr3t")])
-    text = markdown(incident(None, timeline, command), ())
+    timeline.update(NOW, [replace(DOWN, evidence="secret_access_key=s3cr3t")])
+    text = format_markdown(incident(None, timeline, command), ())
     assert not [word for word in ("abc123", "pw1", "pw2", "t0k", "s3cr3t") if word in text]
 
 
 def test_it_is_kept_for_its_owner_alone(tmp_path: Path) -> None:
     folder = tmp_path / "state" / "incidents"
-    first = keep(folder, "prod/../[red]", "one\n", NOW)
-    second = keep(folder, "prod/../[red]", "two\n", NOW)
+    first = save_report(folder, "prod/../[red]", "one\n", NOW)
+    second = save_report(folder, "prod/../[red]", "two\n", NOW)
     assert first.parent == folder
     assert first != second, "none is written over"
     assert (first.read_text(), second.read_text()) == ("one\n", "two\n")
@@ -154,15 +162,15 @@ def test_it_is_kept_for_its_owner_alone(tmp_path: Path) -> None:
 def test_a_place_that_takes_nothing_is_told(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(EtcdTuiError, match="cannot be written"):
-        keep(tmp_path / "file" / "incidents", "prod", "x", NOW)
+        save_report(tmp_path / "file" / "incidents", "prod", "x", NOW)
 
 
 def test_the_time_line_is_a_picture_of_what_came_and_went() -> None:
     timeline = Timeline()
-    timeline.take(NOW - 600, [])
-    timeline.take(NOW - 300, [DOWN])
-    timeline.take(NOW - 150, [SLOW])
-    picture = chart(timeline.happenings, (), NOW - 600, NOW)
+    timeline.update(NOW - 600, [])
+    timeline.update(NOW - 300, [DOWN])
+    timeline.update(NOW - 150, [SLOW])
+    picture = draw_chart(timeline.events, (), NOW - 600, NOW)
     axis, down, slow = picture
     assert axis.split() == ["14:03", "14:08", "14:13"]
     assert all(len(line) <= 76 for line in picture)
@@ -174,25 +182,30 @@ def test_the_time_line_is_a_picture_of_what_came_and_went() -> None:
 
 def test_without_trouble_there_is_no_picture() -> None:
     timeline = Timeline()
-    timeline.take(NOW, [replace(SLOW, severity=Severity.ADVICE)])
-    assert chart(timeline.happenings, (), NOW, NOW) == []
+    timeline.update(NOW, [replace(SLOW, severity=Severity.ADVICE)])
+    assert draw_chart(timeline.events, (), NOW, NOW) == []
 
 
 def test_what_became_mere_advice_is_no_trouble_until_now() -> None:
     timeline = Timeline()
-    timeline.take(NOW - 600, [SLOW])
-    timeline.take(NOW - 300, [replace(SLOW, severity=Severity.ADVICE)])
-    timeline.take(NOW - 200, [])
-    _, slow = chart(timeline.happenings, (), NOW - 600, NOW)
+    timeline.update(NOW - 600, [SLOW])
+    timeline.update(NOW - 300, [replace(SLOW, severity=Severity.ADVICE)])
+    timeline.update(NOW - 200, [])
+    _, slow = draw_chart(timeline.events, (), NOW - 600, NOW)
     assert 16 <= slow.count("━") <= 19, "half of the time"
 
 
 def test_report_has_the_peaks_of_figures_and_the_elections() -> None:
-    began, history = NOW // 10 * 10 - 20, History()
-    for after, name, value in ((0, "a|b", 0.002), (4, "a|b", 0.25), (10, "a|b", FAILED), (12, "c", 0.003)):
-        history = history.add(Figure.READ, name, began + after, value)
-    history = history.add_events([Event(began, True, "c")])
-    lines = markdown(incident(replace(healthy(), history=history)), []).splitlines()
+    began, history = NOW // 10 * 10 - 20, MetricHistory()
+    for after, name, value in (
+        (0, "a|b", 0.002),
+        (4, "a|b", 0.25),
+        (10, "a|b", FAILED_READ),
+        (12, "c", 0.003),
+    ):
+        history = history.add_sample(GraphMetric.READ, name, began + after, value)
+    history = history.add_events([TimelineEvent(began, True, "c")])
+    lines = format_markdown(incident(replace(healthy(), history=history)), []).splitlines()
     first = lines.index(r"| From | a\|b | c |") + 2
     assert [line.split(" | ", 1)[1] for line in lines[first : first + 2]] == ["250 | – |", "failed | 3 |"]
     assert any(line.endswith("c elected") for line in lines)

@@ -10,14 +10,11 @@ import pytest
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.openshift.api_objects import ETCD
-from etcdtui.openshift.operators import redeployment_reason
+from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.openshift.operators import get_redeployment_reason
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps import bring_up_api as restore_back
-from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
-from etcdtui.procedures.restore.steps import final_checks as restore_end
-from etcdtui.procedures.restore.steps import rollout as restore_rollout
+from etcdtui.procedures.restore.steps import bring_up_api, check_etcd, final_checks, rollout
 from tests.procedures import FakeRunner, FakeWorld
 from tests.support.operated_cluster import OperatedCluster
 from tests.unit.procedures.restore.test_restore_plan import looked, lost, placed, plan, survivors
@@ -26,7 +23,7 @@ from tests.views import NAMES, NOW, endpoint, gone, healthy
 
 def decided() -> RestoreDecision:
     found = survivors(900, 900, 900, running=frozenset({1}))
-    return plan(looked(placed(revision=800), found=found)).decided
+    return plan(looked(placed(revision=800), found=found)).decision
 
 
 def member_list(*names: str) -> str:
@@ -45,22 +42,22 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> tuple[RestoreDecision, FakeRunner,
     """The recovery host as it should be after a restore."""
     told = decided()
     runner = FakeRunner(told.recovery.host)
-    monkeypatch.setattr(restore_etcd, "access_of", lambda decided, world: ClientAccess())
+    monkeypatch.setattr(check_etcd, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
     runner.on("member", "list", out=member_list(told.recovery.node))
     runner.on("endpoint", "status", out=status(told))
     runner.on("get", "--limit=1", out='{"header":{},"kvs":[{"key":"YQ=="}],"more":true,"count":700}')
     return told, runner, FakeWorld(healthy(), runner)
 
 
-def verdict(told: RestoreDecision, world: FakeWorld) -> CheckResult:
-    return restore_etcd.restored(told)(cast(StepContext, world))
+def verdict(told: RestoreDecision, context: FakeWorld) -> CheckResult:
+    return check_etcd.check_backup_restored(told)(cast(StepContext, context))
 
 
 def test_one_member_with_exactly_the_keys_of_the_backup(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
-    found = verdict(told, world)
+    told, runner, context = asked
+    found = verdict(told, context)
     assert found.allowed and "all 700 keys of the backup" in found.reason
     assert any("--rev=800" in argv for argv in runner.ran)
 
@@ -68,35 +65,35 @@ def test_one_member_with_exactly_the_keys_of_the_backup(
 def test_what_was_written_after_the_plan_was_seen_too(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     runner.on("endpoint", "status", out=status(told, revision=1_000))
-    assert "; above 900, the last that anybody saw" in verdict(told, world).reason
-    world.ended["safe"] = CheckResult(True, "", {"revision": 1_400})
-    assert "the last that anybody saw" not in verdict(told, world).reason
+    assert "; above 900, the last that anybody saw" in verdict(told, context).reason
+    context.ended["safe"] = CheckResult(True, "", {"revision": 1_400})
+    assert "the last that anybody saw" not in verdict(told, context).reason
 
 
 def test_anything_else_is_not_the_backup(asked: tuple[RestoreDecision, FakeRunner, FakeWorld]) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     runner.on("get", "--limit=1", out='{"header":{},"count":699}')
-    assert "has 699 keys, the backup has 700: that is not the backup" in verdict(told, world).reason
+    assert "has 699 keys, the backup has 700: that is not the backup" in verdict(told, context).reason
     runner.on("endpoint", "status", out=status(told, revision=799))
-    assert "that is not the backup" in verdict(told, world).reason
+    assert "that is not the backup" in verdict(told, context).reason
     runner.on("endpoint", "status", out=status(told, leader=0))
-    assert "no leader yet" in verdict(told, world).reason
+    assert "no leader yet" in verdict(told, context).reason
     runner.on("member", "list", out=member_list("masternode7"))
-    assert "is not itself alone" in verdict(told, world).reason
+    assert "is not itself alone" in verdict(told, context).reason
     runner.on("member", "list", status=1, err="Error: context deadline exceeded\n")
-    assert "does not answer yet" in verdict(told, world).reason
-    assert not verdict(told, world).allowed
+    assert "does not answer yet" in verdict(told, context).reason
+    assert not verdict(told, context).allowed
 
 
 def test_where_the_revision_is_compacted_already_the_keys_are_not_claimed(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     runner.on("get", "--limit=1", status=1, err="etcdserver: mvcc: required revision has been compacted")
     told = replace(told, bump=False)
-    found = verdict(told, world)
+    found = verdict(told, context)
     assert found.allowed and "keys" not in found.reason
 
 
@@ -120,36 +117,36 @@ def raised(told: RestoreDecision, runner: FakeRunner, count: int, *, to: int = R
 def test_where_the_revision_was_raised_the_keys_are_counted_at_the_raised_one(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     assert told.bump
     raised(told, runner, 700)
-    found = verdict(told, world)
+    found = verdict(told, context)
     assert found.allowed and "all 700 keys of the backup; above 900" in found.reason
     assert "revision 1,000,000,812" in found.reason
     raised(told, runner, 699)
-    found = verdict(told, world)
+    found = verdict(told, context)
     assert not found.allowed and "has 699 keys, the backup has 700: that is not the backup" in found.reason
 
 
 def test_by_how_much_another_script_raises_it_is_not_known_so_nothing_is_called_wrong(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     told = replace(told, bump=False, etcd_only=True)
     raised(told, runner, 700, to=15_000)
-    assert "all 700 keys of the backup" in verdict(told, world).reason
+    assert "all 700 keys of the backup" in verdict(told, context).reason
     raised(told, runner, 699, to=15_000)
-    found = verdict(told, world)
+    found = verdict(told, context)
     assert found.allowed and "keys" not in found.reason
     runner.on("watch", "--rev=800", status=1, err="Error: context deadline exceeded\n")
-    assert verdict(told, world).allowed and "keys" not in verdict(told, world).reason
+    assert verdict(told, context).allowed and "keys" not in verdict(told, context).reason
 
 
 # -- rollouts
 
 
 def redeploy(decision: RestoreDecision, cluster: OperatedCluster) -> CheckResult:
-    step = next(s for s in restore_rollout.rollout_steps(decision) if s.key == "redeploy etcd")
+    step = next(s for s in rollout.make_rollout_steps(decision) if s.key == "redeploy etcd")
     return cluster.run_step(step)[0]
 
 
@@ -157,7 +154,7 @@ def test_a_rollout_is_done_when_every_node_has_a_newer_revision() -> None:
     decision, cluster = decided(), OperatedCluster("4.16")
     assert redeploy(decision, cluster).allowed
     assert cluster.rollout.current == dict.fromkeys(NAMES, 8)
-    assert redeployment_reason(cluster.get(ETCD)) == f"recovery-{decision.stamp}-from-7"
+    assert get_redeployment_reason(cluster.get(ETCD_PATH)) == f"recovery-{decision.stamp}-from-7"
 
 
 def test_it_is_asked_for_once_also_after_an_interruption() -> None:
@@ -180,21 +177,23 @@ def test_nodes_that_are_off_are_not_waited_for() -> None:
 
 def test_what_is_left_for_people_is_named() -> None:
     told = replace(decided(), highest_revision=10_000)
-    world = cast(StepContext, FakeWorld(healthy()))
-    said = " ".join(restore_end.what_is_left(told, world))
+    context = cast(StepContext, FakeWorld(healthy()))
+    said = " ".join(final_checks.list_remaining_tasks(told, context))
     assert "operators (delete their pods" in said and "routers" in said
-    assert told.safety_copy in said and all(told.data_aside(m) in said for m in told.others)
+    assert told.safety_copy in said and all(told.get_moved_data_path(m) in said for m in told.others)
     gone_ones = tuple(replace(m, reached=False) for m in told.others)
     assert "with empty disks, one at a time. Keep them off" in " ".join(
-        restore_end.what_is_left(replace(told, others=gone_ones), cast(StepContext, FakeWorld(lost())))
+        final_checks.list_remaining_tasks(
+            replace(told, others=gone_ones), cast(StepContext, FakeWorld(lost()))
+        )
     )
 
 
 def test_it_is_not_over_while_a_member_is_missing() -> None:
-    (step,) = [s for s in restore_end.end_steps(decided()) if s.key == "whole"]
-    assert step.verify is not None
-    world = FakeWorld(healthy(endpoints=(endpoint(1), gone(2), endpoint(3)), now=NOW))
-    found = step.verify.check(cast(StepContext, world))
+    (step,) = [s for s in final_checks.make_final_check_steps(decided()) if s.key == "whole"]
+    assert step.goal is not None
+    context = FakeWorld(healthy(endpoints=(endpoint(1), gone(2), endpoint(3)), now=NOW))
+    found = step.goal.check(cast(StepContext, context))
     assert not found.allowed and "not healthy yet" in found.reason
 
 
@@ -222,7 +221,7 @@ def test_the_api_is_back_when_its_server_says_so(
     runner = FakeRunner(told.recovery.host)
     runner.on("etcdtui-restore-state", out="state\nrunning kube-apiserver\nend\n")
     runner.on("etcdtui-api-ready", status=status_code, out=said)
-    step = next(s for s in restore_back.back_steps(told) if s.key == "api")
-    assert step.verify is not None
-    found = step.verify.check(cast(StepContext, FakeWorld(healthy(), runner)))
+    step = next(s for s in bring_up_api.make_bring_up_steps(told) if s.key == "api")
+    assert step.goal is not None
+    found = step.goal.check(cast(StepContext, FakeWorld(healthy(), runner)))
     assert found.allowed is allowed and words in found.reason

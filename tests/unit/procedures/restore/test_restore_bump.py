@@ -9,29 +9,28 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.lab import tree
-from etcdtui.lab import yaml_file as yamlfile
+from etcdtui.lab import host_files, yaml_file
 from etcdtui.lab.hosts import manifests
-from etcdtui.lab.paths import plan as lab_plan
-from etcdtui.lab.releases import ERAS
-from etcdtui.model.cluster import etcd_versions as versions
+from etcdtui.lab.paths import create_layout
+from etcdtui.lab.releases import LAB_RELEASES
+from etcdtui.model.cluster import etcd_versions
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
-from etcdtui.openshift.releases import Bump
-from etcdtui.openshift.restore_scripts import parse_report, report_script
+from etcdtui.openshift.releases import RevisionBump
+from etcdtui.openshift.restore_scripts import build_report_script, parse_report
 from etcdtui.procedures.engine.procedure import Procedure
-from etcdtui.procedures.restore import revision_bump as restore_bump
-from etcdtui.text import grouped
+from etcdtui.procedures.restore import revision_bump
+from etcdtui.text import format_number
 from tests.support.records import rebuild_from_record
 from tests.unit.procedures.restore.test_restore_etcd_alone import made as newest
-from tests.unit.procedures.restore.test_restore_etcd_alone import seen as survey
+from tests.unit.procedures.restore.test_restore_etcd_alone import seen
 from tests.unit.procedures.restore.test_restore_plan import looked, lost, placed, plan, report, step_of
 from tests.views import NOW, gone, status
 from tests.waiting import GIVE_UP
 
 ASKED = ("sudo", "-n", "env", "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP=true", "/usr/local/bin/cluster-restore.sh")
-OLD = tree.script(ERAS["4.10"], "cluster-restore.sh")
+OLD = host_files.load_release_script(LAB_RELEASES["4.10"], "cluster-restore.sh")
 
 
 def running(*told: str) -> ClusterView:
@@ -67,13 +66,16 @@ def made(*told: str, manifest: str = "", **changes: object) -> Procedure:
     ],
 )
 def test_which_etcd_can_raise_the_revision(version: str, can: bool | None, since: str) -> None:
-    assert (versions.raises(version), versions.raises_since(version)) == (can, since)
+    assert (
+        etcd_versions.supports_revision_bump(version),
+        etcd_versions.format_min_bump_version(version),
+    ) == (can, since)
 
 
 def test_where_script_and_etcd_can_it_is_asked_for_with_the_words_of_its_header() -> None:
     told = made("3.5.14", "3.5.14", "3.5.14")
     run = step_of(told, "restore")
-    folder = told.decided.folder
+    folder = told.decision.restore_directory
     assert run.argv == (*ASKED, folder)
     assert any("is asked to raise the revision, which etcd 3.5.14 can" in said for said in told.reasons)
 
@@ -109,15 +111,19 @@ def test_a_script_that_never_raises_it_and_one_that_always_does_are_not_asked() 
     assert any("does not raise the revision: restart" in said for said in never.reasons)
     assert "env" not in step_of(newest(), "restore").argv
     assert any("raises the revision by itself: clients" in said for said in newest().reasons)
-    assert "cannot raise" in restore_bump.raising(Bump.ALWAYS, "m1", "3.5.1", 1000, 900)[1]
+    assert (
+        "cannot raise" in revision_bump.decide_revision_bump(RevisionBump.ALWAYS, "m1", "3.5.1", 1000, 900)[1]
+    )
 
 
-@pytest.mark.parametrize("bump", [Bump.ALWAYS, Bump.ON_REQUEST])
-def test_a_backup_of_before_a_raise_is_not_raised_above_what_was_seen_since(bump: Bump) -> None:
-    for seen, above in ((1_000_000_799, True), (1_000_000_800, False), (1_000_004_711, False)):
-        asked, said = restore_bump.raising(bump, "m1", "3.5.14", 1_000_000_800, seen)
-        assert ("list again" in said) is above and asked is (above and bump is Bump.ON_REQUEST)
-        assert above or f"does not raise the revision above {grouped(seen)}" in said
+@pytest.mark.parametrize("bump", [RevisionBump.ALWAYS, RevisionBump.ON_REQUEST])
+def test_a_backup_of_before_a_raise_is_not_raised_above_what_was_seen_since(bump: RevisionBump) -> None:
+    for highest_revision, above in ((1_000_000_799, True), (1_000_000_800, False), (1_000_004_711, False)):
+        asked, said = revision_bump.decide_revision_bump(
+            bump, "m1", "3.5.14", 1_000_000_800, highest_revision
+        )
+        assert ("list again" in said) is above and asked is (above and bump is RevisionBump.ON_REQUEST)
+        assert above or f"does not raise the revision above {format_number(seen)}" in said
 
 
 @pytest.mark.parametrize(
@@ -134,54 +140,58 @@ def test_the_pod_raises_it_by_what_lies_on_the_host(
     (tmp_path / "var/lib/etcd").mkdir(parents=True)
     if file is not None:
         (tmp_path / "var/lib/etcd/revision.json").write_text(file)
-    argv = report_script(Layout(root=str(tmp_path), sudo=()), "m1", "")
+    argv = build_report_script(Layout(root=str(tmp_path), sudo=()), "m1", "")
     done = subprocess.run(argv, capture_output=True, text=True, check=True, timeout=GIVE_UP)
     assert parse_report(done.stdout).raft_index == index
-    assert restore_bump.amount(Bump.ALWAYS, index) == raised
-    assert restore_bump.amount(Bump.ON_REQUEST, index) == 1_000_000_000
+    assert revision_bump.compute_bump_amount(RevisionBump.ALWAYS, index) == raised
+    assert revision_bump.compute_bump_amount(RevisionBump.ON_REQUEST, index) == 1_000_000_000
 
 
 def test_after_an_earlier_restore_the_pod_does_not_reach_what_was_seen() -> None:
     """That one raised the revision, and raft has counted anew since."""
-    (said,) = [one for one in plan(survey(raft_index=5)).reasons if "raise the revision" in one]
+    (said,) = [one for one in plan(seen(raft_index=5)).reasons if "raise the revision" in one]
     assert "does not raise the revision above" in said
 
 
 def test_it_is_recorded_and_a_record_of_before_goes_on_as_it_began() -> None:
     told = made("3.5.14", "3.5.14", "3.5.14")
     again = rebuild_from_record(told)
-    assert [(s.key, s.argv, s.why) for s in again.steps] == [(s.key, s.argv, s.why) for s in told.steps]
-    older = rebuild_from_record(told, without=("bump", "raising")).decided
-    assert restore_bump.command(older) == (*ASKED[:2], ASKED[-1], older.folder)
+    assert [(s.key, s.argv, s.explanation) for s in again.steps] == [
+        (s.key, s.argv, s.explanation) for s in told.steps
+    ]
+    older = rebuild_from_record(told, without=("bump", "raising")).decision
+    assert revision_bump.build_restore_command(older) == (*ASKED[:2], ASKED[-1], older.restore_directory)
 
 
 def test_a_script_that_changed_since_the_plan_is_not_asked_for_what_it_does_not_know() -> None:
-    told = made("3.5.14", "3.5.14", "3.5.14").decided
-    assert restore_bump.still_asked(told, report(1))
-    assert not restore_bump.still_asked(told, report(1, script=OLD))
-    assert restore_bump.still_asked(replace(told, bump=False), report(1, script=OLD))
+    told = made("3.5.14", "3.5.14", "3.5.14").decision
+    assert revision_bump.is_bump_still_supported(told, report(1))
+    assert not revision_bump.is_bump_still_supported(told, report(1, script=OLD))
+    assert revision_bump.is_bump_still_supported(replace(told, bump=False), report(1, script=OLD))
 
 
 def test_the_script_is_started_with_the_variable(tmp_path: Path) -> None:
-    told = made("3.5.14", "3.5.14", "3.5.14").decided
+    told = made("3.5.14", "3.5.14", "3.5.14").decision
     script = tmp_path / "cluster-restore.sh"
     script.write_text('#!/bin/sh\necho "$ETCD_ETCDCTL_RESTORE_ENABLE_BUMP $1 $$"\n')
     script.chmod(0o700)
     layout = replace(told.recovery.layout, sudo=(), restore_script=str(script))
-    argv = restore_bump.command(replace(told, recovery=replace(told.recovery, layout=layout)))
+    argv = revision_bump.build_restore_command(replace(told, recovery=replace(told.recovery, layout=layout)))
     with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as process:
         out, _ = process.communicate(timeout=GIVE_UP)
     # env becomes the script: who ends or looks for what was started finds the script itself.
-    assert out.split() == ["true", told.folder, str(process.pid)]
+    assert out.split() == ["true", told.restore_directory, str(process.pid)]
 
 
 @pytest.mark.parametrize(("value", "asked"), [("true", True), ("1", True), ("", False), (None, False)])
 def test_the_lab_understands_it_as_the_real_script_does(
     value: str | None, asked: bool, tmp_path: Path
 ) -> None:
-    place = lab_plan(tmp_path, nodes=1, identity="abc123", user="core", version="3.5.16")
-    (tmp_path / "pod.yaml").write_text(yamlfile.dump(manifests.restore_pod(place, place.nodes[0], 7)))
-    text = tree.script(ERAS["4.16"], "cluster-restore.sh")
+    place = create_layout(tmp_path, node_count=1, identity="abc123", user="core", etcd_version="3.5.16")
+    (tmp_path / "pod.yaml").write_text(
+        yaml_file.format_yaml(manifests.build_restore_pod(place, place.nodes[0], 7))
+    )
+    text = host_files.load_release_script(LAB_RELEASES["4.16"], "cluster-restore.sh")
     part = text[text.index("asked=false") : text.index('mv "${ASSET_DIR}/etcd-pod.yaml"')]
     env = {"PATH": os.environ["PATH"], "RESTORE_ETCD_POD_YAML": "pod.yaml", "ASSET_DIR": "."}
     if value is not None:

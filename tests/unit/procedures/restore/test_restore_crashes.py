@@ -13,18 +13,18 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.changes import Change
+from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
-from etcdtui.procedures.engine.history import history_of
+from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.procedure import Procedure, StepContext
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import undo_plan as restore_undo
-from etcdtui.procedures.restore.change_report import changes, in_short
-from etcdtui.procedures.restore.decision import PODS, Master
-from etcdtui.procedures.restore.steps import run_script as restore_run
-from etcdtui.procedures.restore.steps.stop_hosts import may_stop
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.restore import undo_plan
+from etcdtui.procedures.restore.change_report import list_changes, summarise_changes
+from etcdtui.procedures.restore.decision import STATIC_PODS, ControlPlaneNode
+from etcdtui.procedures.restore.steps import run_script
+from etcdtui.procedures.restore.steps.stop_hosts import make_can_stop_check
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import CutJournal, Killed
 from tests.restoring import OLD, Node, Restoring, Typist, decided
 from tests.views import healthy
@@ -32,7 +32,7 @@ from tests.views import healthy
 pytestmark = pytest.mark.long
 
 STEPS = [
-    *(f"stop {pod} masternode2" for pod in PODS),
+    *(f"stop {pod} masternode2" for pod in STATIC_PODS),
     "aside masternode2",
     "stop etcd masternode1",
     "safe",
@@ -42,8 +42,8 @@ STEPS = [
 
 @pytest.fixture(autouse=True)
 def digest(monkeypatch: pytest.MonkeyPatch) -> None:
-    sums = {f"{decided().folder}/{f.name}": f.sha256 for f in decided().backup.files}
-    monkeypatch.setattr(restore_run, "host_digest", lambda runner, sudo, path: sums[path])
+    sums = {f"{decided().restore_directory}/{f.name}": f.sha256 for f in decided().backup.files}
+    monkeypatch.setattr(run_script, "compute_digest_on_host", lambda runner, sudo, path: sums[path])
     # Thousands of lines: that each is on the disk is a matter of the journal's own tests.
     monkeypatch.setattr("os.fsync", lambda descriptor: None)
 
@@ -56,8 +56,8 @@ def hosts(tmp_path: Path) -> Restoring:
 def lines_of(hosts: Restoring) -> list[tuple[str, str]]:
     """What a whole run writes, line by line: kind and step."""
     finished, _ = hosts.run()
-    assert finished.ending is Ending.DONE and hosts.restored, finished.sentence
-    return [(e.kind, e.step) for e in hosts.journal.read("restore-1").entries]
+    assert finished.ending is Ending.DONE and hosts.restored, finished.message
+    return [(e.kind, e.step) for e in hosts.journal.read_run("restore-1").entries]
 
 
 def cuts(lines: list[tuple[str, str]]) -> Iterator[tuple[int, str]]:
@@ -77,7 +77,7 @@ def test_killed_around_every_command_it_comes_to_the_same_end_and_nothing_runs_t
         with pytest.raises(Killed):
             again.run(journal=CutJournal(again.directory, number, how))
         finished, human = again.run()
-        assert finished.ending is Ending.DONE, (number, how, finished.sentence, human.questions)
+        assert finished.ending is Ending.DONE, (number, how, finished.message, human.questions)
         assert again.restored and again.twice == [], (number, how, again.twice)
         assert len(again.jobs.began) == 2, (number, how, again.jobs.began)
 
@@ -94,32 +94,32 @@ def test_a_quorum_that_came_back_while_nobody_watched_is_not_stopped_by_a_resume
     again = Restoring(tmp_path / "again")
     with pytest.raises(Killed):
         again.run(journal=CutJournal(again.directory, began, "before"))
-    again.world.shown = shown
+    again.context.shown = shown
     finished, _ = again.run()
-    assert finished.ending is Ending.REFUSED and word in finished.sentence
+    assert finished.ending is Ending.REFUSED and word in finished.message
     assert again.one.did == again.two.did == [] and again.jobs.began == []
-    again.world.shown = hosts.world.shown
+    again.context.shown = hosts.context.shown
     finished, _ = again.run()  # nothing was passed over by that
     assert finished.ending is Ending.DONE and again.restored
 
 
 def test_what_is_begun_on_the_first_host_is_ended_and_a_known_quorum_stops_the_next() -> None:
-    told, world = decided(), Restoring(Path("/nowhere")).world
-    (other,) = told.reached
+    told, context = decided(), Restoring(Path("/nowhere")).context
+    (other,) = told.reachable_others
 
-    def may(master: Master) -> tuple[bool, str]:
-        verdict = may_stop(told, master)(cast(StepContext, world))
+    def may(master: ControlPlaneNode) -> tuple[bool, str]:
+        verdict = make_can_stop_check(told, master)(cast(StepContext, context))
         return verdict.allowed, verdict.reason
 
-    world.shown = healthy(endpoints=(), api=Reading())
+    context.shown = healthy(endpoints=(), api=Reading())
     assert not may(other)[0] and may(told.recovery)[0]  # by then hardly anybody can tell any more
-    world.shown = healthy()
+    context.shown = healthy()
     assert not may(other)[0]
     allowed, said = may(told.recovery)
     assert not allowed and "nothing more is stopped" in said
-    node = world.runners["masternode2"]
+    node = context.runners["masternode2"]
     assert isinstance(node, Node)
-    del node.paths[other.manifest("etcd")]
+    del node.paths[other.get_manifest_path("etcd")]
     assert may(other)[0]
 
 
@@ -128,7 +128,7 @@ def test_dropped_connections_at_every_step_lead_to_the_same_end(hosts: Restoring
         for how in ("dropped", "silent"):
             again = Restoring(tmp_path / f"{key}-{how}".replace(" ", "-"))
             made = again.procedure
-            node = again.one if made.step(key).host == "masternode1" else again.two
+            node = again.one if made.get_step(key).host == "masternode1" else again.two
             human = Typist(made)
 
             def drop(engine: object, node: Node = node, how: str = how) -> None:
@@ -136,7 +136,7 @@ def test_dropped_connections_at_every_step_lead_to_the_same_end(hosts: Restoring
 
             human.on.append((_runs(key), drop))
             finished, _ = again.run(made, human=human)
-            assert finished.ending is Ending.DONE, (key, how, finished.sentence, human.stuck)
+            assert finished.ending is Ending.DONE, (key, how, finished.message, human.stuck)
             assert again.restored and again.twice == [], (key, how, again.twice)
 
 
@@ -161,23 +161,23 @@ def test_after_an_abort_at_any_step_the_journal_tells_the_commands_that_put_it_b
     made = hosts.procedure
     finished, _ = hosts.run(made, human=Typist(made, lambda e: e.step == key))
     assert finished.ending is Ending.STOPPED
-    run = hosts.journal.read(made.id)
-    found = changes(run)
+    run = hosts.journal.read_run(made.id)
+    found = list_changes(run)
     assert {one.host for one in found} == {
         node.host for node in (hosts.one, hosts.two) if any(what[0] == "mv" for what in node.did)
     }
-    assert finished.sentence.endswith(in_short(made, history_of(run.entries)))
+    assert finished.message.endswith(summarise_changes(made, build_history(run.entries)))
     for one in found:
-        assert f"On {one.host}: " in finished.sentence and (one.kept or one.clause) in finished.sentence
+        assert f"On {one.host}: " in finished.message and (one.moved_to or one.clause) in finished.message
     for one in backwards(found):
         node = hosts.one if one.host == "masternode1" else hosts.two
         assert node.run(shlex.split(one.undo), timeout=1).ok, one.undo
     assert hosts.old
 
 
-def backwards(found: Sequence[Change]) -> list[Change]:
+def backwards(found: Sequence[StepChange]) -> list[StepChange]:
     """What is put back, in the order in which that is done."""
-    return sorted((one for one in found if one.undo), key=lambda one: one.turn)
+    return sorted((one for one in found if one.undo), key=lambda one: one.undo_order)
 
 
 @pytest.mark.parametrize(("fail", "data"), [("manifests", False), ("data", True)])
@@ -190,11 +190,11 @@ def test_a_script_that_ends_half_way_is_put_back_by_what_the_journal_says(
     human.stuck = ["", "", "", ""]  # no second try: the script ended half-way
     finished, _ = hosts.run(made, human=human)
     assert finished.ending is Ending.FAILED
-    told = finished.sentence.partition("On masternode1: ")[2]
+    told = finished.message.partition("On masternode1: ")[2]
     assert ("/var/lib/etcd-backup/member" in told) is data
     assert ("it has moved the old data away" in told) is data
     assert hosts.one.now == ({} if data else {"/var/lib/etcd/member": OLD})
-    for one in backwards(changes(hosts.journal.read(made.id))):
+    for one in backwards(list_changes(hosts.journal.read_run(made.id))):
         node = hosts.one if one.host == "masternode1" else hosts.two
         node.run(shlex.split(one.undo), timeout=1)
     assert hosts.old
@@ -207,7 +207,9 @@ def aborted(hosts: Restoring, key: str) -> None:
 
 
 def undo(hosts: Restoring) -> Procedure:
-    made = restore_undo.plan(hosts.journal.read("restore-1"), procedure_id="undo-1", stamp="20260921-160000")
+    made = undo_plan.plan_undo(
+        hosts.journal.read_run("restore-1"), procedure_id="undo-1", stamp="20260921-160000"
+    )
     return replace(made, steps=tuple(s for s in made.steps if s.key != "quorum"), lockless=True)
 
 
@@ -224,7 +226,7 @@ def test_the_way_back_after_an_abort_at_every_step(hosts: Restoring, key: str) -
             undo(hosts)
         return
     finished, human = hosts.run(undo(hosts))
-    assert finished.ending is Ending.DONE, (finished.sentence, human.questions)
+    assert finished.ending is Ending.DONE, (finished.message, human.questions)
     assert hosts.old
 
 
@@ -235,11 +237,11 @@ def test_the_way_back_after_the_script(hosts: Restoring, fail: str) -> None:
     human = Typist(made)
     human.stuck = ["", "", "", ""]
     hosts.run(made, human=human)
-    run = hosts.journal.read(made.id)
+    run = hosts.journal.read_run(made.id)
     if run.ending is not Ending.DONE:
         hosts.journal.abandon(made.id, "Everything is put back.", 1.0)
     finished, _ = hosts.run(undo(hosts))
-    assert finished.ending is Ending.DONE and hosts.old, finished.sentence
+    assert finished.ending is Ending.DONE and hosts.old, finished.message
 
 
 @pytest.mark.drill  # it takes a while: fifty ends
@@ -249,7 +251,7 @@ def test_the_way_back_killed_around_every_command_comes_to_its_end(tmp_path: Pat
     shutil.copytree(first.directory, tmp_path / "kept")
     kept = [dict(node.paths) for node in (first.one, first.two)]
     first.run(undo(first))
-    lines = [(e.kind, e.step) for e in first.journal.read("undo-1").entries]
+    lines = [(e.kind, e.step) for e in first.journal.read_run("undo-1").entries]
     for number, how in cuts(lines):
         shutil.copytree(tmp_path / "kept", tmp_path / f"{number}-{how}")
         again = Restoring(tmp_path / f"{number}-{how}")
@@ -257,7 +259,7 @@ def test_the_way_back_killed_around_every_command_comes_to_its_end(tmp_path: Pat
         with pytest.raises(Killed):
             again.run(undo(again), journal=CutJournal(again.directory, number, how))
         finished, human = again.run(undo(again))
-        assert finished.ending is Ending.DONE, (number, how, finished.sentence, human.questions)
+        assert finished.ending is Ending.DONE, (number, how, finished.message, human.questions)
         assert again.old and again.twice == [], (number, how, again.twice)
 
 
@@ -273,7 +275,7 @@ def test_the_phrase_of_the_script_has_to_be_typed_exactly(tmp_path: Path) -> Non
                 assert self.engine is not None
                 text = ["prod", "prod 2026-09-21", "PROD 2026-09-21 02:00"][len(typed) :][:1]
                 typed.extend(text or ["stopped"])
-                choice = Choice.GO if text else Choice.STOP
+                choice = UserChoice.PROCEED if text else UserChoice.STOP
                 self.engine.answer(UserAnswer(choice, "".join(text), "restore"))
                 return
             super().__call__(event)
@@ -281,5 +283,5 @@ def test_the_phrase_of_the_script_has_to_be_typed_exactly(tmp_path: Path) -> Non
     finished, human = hosts.run(made, human=Wrong(made))
     assert finished.ending is Ending.STOPPED and len(typed) == 4
     assert ("cluster-restore.sh",) not in hosts.one.did
-    assert any("not “prod 2026-09-21 02:00”" in q.sentence for q in human.questions)
-    assert Journal(tmp_path).read(made.id).resumable
+    assert any("not “prod 2026-09-21 02:00”" in q.message for q in human.questions)
+    assert Journal(tmp_path).read_run(made.id).is_resumable

@@ -9,9 +9,9 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import undo_plan
-from etcdtui.procedures.restore.earlier_runs import newest_to_undo, refuse_undone
+from etcdtui.procedures.restore.earlier_runs import find_newest_restore_to_undo, require_undoable_restore
 from etcdtui.procedures.restore.steps import run_script
-from etcdtui.procedures.restore.undo_steps import Undo, undo_steps
+from etcdtui.procedures.restore.undo_steps import UndoParameters, make_undo_steps
 from tests.restoring import Restoring, decided
 from tests.support.records import read_released_headers
 from tests.unit.procedures.engine.test_restore_declared import PLANS
@@ -22,9 +22,9 @@ RESTORES = [record for record in RELEASED if record["procedure"] in ("restore", 
 
 def returned(told, *, ran=True):
     """Host, target and possible sources of each file that the undo returns."""
-    undo = Undo("20260921-160000", ran, beside=told.beside)
+    undo = UndoParameters("20260921-160000", ran, beside=told.beside)
     found = {}
-    for step in undo_steps(told, undo):
+    for step in make_undo_steps(told, undo):
         if "etcdtui-put-back" in step.argv:
             _, target, *places = step.argv[step.argv.index("etcdtui-put-back") :]
             found[step.host, target] = places
@@ -37,24 +37,26 @@ def returned(told, *, ran=True):
 @pytest.mark.parametrize("name", [name for name in PLANS if name != "undone"])
 def test_the_undo_returns_everything_that_a_step_declares_to_move(name):
     made = PLANS[name]
-    moved = [change for step in made.steps for change in step.changes or () if change.kept or change.path]
+    moved = [change for step in made.steps for change in step.changes or () if change.moved_to or change.path]
     assert len(moved) > 3
-    back = returned(made.decided)
+    back = returned(made.decision)
     for change in moved:
-        assert change.path, f"{change.what}: declare it by steps/moved_files, so that the undo returns it"
+        assert change.path, (
+            f"{change.description}: declare it by steps/moved_files, so that the undo returns it"
+        )
         there = back.get((change.host, change.path))
         assert there, f"the undo does not return {change.path}"
-        assert set(change.places) <= set(there) and change.kept in (*there, "")
+        assert set(change.undo_sources) <= set(there) and change.moved_to in (*there, "")
 
 
 def test_a_step_moves_nothing_that_it_does_not_declare(tmp_path, monkeypatch):
     """On simulated hosts that write down every move."""
-    sums = {f"{decided().folder}/{f.name}": f.sha256 for f in decided().backup.files}
-    monkeypatch.setattr(run_script, "host_digest", lambda runner, sudo, path: sums[path])
+    sums = {f"{decided().restore_directory}/{f.name}": f.sha256 for f in decided().backup.files}
+    monkeypatch.setattr(run_script, "compute_digest_on_host", lambda runner, sudo, path: sums[path])
     hosts = Restoring(tmp_path)
     hosts.run()
     declared = {
-        (change.host, change.path, change.kept)
+        (change.host, change.path, change.moved_to)
         for step in hosts.procedure.steps
         for change in step.changes or ()
     }
@@ -77,8 +79,8 @@ def test_a_restore_of_the_released_program_is_undone(record, tmp_path):
     lines = [json.dumps(line) for line in (record, *began, *ended)]
     (tmp_path / "old.jsonl").write_text("\n".join(lines) + "\n", "utf-8")
     journal = Journal(tmp_path)
-    made = undo_plan.plan(journal.read("old"), procedure_id="undo-1", stamp="20260921-160000")
-    back = returned(made.decided.before)
+    made = undo_plan.plan_undo(journal.read_run("old"), procedure_id="undo-1", stamp="20260921-160000")
+    back = returned(made.decision.undone_restore)
     assert moves
     for step in moves:
         if step["argv"][-1].endswith("disable-etcd.sh"):
@@ -87,13 +89,13 @@ def test_a_restore_of_the_released_program_is_undone(record, tmp_path):
         assert target in back[step["host"], source], step["key"]
 
     # The undo is written down in today's words: it is still known as that of this restore.
-    assert newest_to_undo(journal.runs()).id == "old"
-    undone, _ = journal.begin(made, 4.0)
+    assert find_newest_restore_to_undo(journal.list_runs()).id == "old"
+    undone, _ = journal.open_run(made, 4.0)
     undone.write(5.0, "finished", ending="done", sentence="As before.")
     undone.close()
-    assert newest_to_undo(journal.runs()) is None
+    assert find_newest_restore_to_undo(journal.list_runs()) is None
     with pytest.raises(NotAllowed, match="nothing left to be put back"):
-        refuse_undone(journal.read("old"), journal.runs(), 6.0)
+        require_undoable_restore(journal.read_run("old"), journal.list_runs(), 6.0)
 
 
 def test_before_the_script_ran_its_folders_are_left_alone():
@@ -101,6 +103,6 @@ def test_before_the_script_ran_its_folders_are_left_alone():
     told = decided()
     before = returned(told, ran=False)
     after = returned(told)
-    for path in (told.recovery.data, told.recovery.manifest("kube-apiserver")):
+    for path in (told.recovery.member_directory, told.recovery.get_manifest_path("kube-apiserver")):
         at = (told.recovery.host, path)
         assert len(after[at]) > 1 and before[at] == after[at][-1:]

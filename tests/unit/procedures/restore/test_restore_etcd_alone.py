@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from etcdtui.lab import tree
-from etcdtui.lab.releases import ERAS
+from etcdtui.lab import host_files
+from etcdtui.lab.releases import LAB_RELEASES
 from etcdtui.procedures.engine.procedure import (
     HostCommand,
     HostJob,
@@ -18,8 +18,8 @@ from etcdtui.procedures.engine.procedure import (
     Step,
 )
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.host_state import all_stopped
-from etcdtui.procedures.restore.script_output import heard
+from etcdtui.procedures.restore.host_state import check_other_hosts_stopped
+from etcdtui.procedures.restore.script_output import parse_script_progress
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.survey import Survey
 from tests.support.records import rebuild_from_record
@@ -36,14 +36,14 @@ from tests.unit.procedures.restore.test_restore_steps import Host, Place, place
 
 __all__ = ["place"]
 
-NEWEST = ERAS["newest"]
-SCRIPT = tree.script(NEWEST, NEWEST.scripts["cluster-restore.sh"])
+NEWEST = LAB_RELEASES["newest"]
+SCRIPT = host_files.load_release_script(NEWEST, NEWEST.scripts["cluster-restore.sh"])
 BESIDE = frozenset({"disable-etcd.sh", "quorum-restore.sh", "quorum-restore-pod.yaml"})
 NODES = ("masternode1", "masternode2", "masternode3")
 
 
 def seen(*, beside: frozenset[str] = BESIDE, **changes: Any) -> Survey:
-    reports = {n: report(n, script=SCRIPT, beside=beside, **changes) for n in (1, 2, 3)}
+    reports = {n: report(n, script=SCRIPT, related_files=beside, **changes) for n in (1, 2, 3)}
     return looked(placed(), reports=reports, found=survivors(900, 900, 900, running=frozenset({3})))
 
 
@@ -52,7 +52,7 @@ def made() -> Procedure:
 
 
 def decided() -> RestoreDecision:
-    return made().decided
+    return made().decision
 
 
 # -- the plan
@@ -72,19 +72,21 @@ def test_etcd_alone_is_stopped_by_the_hosts_own_script() -> None:
     ]
     stop = step_of(made(), "stop etcd masternode1")
     assert isinstance(stop.action, HostJob) and stop.argv == ("sudo", "-n", "/usr/local/bin/disable-etcd.sh")
-    assert "/home/core/assets/manifests-stopped/etcd-pod.yaml" in stop.cancel
+    assert "/home/core/assets/manifests-stopped/etcd-pod.yaml" in stop.cancel_note
     assert not stop.skippable and not step_of(made(), "aside masternode1").skippable
 
 
 def test_where_the_script_is_missing_its_manifest_is_moved_by_us() -> None:
-    stop = plan(seen(beside=frozenset())).step("stop etcd masternode1")
+    stop = plan(seen(beside=frozenset())).get_step("stop etcd masternode1")
     assert isinstance(stop.action, HostCommand) and "mv -n" in " ".join(stop.argv)
 
 
 def test_one_host_that_is_updated_already_does_not_change_the_way_of_the_recovery_host() -> None:
-    reports = {n: report(n, **({"script": SCRIPT, "beside": BESIDE} if n == 1 else {})) for n in (1, 2, 3)}
+    reports = {
+        n: report(n, **({"script": SCRIPT, "related_files": BESIDE} if n == 1 else {})) for n in (1, 2, 3)
+    }
     found = survivors(900, 900, 900, running=frozenset({3}))
-    told = plan(looked(placed(), reports=reports, found=found), host="masternode3").decided
+    told = plan(looked(placed(), reports=reports, found=found), host="masternode3").decision
     assert not told.etcd_only and not any(m.disabled for m in told.others)
     assert not decided().recovery.disabled and all(m.disabled for m in decided().others)
 
@@ -95,7 +97,7 @@ def test_it_is_made_again_from_its_record_step_by_step() -> None:
     assert [(s.key, s.host, s.argv, s.gate) for s in again.steps] == [
         (s.key, s.host, s.argv, s.gate) for s in first.steps
     ]
-    assert again.decided == first.decided
+    assert again.decision == first.decision
 
 
 def test_every_step_has_an_estimate_and_the_patch_is_shown() -> None:
@@ -109,11 +111,15 @@ def test_every_step_has_an_estimate_and_the_patch_is_shown() -> None:
 def test_the_box_is_understood() -> None:
     before = "...stopping etcd-pod.yaml\nWaiting for container etcd to stop\n..complete\n"
     moved = f"{before}Moving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-backup\n"
-    told = heard(f"{moved}starting restore-etcd static pod\n##\n#  SNAPSHOT RESTORE COMPLETED  #\n##\n")
-    assert told.completed and told.restoring and not told.trouble
-    assert "calls the restore completed" in told.sentence
-    full = heard(f"{moved}folder /var/lib/etcd is not empty, please review and remove all files in it\n")
-    assert "other things" in full.trouble and full.destroyed and not full.completed
+    told = parse_script_progress(
+        f"{moved}starting restore-etcd static pod\n##\n#  SNAPSHOT RESTORE COMPLETED  #\n##\n"
+    )
+    assert told.completed and told.restore_pod_started and not told.error
+    assert "calls the restore completed" in told.message
+    full = parse_script_progress(
+        f"{moved}folder /var/lib/etcd is not empty, please review and remove all files in it\n"
+    )
+    assert "other things" in full.error and full.old_data_moved and not full.completed
 
 
 @pytest.fixture
@@ -124,7 +130,9 @@ def newest(place: Place, monkeypatch: pytest.MonkeyPatch) -> Place:
         scripts = {"/usr/local/bin/disable-etcd.sh": "disable-etcd.sh"}
         folder = "/etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts"
         for path, name in {**scripts, f"{folder}/etcd-common-tools": "etcd-common-tools"}.items():
-            host.at(path).write_text(tree.script(NEWEST, name).replace("@ROOT@", str(host.root)))
+            host.at(path).write_text(
+                host_files.load_release_script(NEWEST, name).replace("@ROOT@", str(host.root))
+            )
             host.at(path).chmod(0o755)
         host.at(f"{folder}/etcd.env").write_text('export ETCDCTL_API="3"\n')
     other = replace(place.other, disabled=stopped_by(place.two))
@@ -139,26 +147,29 @@ def stopped_by(host: Host) -> str:
 
 
 def stop_of(place: Place) -> Step:
-    return next(s for s in etcd_only.stop(place.decided) if s.key == "stop etcd masternode2")
+    return next(s for s in etcd_only.make_stop_etcd_steps(place.decided) if s.key == "stop etcd masternode2")
 
 
 def test_the_real_script_stops_etcd_and_leaves_the_rest(newest: Place) -> None:
     stop = stop_of(newest)
-    assert stop.verify is not None
-    assert not stop.verify.check(newest.context).allowed
+    assert stop.goal is not None
+    assert not stop.goal.check(newest.context).allowed
     newest.runs()
     said = subprocess.run(stop.argv, capture_output=True, text=True, check=True).stdout
-    assert heard(said).stopped == ("etcd",) and "etcd-rev" in heard(said).ended
+    assert (
+        parse_script_progress(said).moved_manifests == ("etcd",)
+        and "etcd-rev" in parse_script_progress(said).stopped_containers
+    )
     assert Path(stopped_by(newest.two), "etcd-pod.yaml").read_text() == "etcd"
     assert newest.two.at("/etc/kubernetes/manifests/kube-apiserver-pod.yaml").exists()
-    found = stop.verify.check(newest.context)
+    found = stop.goal.check(newest.context)
     assert found.allowed and f"its manifest is {stopped_by(newest.two)}/etcd-pod.yaml" in found.reason
     subprocess.run(stop.argv, capture_output=True, check=True)  # twice does no harm
     newest.runs("etcd-rev")
-    assert "etcd-rev still runs" in stop.verify.check(newest.context).reason
+    assert "etcd-rev still runs" in stop.goal.check(newest.context).reason
     newest.runs()
     newest.do("aside masternode2")
-    assert all_stopped(newest.decided)(newest.context).allowed
+    assert check_other_hosts_stopped(newest.decided)(newest.context).allowed
 
 
 def test_the_revision_stays_where_the_script_takes_it_from(newest: Place) -> None:

@@ -4,12 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.openshift.restore_scripts import parse_report, report_script
-from etcdtui.procedures.restore.host_state import state_of
-from etcdtui.procedures.restore.script_progress import watch
+from etcdtui.openshift.restore_scripts import build_report_script, parse_report
+from etcdtui.procedures.restore.host_state import read_restore_host_state
+from etcdtui.procedures.restore.script_progress import make_script_watcher
 from tests.support.containers import ContainerHost
-from tests.unit.procedures.restore import test_restore_etcd_alone as since_4_18
-from tests.unit.procedures.restore import test_restore_quorum as quorum
+from tests.unit.procedures.restore import test_restore_etcd_alone, test_restore_quorum
 from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan
 from tests.unit.procedures.restore.test_restore_steps import Place
 
@@ -27,12 +26,12 @@ def place(tmp_path):
 
 
 def read_state(place):
-    return state_of(place.decided, place.other, place.context)
+    return read_restore_host_state(place.decided, place.other, place.context)
 
 
 def add_containers(survey, name, host):
     """The survey in which the host ``name`` reports the containers of ``host``."""
-    containers = parse_report(host.run(report_script(host.layout, name, ""))).containers
+    containers = parse_report(host.run(build_report_script(host.layout, name, ""))).containers
     reports = {**survey.reports, name: replace(survey.reports[name], containers=containers)}
     return replace(survey, reports=reports)
 
@@ -40,11 +39,11 @@ def add_containers(survey, name, host):
 @pytest.mark.parametrize("name", STATIC_PODS)
 def test_only_the_container_of_the_static_pod_counts_as_running(host, place, name):
     host.start("hosted", "hosted-0", name)
-    assert read_state(place).running == ()
+    assert read_state(place).running_containers == ()
     own = host.start(f"openshift-{name}", f"{name}-master-0", name)
     state = read_state(place)
-    assert state.running == (name,)
-    assert [line.split()[0] for line in state.seen] == [own[:13]]
+    assert state.running_containers == (name,)
+    assert [line.split()[0] for line in state.crictl_lines] == [own[:13]]
 
 
 def test_only_the_installer_of_etcd_counts_as_running(host, place):
@@ -57,14 +56,16 @@ def test_only_the_installer_of_etcd_counts_as_running(host, place):
 def test_alarm_names_the_other_pod_that_the_script_waits_for(host, place):
     host.start("hosted", "etcd-0", "etcd")
     output = f"Waiting for container etcd to stop\n{'.' * 45}"
-    status = watch(place.decided)(place.context, output, 0.0)
-    assert "hosted/etcd-0" in status.sentence and "hosted/etcd-0" in status.alarm
+    status = make_script_watcher(place.decided)(place.context, output, 0.0)
+    assert "hosted/etcd-0" in status.message and "hosted/etcd-0" in status.alarm
     assert "crictl stop" not in status.alarm
 
 
 @pytest.mark.parametrize("name", ["masternode1", "masternode3"])
 @pytest.mark.parametrize(
-    ("survey", "make_plan"), [(since_4_18.seen, plan), (quorum.seen, quorum.plan)], ids=["backup", "quorum"]
+    ("survey", "make_plan"),
+    [(test_restore_etcd_alone.seen, plan), (test_restore_quorum.seen, test_restore_quorum.plan)],
+    ids=["backup", "quorum"],
 )
 def test_plan_warns_about_another_pod_on_any_host_that_runs_a_script(host, survey, make_plan, name):
     host.start("openshift-etcd", "etcd-master-0", "etcd")

@@ -10,14 +10,14 @@ import pytest
 
 from etcdtui.errors import CommandFailed
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import HostJob, Step, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.decision import FreshBackup
-from etcdtui.procedures.restore.steps import safety_backup as restore_fresh
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.restore.steps import safety_backup
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import FakeRunner, FakeWorld, Human, procedure, run
 from tests.snapshotfiles import REAL
 from tests.unit.procedures.restore.test_restore_back import decided
@@ -30,20 +30,20 @@ __all__ = ["place"]
 
 def test_it_is_taken_from_the_living_member_with_the_newest_data() -> None:
     seen = looked(placed(), found=survivors(900, 950, 990, running=frozenset({1, 2})))
-    assert restore_fresh.fresh_backup(seen).host == "masternode2"
+    assert safety_backup.choose_fresh_backup_host(seen).host == "masternode2"
     made = plan(seen)
-    step = made.step("fresh")
+    step = made.get_step("fresh")
     assert isinstance(step.action, HostJob) and step.host == "masternode2" and step.skippable
     folder = "/home/core/backup/before-restore-20260921-143000"
     assert step.argv[-2:] == ("/usr/local/bin/cluster-backup.sh", folder)
     keys = [s.key for s in made.steps]
     assert keys.index("fresh") < keys.index("begin")
-    assert made.decided.fresh.host == "masternode2"
+    assert made.decision.fresh.host == "masternode2"
 
 
 def test_where_nothing_lives_or_its_host_is_not_reached_that_is_said_and_goes_on() -> None:
     dead = looked(placed(), found=survivors(900, 900, 900, running=frozenset()))
-    step = plan(dead).step("fresh")
+    step = plan(dead).get_step("fresh")
     assert step.action is None and step.skip_if is not None
     assert "without" not in [s.key for s in plan(dead).steps]  # the plan says so already
     found = step.skip_if(None)  # type: ignore[arg-type]
@@ -54,7 +54,7 @@ def test_where_nothing_lives_or_its_host_is_not_reached_that_is_said_and_goes_on
         view=lost(hosts=(host(1), silent, host(3))),
         found=survivors(900, 990, 900, running=frozenset({2})),
     )
-    assert restore_fresh.fresh_backup(away).host == ""
+    assert safety_backup.choose_fresh_backup_host(away).host == ""
 
 
 # -- on a host
@@ -76,34 +76,34 @@ def taking(place: Place, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tup
     url = healthy().endpoints[0].url
     recovery = replace(place.decided.recovery, client_url=url)
     place.decided = replace(place.decided, recovery=recovery, fresh=FreshBackup("masternode1", 10))
-    monkeypatch.setattr(restore_fresh, "report", lambda world, host: report(1))
-    return place, restore_fresh.fresh_steps(place.decided)[0]
+    monkeypatch.setattr(safety_backup, "fetch_host_report", lambda context, host: report(1))
+    return place, safety_backup.make_fresh_backup_steps(place.decided)[0]
 
 
 def test_the_hosts_own_script_takes_it_and_it_is_read_afterwards(taking: tuple[Place, Step]) -> None:
     place, step = taking
-    assert step.verify is not None and step.skip_if is not None
+    assert step.goal is not None and step.skip_if is not None
     assert not step.skip_if(place.context).allowed
     with pytest.raises(CommandFailed):
-        step.verify.check(place.context)
+        step.goal.check(place.context)
     subprocess.run(step.argv, check=True, capture_output=True)
-    found = step.verify.check(place.context)
+    found = step.goal.check(place.context)
     assert found.allowed and "its checksum is right" in found.reason
-    (snapshot,) = Path(place.decided.fresh_folder).glob("snapshot_*")
+    (snapshot,) = Path(place.decided.fresh_backup_directory).glob("snapshot_*")
     assert snapshot.stat().st_mode & 0o077 == 0  # it holds every secret of the cluster
     whole = snapshot.read_bytes()
     snapshot.write_bytes(whole[:4096] + bytes([whole[4096] ^ 1]) + whole[4097:])
-    found = step.verify.check(place.context)
+    found = step.goal.check(place.context)
     assert not found.allowed and "is damaged" in found.reason
 
 
 def test_files_of_an_attempt_that_was_stopped_do_not_count(taking: tuple[Place, Step]) -> None:
     place, step = taking
     subprocess.run(step.argv, check=True, capture_output=True)
-    Path(place.decided.fresh_folder, "snapshot_2026-09-21_142900__POSSIBLY_DIRTY__.db.part").write_text(
-        "half"
-    )
-    assert step.verify is not None and step.verify.check(place.context).allowed
+    Path(
+        place.decided.fresh_backup_directory, "snapshot_2026-09-21_142900__POSSIBLY_DIRTY__.db.part"
+    ).write_text("half")
+    assert step.goal is not None and step.goal.check(place.context).allowed
 
 
 def test_an_old_script_that_knows_no_force_is_not_given_it(taking: tuple[Place, Step]) -> None:
@@ -112,7 +112,7 @@ def test_an_old_script_that_knows_no_force_is_not_given_it(taking: tuple[Place, 
     code = script.read_text().replace('[ "$1" = --force ] && shift && echo forced', "")
     script.write_text(code.replace("#!/bin/sh\n", "#!/bin/sh\n# Others take --force, too.\n"))
     subprocess.run(step.argv, check=True, capture_output=True)
-    assert [*Path(place.decided.fresh_folder).glob("snapshot_*")]
+    assert [*Path(place.decided.fresh_backup_directory).glob("snapshot_*")]
 
 
 def test_a_member_that_died_meanwhile_and_too_little_room_are_reasons_not_to_take_it(
@@ -121,7 +121,7 @@ def test_a_member_that_died_meanwhile_and_too_little_room_are_reasons_not_to_tak
     place, step = taking
     assert step.skip_if is not None
     full = report(1, disks={"folder": (GIB >> 10, "/dev/sda4")})
-    monkeypatch.setattr(restore_fresh, "report", lambda world, host: full)
+    monkeypatch.setattr(safety_backup, "fetch_host_report", lambda context, host: full)
     found = step.skip_if(place.context)
     assert found.allowed and "1.0M are free" in found.reason and "on every host is kept" in found.reason
     place.world.shown = healthy(endpoints=(gone(1), endpoint(2), endpoint(3)))
@@ -133,15 +133,19 @@ def test_a_member_that_died_meanwhile_and_too_little_room_are_reasons_not_to_tak
 def test_one_that_is_passed_over_is_shown_so_and_asked_about_before_the_cluster_goes_down(
     tmp_path: Path, room: bool
 ) -> None:
-    fresh, without = restore_fresh.fresh_steps(replace(decided(), fresh=FreshBackup("masternode1", 10)))
+    fresh, without = safety_backup.make_fresh_backup_steps(
+        replace(decided(), fresh=FreshBackup("masternode1", 10))
+    )
 
-    def full(world: StepContext) -> CheckResult:
+    def full(context: StepContext) -> CheckResult:
         return CheckResult(not room, "1.0M are free for /backup, 80M are wanted. No fresh backup is taken.")
 
-    job = replace(fresh, skip_if=full, prechecks=(), verify=None, action=replace(fresh.action, measure=None))
-    human = Human(UserAnswer(Choice.STOP))
-    world = FakeWorld(healthy(), FakeRunner("masternode1"))
-    finished, _ = run(procedure(job, without), Journal(tmp_path), world=world, human=human)
+    job = replace(
+        fresh, skip_if=full, prechecks=(), goal=None, action=replace(fresh.action, progress_files=None)
+    )
+    human = Human(UserAnswer(UserChoice.STOP))
+    context = FakeWorld(healthy(), FakeRunner("masternode1"))
+    finished, _ = run(procedure(job, without), Journal(tmp_path), context=context, human=human)
     states = dict(human.states)
     if room:
         assert finished.ending is Ending.DONE and not human.questions
@@ -149,13 +153,13 @@ def test_one_that_is_passed_over_is_shown_so_and_asked_about_before_the_cluster_
         return
     assert states["fresh"] is StepState.SKIPPED and finished.ending is Ending.CANCELLED
     (asked,) = human.questions
-    assert asked.step == "without" and "80M are wanted" in asked.sentence
-    assert asked.sentence.endswith("Continue without a fresh backup?")
+    assert asked.step == "without" and "80M are wanted" in asked.message
+    assert asked.message.endswith("Continue without a fresh backup?")
 
 
 def test_what_the_script_said_is_the_reason_why_there_is_none() -> None:
     seen = looked(placed(), found=survivors(900, 900, 900, running=frozenset({1})))
-    explain = plan(seen).step("fresh").action.explain
+    explain = plan(seen).get_step("fresh").action.explain
     assert explain is not None
     assert "not done after 15 min" in explain(124, "")
     said = explain(1, "required dependencies not found\n")

@@ -37,13 +37,13 @@ def back(place: Place) -> Procedure:
 
 
 def before_anything_stops(place: Place, back: Procedure) -> CheckResult:
-    return back.step("begin").prechecks[-1](place.context)
+    return back.get_step("begin").prechecks[-1](place.context)
 
 
 def test_nothing_is_stopped_where_the_old_data_was_deleted(place: Place, back: Procedure) -> None:
     """As the end of a restore advises after some healthy days."""
     assert before_anything_stops(place, back).allowed
-    shutil.rmtree(place.decided.data_aside(place.other))
+    shutil.rmtree(place.decided.get_moved_data_path(place.other))
     verdict = before_anything_stops(place, back)
     assert not verdict.allowed and "The old data of masternode2 is gone" in verdict.reason
 
@@ -61,9 +61,11 @@ def test_data_that_etcd_made_since_it_was_stopped_is_not_taken_for_the_old(
     place: Place, back: Procedure, host: str
 ) -> None:
     """A rollout was under way, and wrote the manifest once more."""
-    step = back.step(f"data {host}")
+    step = back.get_step(f"data {host}")
     carry_out(place, replace(back, steps=back.steps[: back.steps.index(step)]))
-    made = Path(place.one.master.data if host == "masternode1" else place.two.master.data)
+    made = Path(
+        place.one.master.member_directory if host == "masternode1" else place.two.master.member_directory
+    )
     (made / "snap").mkdir(parents=True)
     assert step.already_done is not None and not step.already_done(place.context).allowed
     verdict = step.prechecks[-1](place.context)
@@ -80,9 +82,9 @@ def test_a_restore_before_another_one_is_undone_after_it(tmp_path: Path) -> None
     journal = Journal(tmp_path / "journal")
     journal.abandon(first.id, "Another backup is better.", NOW)
     second = replace(
-        first, id="restore-2", title="Restore it again", decided=replace(first.decided, stamp=STAMPS[1])
+        first, id="restore-2", title="Restore it again", decision=replace(first.decision, stamp=STAMPS[1])
     )
-    record, _ = journal.begin(second, NOW + 60)
+    record, _ = journal.open_run(second, NOW + 60)
     for one in ended("stop etcd masternode1", f"{ASIDE.replace(*STAMPS)}."):
         record.write(NOW + 61, one.kind, one.step, **one.facts)
     record.write(NOW + 62, "finished", ending="done", sentence="It is restored.")

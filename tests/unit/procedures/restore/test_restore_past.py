@@ -12,12 +12,9 @@ from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.steps import final_checks as restore_end
-from etcdtui.procedures.restore.steps import report as restore_report
-from etcdtui.procedures.restore.steps import run_script as restore_run
-from etcdtui.procedures.restore.steps import stale_watches as restore_past
+from etcdtui.procedures.restore.steps import final_checks, report, run_script, stale_watches
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import grouped
+from etcdtui.text import format_number
 from tests.unit.procedures.restore.steps.test_restore_end import Found, watchers
 from tests.unit.procedures.restore.test_restore_back import decided
 from tests.unit.procedures.restore.test_restore_quorum import decided as quorum
@@ -38,7 +35,7 @@ class Asked(Found):
     def __init__(self, said: list[dict[str, Any]] | EtcdTuiError, **revisions: int) -> None:
         super().__init__(**revisions)
         self.said, self.asked = said, list[tuple[str, int, int]]()
-        self.objects = lambda: self  # type: ignore[method-assign, assignment, return-value]
+        self.get_api_client = lambda: self  # type: ignore[method-assign, assignment, return-value]
 
     def watch(self, path: str, since: int, seconds: int) -> list[dict[str, Any]]:
         self.asked.append((path, since, seconds))
@@ -47,41 +44,41 @@ class Asked(Found):
         return self.said
 
 
-def listened(told: RestoreTargets, world: Asked) -> str:
-    (step,) = restore_past.watch_step(told)
+def listened(told: RestoreTargets, context: Asked) -> str:
+    (step,) = stale_watches.make_test_watch_steps(told)
     assert isinstance(step.action, LocalWork)
-    found = step.action.run(cast(StepContext, world), cast(Reporter, Quiet()))
+    found = step.action.run(cast(StepContext, context), cast(Reporter, Quiet()))
     assert found.allowed, "it decides nothing by itself"
-    world.ended["past"] = found
+    context.ended["past"] = found
     return found.reason
 
 
-def left(told: RestoreTargets, world: Asked) -> str:
-    return " ".join(restore_end.what_is_left(told, cast(StepContext, world)))
+def left(told: RestoreTargets, context: Asked) -> str:
+    return " ".join(final_checks.list_remaining_tasks(told, cast(StepContext, context)))
 
 
 def test_the_highest_revision_of_before_is_watched_for_a_few_seconds() -> None:
-    world = Asked([GONE], **RAISED)
+    context = Asked([GONE], **RAISED)
     told = replace(decided(), highest_revision=10_000)
-    said = listened(told, world)
-    assert said == f"A watch from revision {grouped(10_400)} was answered with 410 Gone."
-    assert world.asked == [("/api/v1/namespaces/openshift-etcd/configmaps", 10_400, 3)]
+    said = listened(told, context)
+    assert said == f"A watch from revision {format_number(10_400)} was answered with 410 Gone."
+    assert context.asked == [("/api/v1/namespaces/openshift-etcd/configmaps", 10_400, 3)]
 
 
 def test_raised_and_gone_whoever_watched_lists_anew() -> None:
-    told, world = decided(), Asked([GONE], **RAISED)
-    listened(told, world)
-    gate, said = watchers(told, world)
+    told, context = decided(), Asked([GONE], **RAISED)
+    listened(told, context)
+    gate, said = watchers(told, context)
     assert gate.kind is GateKind.NONE
-    assert f"a watch from revision {grouped(10_400)} was answered with 410 Gone: clients list" in said
-    assert "Restart" not in left(told, world)
+    assert f"a watch from revision {format_number(10_400)} was answered with 410 Gone: clients list" in said
+    assert "Restart" not in left(told, context)
 
 
 def test_the_report_says_once_whether_anybody_is_left_behind() -> None:
     for said in ([GONE], []):
-        told, world = decided(), Asked(said, **RAISED)
-        listened(told, world)
-        lines = list(restore_report._lines(told, world.view(), cast(StepContext, world)))
+        told, context = decided(), Asked(said, **RAISED)
+        listened(told, context)
+        lines = list(report._format_report_lines(told, context.view(), cast(StepContext, context)))
         (line,) = [one for one in lines if "etcd restarted at" in one]
         assert ("clients list again" in line) is (said == [GONE])
         assert ("operators (delete" in line) is (said == [])
@@ -89,15 +86,15 @@ def test_the_report_says_once_whether_anybody_is_left_behind() -> None:
 
 def test_what_was_written_between_the_plan_and_the_stop_is_counted_as_lost() -> None:
     """Hours may lie between them: what is typed and what is reported must be the loss of now."""
-    told, world = replace(decided(), highest_revision=10_000), Asked([GONE], **RAISED)
-    lost = f"{grouped(10_400 - 800)} revisions: everything written since {told.backup.when}"
-    (step,) = [step for step in restore_run.run_steps(told) if step.key == "restore"]
-    assert step.ask is not None
-    gate = step.ask(cast(StepContext, world))
+    told, context = replace(decided(), highest_revision=10_000), Asked([GONE], **RAISED)
+    lost = f"{format_number(10_400 - 800)} revisions: everything written since {told.backup.when}"
+    (step,) = [step for step in run_script.make_restore_script_steps(told) if step.key == "restore"]
+    assert step.make_gate is not None
+    gate = step.make_gate(cast(StepContext, context))
     assert lost in gate.prompt and gate.phrase == told.phrase
-    assert f"- lost: {lost}" in restore_report._lines(told, world.view(), cast(StepContext, world))
-    world = Asked([GONE], etcd=803)
-    assert "You lose 9,200 revisions: " in step.ask(cast(StepContext, world)).prompt
+    assert f"- lost: {lost}" in report._format_report_lines(told, context.view(), cast(StepContext, context))
+    context = Asked([GONE], etcd=803)
+    assert "You lose 9,200 revisions: " in step.make_gate(cast(StepContext, context)).prompt
 
 
 def test_a_backup_with_a_higher_revision_than_the_present_data_loses_no_negative_number() -> None:
@@ -105,12 +102,12 @@ def test_a_backup_with_a_higher_revision_than_the_present_data_loses_no_negative
     told = replace(decided(), highest_revision=500)
     uncounted = f"everything written since {told.backup.when}"
     assert told.backup.revision > 600
-    world = Asked([GONE], etcd=803, safe=600)
-    assert restore_past.lost_by_now(told, cast(StepContext, world)) == uncounted
+    context = Asked([GONE], etcd=803, safe=600)
+    assert stale_watches.describe_current_loss(told, cast(StepContext, context)) == uncounted
     later = Asked([GONE], etcd=803, safe=10_400)
-    assert "revisions" in restore_past.lost_by_now(told, cast(StepContext, later))
+    assert "revisions" in stale_watches.describe_current_loss(told, cast(StepContext, later))
     told = replace(told, counted=False)
-    assert restore_past.lost_by_now(told, cast(StepContext, later)) == uncounted
+    assert stale_watches.describe_current_loss(told, cast(StepContext, later)) == uncounted
 
 
 @pytest.mark.parametrize(
@@ -122,26 +119,26 @@ def test_a_backup_with_a_higher_revision_than_the_present_data_loses_no_negative
     ],
 )
 def test_raised_and_nobody_is_told_is_behind_with_the_reason(said: list[dict[str, Any]], words: str) -> None:
-    told, world = decided(), Asked(said, **RAISED)
-    listened(told, world)
-    gate, sentence = watchers(told, world)
+    told, context = decided(), Asked(said, **RAISED)
+    listened(told, context)
+    gate, sentence = watchers(told, context)
     assert gate.kind is GateKind.CONFIRM
     assert (
-        f"was raised above that, but a watch from revision {grouped(10_400)} {words}: clients do not"
+        f"was raised above that, but a watch from revision {format_number(10_400)} {words}: clients do not"
         in sentence
     )
-    assert "operators (delete" in left(told, world)
+    assert "operators (delete" in left(told, context)
 
 
 def test_not_raised_is_behind_whatever_a_watch_is_told_by_now() -> None:
-    told, world = replace(decided(), highest_revision=10_000), Asked([GONE], **AS_IT_WAS)
-    listened(told, world)
-    gate, sentence = watchers(told, world)
+    told, context = replace(decided(), highest_revision=10_000), Asked([GONE], **AS_IT_WAS)
+    listened(told, context)
+    gate, sentence = watchers(told, context)
     assert gate.kind is GateKind.CONFIRM and "it was not raised above that" in sentence
     assert "410 Gone, which does not help clients that reconnected earlier" in sentence
-    world = Asked([], **AS_IT_WAS)
-    listened(told, world)
-    gate, sentence = watchers(told, world)
+    context = Asked([], **AS_IT_WAS)
+    listened(told, context)
+    gate, sentence = watchers(told, context)
     assert gate.kind is GateKind.CONFIRM and "stayed silent for 3 s." in sentence
 
 
@@ -152,36 +149,39 @@ def test_not_raised_is_behind_whatever_a_watch_is_told_by_now() -> None:
 )
 def test_where_it_cannot_be_tried_the_revisions_decide_and_that_is_said(refused: Any) -> None:
     for revisions, kind in ((RAISED, GateKind.NONE), (AS_IT_WAS, GateKind.CONFIRM)):
-        told, world = replace(decided(), highest_revision=10_000), Asked(refused, **revisions)
-        assert "was not tried out: " in listened(told, world)
-        gate, sentence = watchers(told, world)
+        told, context = replace(decided(), highest_revision=10_000), Asked(refused, **revisions)
+        assert "was not tried out: " in listened(told, context)
+        gate, sentence = watchers(told, context)
         assert gate.kind is kind and "was not tried out: " in sentence
 
 
 def test_an_error_that_quotes_other_answers_is_still_not_tried() -> None:
-    world = Asked(Forbidden("A watch from revision 5 stayed silent, it said."), **RAISED)
-    listened(decided(), world)
-    assert restore_past.past_of(decided(), cast(StepContext, world)).answer is WatchResult.UNTRIED
+    context = Asked(Forbidden("A watch from revision 5 stayed silent, it said."), **RAISED)
+    listened(decided(), context)
+    assert (
+        stale_watches.assess_stale_watches(decided(), cast(StepContext, context)).watch_result
+        is WatchResult.UNTRIED
+    )
 
 
 def test_where_no_revision_of_before_is_known_the_api_is_not_asked() -> None:
-    told, world = replace(decided(), highest_revision=0), Asked([GONE], etcd=803)
-    assert "no revision of before is known" in listened(told, world)
-    assert world.asked == []
+    told, context = replace(decided(), highest_revision=0), Asked([GONE], etcd=803)
+    assert "no revision of before is known" in listened(told, context)
+    assert context.asked == []
 
 
 def test_a_survivor_that_had_everything_leaves_nobody_behind_although_nothing_is_told() -> None:
-    told, world = quorum(seen(900, 950, 900)), Asked([], etcd=951, safe=950)
-    listened(told, world)
-    assert watchers(told, world)[0].kind is GateKind.NONE
+    told, context = quorum(seen(900, 950, 900)), Asked([], etcd=951, safe=950)
+    listened(told, context)
+    assert watchers(told, context)[0].kind is GateKind.NONE
 
 
 def test_without_an_api_nothing_is_tried() -> None:
-    assert restore_past.watch_step(replace(decided(), api=False)) == ()
+    assert stale_watches.make_test_watch_steps(replace(decided(), api=False)) == ()
 
 
 def test_the_first_error_counts_and_what_is_no_watch_is_none() -> None:
-    assert watches.answer([ADDED, GONE]) == (WatchResult.GONE, "")
-    assert watches.answer([]) == (WatchResult.SILENT, "")
+    assert watches.classify_watch_events([ADDED, GONE]) == (WatchResult.GONE, "")
+    assert watches.classify_watch_events([]) == (WatchResult.SILENT, "")
     with pytest.raises(UnexpectedOutput, match="unexpected answer to a watch"):
-        watches.answer([{"type": "ADDED"}])
+        watches.classify_watch_events([{"type": "ADDED"}])

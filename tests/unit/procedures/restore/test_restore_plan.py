@@ -11,21 +11,21 @@ import pytest
 
 import etcdtui.lab
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.surviving_data import Position, Survivor
-from etcdtui.model.backups.host_files import BackupSet, FoundFile
-from etcdtui.model.backups.locations import HERE, BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.backups.manifest import File, Manifest
-from etcdtui.model.backups.verification import Check, Outcome
+from etcdtui.model.advice.surviving_data import DataPosition, Survivor
+from etcdtui.model.backups.host_files import BackupSet, ListedFile
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
+from etcdtui.model.backups.manifest import Manifest, ManifestFile
+from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.members import Member
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.restore import plan as restore
-from etcdtui.procedures.restore.choose import needs
 from etcdtui.procedures.restore.decision import RestoreDecision
+from etcdtui.procedures.restore.selection import estimate_required_bytes
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
 from tests.support.records import rebuild_from_record
@@ -42,7 +42,7 @@ def stamp_of(taken: float) -> str:
 
 
 def placed(
-    place: Location = HERE,
+    place: Location = LOCAL_MACHINE,
     *,
     ago: float = 7200,
     good: bool = True,
@@ -57,22 +57,22 @@ def placed(
     taken = NOW - ago
     stamp, mark = stamp_of(taken), "__POSSIBLY_DIRTY__" if dirty else ""
     files = (
-        FoundFile(place.name, "/b", f"snapshot_{stamp}{mark}.db", 4096 * 25 + 32, taken),
-        FoundFile(place.name, "/b", f"static_kuberesources_{stamp}{mark}.tar.gz", 900, taken),
+        ListedFile(place.name, "/b", f"snapshot_{stamp}{mark}.db", 4096 * 25 + 32, taken),
+        ListedFile(place.name, "/b", f"static_kuberesources_{stamp}{mark}.tar.gz", 900, taken),
     )
     told = Manifest(
         "1",
         datetime.fromtimestamp(taken, UTC),
         datetime.fromtimestamp(taken, UTC),
-        File(files[0].name, files[0].size, "ab" * 32),
-        File(files[1].name, files[1].size, "cd" * 32),
+        ManifestFile(files[0].name, files[0].size, "ab" * 32),
+        ManifestFile(files[1].name, files[1].size, "cd" * 32),
         name,
         members,
         revision,
         700,
         1,
         1,
-        (Check("all", Outcome.OK if good else Outcome.FAILED, "So."),),
+        (Check("all", CheckOutcome.OK if good else CheckOutcome.FAILED, "So."),),
         openshift_version=version,
         host="masternode2",
     )
@@ -85,19 +85,19 @@ def report(number: int, **changes: object) -> HostReport:
         hostname=f"masternode{number}",
         script=SCRIPT,
         tools=TOOLS,
-        beside=frozenset(),
+        related_files=frozenset(),
         disks={name: (50 * GIB, "/dev/sda4") for name in ("data", "parent", "folder")},
         data_size=GIB,
         entries=("member",),
         certificates={"peer": "valid", "serving": "valid"},
-        crictl=True,
+        has_crictl=True,
     )
     return replace(base, **changes)  # type: ignore[arg-type]
 
 
 def survivors(*revisions: int, running: frozenset[int] = frozenset({1, 2, 3})) -> tuple[Survivor, ...]:
     return tuple(
-        Survivor(name, name, number in running, Position(r + 100, r, 7), NOW - 30)
+        Survivor(name, name, number in running, DataPosition(r + 100, r, 7), NOW - 30)
         for number, (name, r) in enumerate(zip(NAMES, revisions, strict=True), 1)
     )
 
@@ -110,10 +110,10 @@ def looked(
 ) -> Survey:
     kinds: dict[Location, list[BackupCopy]] = {}
     for one in sets:
-        kinds.setdefault(one.place, []).append(one)
+        kinds.setdefault(one.location, []).append(one)
     places = tuple(LocationView(place, Reading(tuple(there), NOW)) for place, there in kinds.items())
     base = view or lost()
-    seen = replace(base, places=places)
+    seen = replace(base, locations=places)
     told = {f"masternode{n}": (reports or {}).get(n, report(n)) for n in (1, 2, 3)}
     return Survey(seen, found or survivors(900, 900, 900), told)
 
@@ -123,7 +123,7 @@ def lost(**changes: object) -> ClusterView:
 
 
 def plan(seen: Survey, **wanted: str) -> Procedure:
-    return restore.plan(
+    return restore.plan_restore(
         seen,
         lambda name: Layout(),
         procedure_id="restore-1",
@@ -133,7 +133,7 @@ def plan(seen: Survey, **wanted: str) -> Procedure:
 
 
 def decided(seen: Survey, **wanted: str) -> RestoreDecision:
-    return plan(seen, **wanted).decided
+    return plan(seen, **wanted).decision
 
 
 def keys(made: Procedure) -> list[str]:
@@ -141,7 +141,7 @@ def keys(made: Procedure) -> list[str]:
 
 
 def step_of(made: Procedure, key: str) -> Step:
-    return made.step(key)
+    return made.get_step(key)
 
 
 # -- the backup
@@ -165,7 +165,7 @@ def test_the_newest_proven_backup_of_this_cluster_is_taken_unless_another_is_nam
 )
 def test_what_must_not_be_restored_is_refused(wrong: BackupCopy, said: str) -> None:
     with pytest.raises(NotAllowed, match=said):
-        plan(looked(wrong), backup=wrong.set.stamp)
+        plan(looked(wrong), backup=wrong.file_set.stamp)
 
 
 def test_without_any_and_with_an_unknown_stamp_it_is_refused() -> None:
@@ -228,7 +228,7 @@ def test_a_cluster_of_which_nobody_can_tell_has_to_be_typed_too() -> None:
 def test_a_host_whose_member_lives_comes_before_newer_data_and_a_near_copy() -> None:
     found = survivors(900, 950, 900, running=frozenset({3}))
     made = plan(looked(placed(), found=found))
-    assert made.decided.recovery.host == "masternode3"
+    assert made.decision.recovery.host == "masternode3"
     assert any(r.startswith("masternode3: SSH ok") for r in made.reasons)
     assert decided(looked(placed(), found=found), host="masternode1").recovery.host == "masternode1"
 
@@ -245,7 +245,7 @@ def test_the_arbiter_is_the_last_choice_though_its_member_lives_with_the_newest_
     view = lost(hosts=(*masters, with_pods(3, "etcd-pod.yaml")))
     found = survivors(900, 900, 950, running=frozenset({3}))
     assert decided(looked(placed(), view=view, found=found)).recovery.host == "masternode1"
-    unfit = {n: report(n, crictl=False) for n in (1, 2)}
+    unfit = {n: report(n, has_crictl=False) for n in (1, 2)}
     assert decided(looked(placed(), view=view, found=found, reports=unfit)).recovery.host == "masternode3"
 
 
@@ -284,15 +284,17 @@ def test_room_on_one_disk_is_added_up() -> None:
 def test_what_is_moved_out_of_the_data_folder_needs_room_on_another_disk_alone() -> None:
     """Archives of members that were replaced are each as large as the database."""
     one = {name: (5 * GIB, "/dev/sda4") for name in ("data", "parent", "folder", "kept")}
-    told = report(1, disks=one, others_size=20 * GIB, kept_size=20 * GIB)
-    assert needs(told, (100, 10))["parent"] == GIB + 100
+    told = report(1, disks=one, other_files_size=20 * GIB, old_data_size=20 * GIB)
+    assert estimate_required_bytes(told, (100, 10))["parent"] == GIB + 100
     apart = one | {"data": (5 * GIB, "/dev/sdb")}
-    assert needs(replace(told, disks=apart), (100, 10))["parent"] == GIB + 100 + 20 * GIB + GIB
     assert (
-        needs(replace(told, disks=apart), (0, 0))["parent"] == GIB + 20 * GIB
+        estimate_required_bytes(replace(told, disks=apart), (100, 10))["parent"] == GIB + 100 + 20 * GIB + GIB
+    )
+    assert (
+        estimate_required_bytes(replace(told, disks=apart), (0, 0))["parent"] == GIB + 20 * GIB
     )  # a quorum restore moves nothing
     apart = one | {"kept": (5 * GIB, "/dev/sdc")}
-    assert needs(replace(told, disks=apart), (100, 10))["parent"] == GIB + 100 + 20 * GIB
+    assert estimate_required_bytes(replace(told, disks=apart), (100, 10))["parent"] == GIB + 100 + 20 * GIB
     with pytest.raises(NotAllowed, match="are free on its /dev/sda4"):
         plan(looked(placed(), reports={1: replace(told, disks=apart)}), host="masternode1")
 
@@ -321,17 +323,17 @@ def test_a_backup_that_failed_its_rehearsal_is_restored_only_if_that_is_typed() 
     here, there = placed(), placed(Location(LocationKind.HOST, "masternode2"))
     two = host(2)
     assert here.manifest is not None and two.facts.value is not None
-    two = replace(two, facts=Reading(replace(two.facts.value, backups=there.set.files), NOW))
+    two = replace(two, facts=Reading(replace(two.facts.value, backups=there.file_set.files), NOW))
     view = lost(hosts=(host(1), two, host(3)))
     assert "accept rehearsal" not in keys(plan(looked(here, there, view=view)))
-    failed = Check("restored", Outcome.FAILED, "It is NOT what was verified.")
+    failed = Check("restored", CheckOutcome.FAILED, "It is NOT what was verified.")
     here = replace(here, manifest=replace(here.manifest, checks=(*here.manifest.checks, failed)))
     step = step_of(plan(looked(here, there, view=view)), "accept rehearsal")
-    assert step.gate.phrase.startswith("restore ") and failed.sentence in step.why
+    assert step.gate.phrase.startswith("restore ") and failed.message in step.explanation
 
 
 def test_a_member_whose_host_nobody_named_stops_the_plan() -> None:
-    found = (*survivors(900, 900, 900), Survivor("masternode4", "", trouble="Unknown."))
+    found = (*survivors(900, 900, 900), Survivor("masternode4", "", error="Unknown."))
     with pytest.raises(NotAllowed, match="host of masternode4 is not known"):
         plan(looked(placed(), found=found))
 
@@ -419,7 +421,7 @@ def test_a_host_that_does_not_answer_has_to_be_off_by_somebodys_word() -> None:
     silent = replace(host(2), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), NOW - 60))
     seen = looked(placed(), view=lost(hosts=(host(1), silent, host(3))), reports={2: "No answer."})
     made = plan(seen, host="masternode3")
-    assert [m.host for m in made.decided.off] == ["masternode2"]
+    assert [m.host for m in made.decision.powered_off_others] == ["masternode2"]
     step = step_of(made, "off masternode2")
     assert step.gate.phrase == "masternode2 is off" and not step.skippable
     assert not any(key.startswith("stop") and key.endswith("masternode2") for key in keys(made))
@@ -431,31 +433,31 @@ def test_with_hosts_that_are_off_the_end_is_done_but_not_whole() -> None:
     off = [replace(host(n), link=silent) for n in (1, 2)]
     told = {1: "No answer.", 2: "No answer."}
     both = plan(looked(placed(), view=lost(hosts=(*off, host(3))), reports=told), host="masternode3")
-    assert both.left == "2 control plane nodes are missing"
-    assert rebuild_from_record(both).left == both.left
+    assert both.incomplete == "2 control plane nodes are missing"
+    assert rebuild_from_record(both).incomplete == both.incomplete
     one = plan(looked(placed(), view=lost(hosts=(host(1), off[1], host(3))), reports={2: "No answer."}))
-    assert one.left == "1 control plane node is missing"
-    assert plan(looked(placed())).left == ""
+    assert one.incomplete == "1 control plane node is missing"
+    assert plan(looked(placed())).incomplete == ""
 
 
 def test_what_is_down_already_is_not_said_to_go_down() -> None:
     begin = step_of(plan(looked(placed())), "begin")
-    assert begin.title == "Confirm stopping prod" and "has no quorum already" in begin.why
+    assert begin.title == "Confirm stopping prod" and "has no quorum already" in begin.explanation
     answers = looked(placed(), view=healthy(), found=survivors(900, 900, 900))
     begin = step_of(plan(answers), "begin")
-    assert "prod is down until the end" in begin.why
+    assert "prod is down until the end" in begin.explanation
 
 
 def test_one_number_says_everywhere_what_the_newest_data_has_beyond_the_backup() -> None:
     """Of a member that is gone more was seen than anybody has: that is told apart."""
     seen = looked(placed(), found=survivors(850, 840, 840, running=frozenset({1})))
     made = plan(seen)
-    assert "50 revisions on masternode1 are lost" in step_of(made, "accept newer").why
+    assert "50 revisions on masternode1 are lost" in step_of(made, "accept newer").explanation
     assert step_of(made, "accept newer").gate.phrase == "lose 50 revisions"
-    told = made.decided
+    told = made.decision
     assert told.lost.startswith("50 revisions that masternode1 has, and 50 more seen before: ")
     assert told.highest_revision == 900, "who watches the API may remember that one"
-    assert plan(looked(placed())).decided.lost.startswith("100 revisions: ")
+    assert plan(looked(placed())).decision.lost.startswith("100 revisions: ")
 
 
 def test_a_cluster_that_has_the_name_of_its_host_is_told_from_it() -> None:
@@ -470,7 +472,7 @@ def test_a_cluster_that_has_the_name_of_its_host_is_told_from_it() -> None:
 def test_without_a_kubeconfig_the_rollouts_are_left_to_the_human_in_full() -> None:
     made = plan(looked(placed(), view=lost(api_configured=False)))
     assert "redeploy etcd" not in keys(made) and "guard off" not in keys(made)
-    commands = " ".join(manual.command for manual in step_of(made, "by hand").by_hand)
+    commands = " ".join(manual.command for manual in step_of(made, "by hand").manual_commands)
     assert all(f"oc patch {name}/cluster" in commands for name in ("etcd", "kubeapiserver", "kubescheduler"))
 
 
@@ -488,7 +490,7 @@ def test_every_step_has_an_estimate() -> None:
 
 
 def test_a_loss_that_is_unknown_is_not_called_certain() -> None:
-    restored = Position(1000, 900, 7, members=(0xB1, 0xB2))
-    found = tuple(replace(one, position=restored, written=None) for one in survivors(900, 900, 900))
+    restored = DataPosition(1000, 900, 7, members=(0xB1, 0xB2))
+    found = tuple(replace(one, position=restored, last_write_time=None) for one in survivors(900, 900, 900))
     step = step_of(plan(looked(placed(), found=found)), "accept newer")
-    assert "may be lost" in step.why and step.gate.phrase == "lose newer data"
+    assert "may be lost" in step.explanation and step.gate.phrase == "lose newer data"

@@ -11,19 +11,18 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.advice.restore import advise
-from etcdtui.model.advice.surviving_data import Position, Survivor
+from etcdtui.model.advice.restore_advice import advise_restore
+from etcdtui.model.advice.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.engine.procedure import HostJob, Procedure, StepContext
-from etcdtui.procedures.restore import quorum_plan as restore_quorum
-from etcdtui.procedures.restore import undo_plan as restore_undo
+from etcdtui.procedures.restore import quorum_plan, undo_plan
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.steps import quorum_script
-from etcdtui.procedures.restore.steps.run_script import safe_steps
+from etcdtui.procedures.restore.steps.run_script import make_safety_copy_steps
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
@@ -47,20 +46,20 @@ def seen(
     reports: dict[int, HostReport | str] | None = None,
 ) -> Survey:
     told: dict[int, HostReport | str] = {
-        n: report(n) if n in without else report(n, script=SCRIPT, beside=BESIDE) for n in (1, 2, 3)
+        n: report(n) if n in without else report(n, script=SCRIPT, related_files=BESIDE) for n in (1, 2, 3)
     }
     have = found or survivors(*(revisions or (900, 900, 900)), running=running)
     return looked(view=view, reports=told | (reports or {}), found=have)
 
 
 def plan(told: Survey, host: str | None = None) -> Procedure:
-    return restore_quorum.plan(
+    return quorum_plan.plan_quorum_restore(
         told, lambda name: Layout(), procedure_id="quorum-restore-1", stamp="20260921-143000", host=host
     )
 
 
 def decided(told: Survey, host: str | None = None) -> QuorumDecision:
-    return plan(told, host).decided
+    return plan(told, host).decision
 
 
 # -- what is planned
@@ -68,10 +67,10 @@ def decided(told: Survey, host: str | None = None) -> QuorumDecision:
 
 def test_the_newest_data_goes_on_and_no_backup_is_needed() -> None:
     made = plan(seen(900, 950, 900))
-    told = made.decided
+    told = made.decision
     assert told.recovery.host == "masternode2" and told.revision == 950 and told.accept == ()
     assert told.lost == "nothing: masternode2 has the newest data"
-    assert made.kind == "quorum-restore" and made.locks
+    assert made.kind == "quorum-restore" and made.needs_locks
     assert [k for k in keys(made) if not k.startswith(("stop", "aside"))] == [
         *("check", "no rollout", "begin", "safe", "restore", "etcd", "api"),
         *("asking", "approve client", "nodes", "approve serving"),
@@ -79,7 +78,7 @@ def test_the_newest_data_goes_on_and_no_backup_is_needed() -> None:
         *("approve late", "whole", "write", "past", "watchers"),
     ]
     assert keys(made).index("aside masternode3") < keys(made).index("stop etcd masternode2")
-    run = made.step("restore")
+    run = made.get_step("restore")
     assert isinstance(run.action, HostJob) and run.argv == ("sudo", "-n", "/usr/local/bin/quorum-restore.sh")
     assert run.gate.kind is GateKind.PHRASE and run.gate.phrase == "prod goes on from masternode2"
     assert not run.skippable and all(step.duration > 0 for step in made.steps)
@@ -100,31 +99,31 @@ def test_data_of_others_that_is_newer_has_to_be_given_up_in_so_many_words() -> N
 def test_data_that_nobody_sees_has_to_be_accepted_and_its_host_to_be_off() -> None:
     silent = replace(host(2), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), 1.0))
     found = (
-        Survivor("masternode1", "masternode1", True, Position(1000, 900, 7)),
-        Survivor("masternode2", "masternode2", trouble="No answer."),
-        Survivor("masternode3", "masternode3", False, Position(990, 890, 7)),
+        Survivor("masternode1", "masternode1", True, DataPosition(1000, 900, 7)),
+        Survivor("masternode2", "masternode2", error="No answer."),
+        Survivor("masternode3", "masternode3", False, DataPosition(990, 890, 7)),
     )
     view = lost(hosts=(host(1), silent, host(3)))
     made = plan(seen(view=view, found=found, reports={2: "No answer."}))
-    told = made.decided
+    told = made.decision
     assert told.recovery.host == "masternode1"
     assert [a.phrase for a in told.accept] == ["go on without masternode2"]
-    assert made.step("off masternode2").gate.phrase == "masternode2 is off"
+    assert made.get_step("off masternode2").gate.phrase == "masternode2 is off"
     view = lost(hosts=(host(1), silent, replace(silent, name="masternode3", address="192.168.50.13")))
-    found = (found[0], found[1], Survivor("masternode3", "masternode3", trouble="No answer."))
+    found = (found[0], found[1], Survivor("masternode3", "masternode3", error="No answer."))
     made = plan(seen(view=view, found=found, reports={2: "No answer.", 3: "No answer."}))
-    phrases = [a.phrase for a in made.decided.accept]
+    phrases = [a.phrase for a in made.decision.accept]
     assert phrases == ["go on without masternode2 and masternode3"]
-    assert "masternode2 and masternode3: not waited for" in made.step("redeploy etcd").why
-    assert made.step("members").title == "Check the member of masternode1"
-    assert made.step("members").why == "It is the only member until the other hosts are rebuilt."
+    assert "masternode2 and masternode3: not waited for" in made.get_step("redeploy etcd").explanation
+    assert made.get_step("members").title == "Check the member of masternode1"
+    assert made.get_step("members").explanation == "It is the only member until the other hosts are rebuilt."
 
 
 def test_a_host_without_data_has_nothing_to_be_given_up() -> None:
     found = (
-        Survivor("masternode1", "masternode1", True, Position(1000, 900, 7)),
-        Survivor("masternode2", "masternode2", trouble="There is no database.", absent=True),
-        Survivor("masternode3", "masternode3", False, Position(990, 890, 7)),
+        Survivor("masternode1", "masternode1", True, DataPosition(1000, 900, 7)),
+        Survivor("masternode2", "masternode2", error="There is no database.", has_no_data=True),
+        Survivor("masternode3", "masternode3", False, DataPosition(990, 890, 7)),
     )
     told = decided(seen(found=found))
     assert told.accept == () and told.lost == "nothing: masternode1 has the newest data"
@@ -133,7 +132,7 @@ def test_a_host_without_data_has_nothing_to_be_given_up() -> None:
 def test_no_step_speaks_of_a_backup_from_which_nothing_is_restored() -> None:
     made = plan(seen(900, 950, 900))
     told = {
-        step.key: f"{step.why} {step.verify and step.verify.alternatives}".replace("etcd-backup", "")
+        step.key: f"{step.explanation} {step.goal and step.goal.alternatives}".replace("etcd-backup", "")
         for step in made.steps
     }
     assert [key for key, said in told.items() if "the backup" in said or "cluster-backup" in said] == []
@@ -149,7 +148,7 @@ def test_a_cluster_that_may_have_its_quorum_needs_none_either() -> None:
     """One confirmed read is a quorum, also where fewer than that are seen from here."""
     with pytest.raises(NotAllowed, match=r"prod has quorum: .* still reads through a quorum"):
         plan(seen(view=healthy(endpoints=(endpoint(1), gone(2), gone(3)))))
-    silent = Problem(Fault.NOT_ASKED, "Nobody asked.")
+    silent = Problem(Fault.NOT_QUERIED, "Nobody asked.")
     unasked = (
         endpoint(n, status=Reading(None, None, silent), reads=Reading(None, None, silent)) for n in (1, 2, 3)
     )
@@ -167,7 +166,7 @@ def test_an_older_release_has_no_such_script_and_is_told_what_else_would_do() ->
 
 
 def test_a_host_without_data_of_this_cluster_does_not_go_on() -> None:
-    bare = tuple(Survivor(f"masternode{n}", f"masternode{n}", trouble="There is none.") for n in (1, 2, 3))
+    bare = tuple(Survivor(f"masternode{n}", f"masternode{n}", error="There is none.") for n in (1, 2, 3))
     with pytest.raises(NotAllowed, match="no data of this cluster to go on with: There is none"):
         plan(seen(found=bare))
 
@@ -186,7 +185,10 @@ def test_it_is_made_again_from_its_record_step_by_step() -> None:
 def test_the_adviser_offers_it_where_the_newest_data_has_the_script() -> None:
     def said(told: Survey) -> str:
         shown = replace(told.view, endpoints=(gone(1), gone(2), gone(3)))
-        return " ".join(way.sentence for way in advise(shown, told.survivors, (), told.quorum_hosts).ways)
+        return " ".join(
+            way.description
+            for way in advise_restore(shown, told.survivors, (), told.hosts_with_quorum_restore).alternatives
+        )
 
     assert "Quorum restore from masternode2" in said(seen(900, 950, 900))
     assert "masternode1 and masternode3 has" in said(seen(900, 950, 900, without=frozenset({2})))
@@ -216,13 +218,13 @@ def quorum(place: Place) -> QuorumDecision:
 
 def run_step(place: Place) -> list[str]:
     """What forbids the script now."""
-    step = next(s for s in restore_quorum.build("q", "prod", quorum(place), ()).steps if s.key == "restore")
+    step = next(s for s in quorum_plan.build("q", "prod", quorum(place), ()).steps if s.key == "restore")
     return [v.reason for check in step.prechecks if not (v := check(place.context)).allowed]
 
 
 def stopped(place: Place) -> None:
     place.runs()
-    for step in restore_quorum.build("q", "prod", quorum(place), ()).steps:
+    for step in quorum_plan.build("q", "prod", quorum(place), ()).steps:
         if step.key.startswith(("stop", "aside", "safe")):
             subprocess.run(step.argv, capture_output=True, check=True)
 
@@ -245,21 +247,21 @@ def test_nor_while_a_host_that_is_said_to_be_off_answers(newest: Place) -> None:
 def test_an_etcd_with_less_than_its_data_had_is_not_its_data(monkeypatch: pytest.MonkeyPatch) -> None:
     told = decided(seen(900, 950, 900))
     runner = FakeRunner("masternode2")
-    monkeypatch.setattr(quorum_script, "access_of", lambda decided, world: ClientAccess())
+    monkeypatch.setattr(quorum_script, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
     runner.on("member", "list", out=member_list("masternode2"))
-    step = restore_quorum.build("q", "prod", told, ()).step("etcd")
-    assert step.verify is not None
-    world = cast(StepContext, FakeWorld(healthy(), runner))
+    step = quorum_plan.build("q", "prod", told, ()).get_step("etcd")
+    assert step.goal is not None
+    context = cast(StepContext, FakeWorld(healthy(), runner))
     runner.on("endpoint", "status", out=status(cast(Any, told), revision=960))
-    assert "No data is lost" in step.verify.check(world).reason
+    assert "No data is lost" in step.goal.check(context).reason
     given = (
-        restore_quorum.build("q", "prod", decided(seen(900, 950, 970), "masternode2"), ()).step("etcd").verify
+        quorum_plan.build("q", "prod", decided(seen(900, 950, 970), "masternode2"), ()).get_step("etcd").goal
     )
-    assert given is not None and "Lost: 20 revisions of masternode3." in given.check(world).reason
+    assert given is not None and "Lost: 20 revisions of masternode3." in given.check(context).reason
     runner.on("endpoint", "status", out=status(cast(Any, told), revision=949))
-    assert not step.verify.check(world).allowed and "that is not its data" in step.verify.check(world).reason
+    assert not step.goal.check(context).allowed and "that is not its data" in step.goal.check(context).reason
     runner.on("member", "list", out=member_list("masternode9"))
-    assert "is not itself alone" in step.verify.check(world).reason
+    assert "is not itself alone" in step.goal.check(context).reason
 
 
 def test_the_way_back_knows_it_and_the_hosts_own_script(newest: Place) -> None:
@@ -275,7 +277,7 @@ def test_the_way_back_knows_it_and_the_hosts_own_script(newest: Place) -> None:
         kind="quorum-restore",
         parameters=store(quorum(newest)),
     )
-    made = restore_undo.plan(run, procedure_id="undo-1", stamp="20260921-160000")
+    made = undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000")
     assert made.title == "Undo the quorum restore on masternode1"
     assert not any("kube-apiserver" in step.key for step in made.steps)
     carry_out(newest, made)
@@ -296,7 +298,7 @@ def test_the_way_back_before_the_script_ran_moves_the_data_nowhere(newest: Place
         kind="quorum-restore",
         parameters=store(quorum(newest)),
     )
-    carry_out(newest, restore_undo.plan(run, procedure_id="undo-1", stamp="20260921-160000"))
+    carry_out(newest, undo_plan.plan_undo(run, procedure_id="undo-1", stamp="20260921-160000"))
     old_again(newest.one)
     old_again(newest.two)
-    assert safe_steps(quorum(newest))[1].already_done is not None
+    assert make_safety_copy_steps(quorum(newest))[1].already_done is not None

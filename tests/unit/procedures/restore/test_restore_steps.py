@@ -14,19 +14,23 @@ from typing import cast
 
 import pytest
 
-from etcdtui.errors import AuthFailed, Dropped, Unreachable
-from etcdtui.etcd.stderr_causes import explain
-from etcdtui.model.backups.locations import HERE
-from etcdtui.model.backups.manifest import File
-from etcdtui.model.problems import Fault, Problem
-from etcdtui.model.readings import Reading
+from etcdtui.errors import AuthFailed, ConnectionDropped, Unreachable
+from etcdtui.etcd.stderr_causes import find_cause
+from etcdtui.model.backups.locations import LOCAL_MACHINE
+from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.restore import host_state as state
-from etcdtui.procedures.restore.decision import PODS, ChosenBackup, Master, RestoreDecision
-from etcdtui.procedures.restore.steps import run_script as restore_run
-from etcdtui.procedures.restore.steps.run_script import copy_to_host_steps, exactly_the_pair, run_steps
-from etcdtui.procedures.restore.steps.stop_hosts import off_steps, stop_steps
+from etcdtui.procedures.restore import host_state
+from etcdtui.procedures.restore.decision import STATIC_PODS, ChosenBackup, ControlPlaneNode, RestoreDecision
+from etcdtui.procedures.restore.steps import run_script
+from etcdtui.procedures.restore.steps.run_script import (
+    check_restore_directory,
+    make_copy_to_host_steps,
+    make_restore_script_steps,
+)
+from etcdtui.procedures.restore.steps.stop_hosts import make_confirm_off_steps, make_stop_other_hosts_steps
 from etcdtui.remote.local import LocalRunner
 from tests.procedures import FakeRunner, FakeWorld
 from tests.shelved import packed
@@ -48,7 +52,7 @@ class Host:
     def __init__(self, root: Path, name: str) -> None:
         self.root, self.name = root / name, name
         self.layout = Layout(root=str(self.root), sudo=())
-        for pod in PODS:
+        for pod in STATIC_PODS:
             self.at(f"/etc/kubernetes/manifests/{pod}-pod.yaml").write_text(pod)
         snap = self.at("/var/lib/etcd/member/snap/db")
         snap.write_bytes(REAL["3.5.1"][:-32])
@@ -59,8 +63,8 @@ class Host:
         return found
 
     @property
-    def master(self) -> Master:
-        return Master(self.name, self.name, self.layout, f"https://{self.name}:2379")
+    def master(self) -> ControlPlaneNode:
+        return ControlPlaneNode(self.name, self.name, self.layout, f"https://{self.name}:2379")
 
 
 class Place:
@@ -74,9 +78,9 @@ class Place:
         files = []
         for name, content in (("snapshot_x.db", REAL["3.5.1"]), ("static_kuberesources_x.tar.gz", b"tar")):
             (self.here / name).write_bytes(content)
-            files.append(File(name, len(content), hashlib.sha256(content).hexdigest()))
+            files.append(ManifestFile(name, len(content), hashlib.sha256(content).hexdigest()))
         chosen = ChosenBackup(
-            "x", 1.0, "2026-09-21 02:00", 5, 3, "4.16.3", *files, "", str(self.here), HERE.name
+            "x", 1.0, "2026-09-21 02:00", 5, 3, "4.16.3", *files, "", str(self.here), LOCAL_MACHINE.name
         )
         self.decided = RestoreDecision(
             cluster="prod",
@@ -101,26 +105,30 @@ class Place:
         return cast(StepContext, self.world)
 
     @property
-    def other(self) -> Master:
+    def other(self) -> ControlPlaneNode:
         return self.decided.others[0]
 
     def runs(self, *names: str) -> None:
         self.running.write_text("".join(f"{name}\n" for name in names))
 
     def step(self, key: str) -> Step:
-        steps = (*copy_to_host_steps(self.decided), *stop_steps(self.decided), *run_steps(self.decided))
+        steps = (
+            *make_copy_to_host_steps(self.decided),
+            *make_stop_other_hosts_steps(self.decided),
+            *make_restore_script_steps(self.decided),
+        )
         return next(step for step in steps if step.key == key)
 
     def do(self, key: str) -> None:
         subprocess.run(self.step(key).argv, check=True, capture_output=True)
 
     def is_so(self, key: str) -> tuple[bool, str]:
-        verdict = self.step(key).verify.check(self.context)
+        verdict = self.step(key).goal.check(self.context)
         return verdict.allowed, verdict.reason
 
     def stop_all(self) -> None:
         self.runs()
-        for pod in PODS:
+        for pod in STATIC_PODS:
             self.do(f"stop {pod} masternode2")
         self.do("aside masternode2")
 
@@ -159,9 +167,9 @@ def test_a_pod_is_stopped_when_its_manifest_is_away_and_nothing_of_it_runs(place
 
 def test_a_manifest_that_is_put_back_is_seen(place: Place) -> None:
     place.stop_all()
-    assert state.all_stopped(place.decided)(place.context).allowed
+    assert host_state.check_other_hosts_stopped(place.decided)(place.context).allowed
     place.two.at("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("again")
-    verdict = state.all_stopped(place.decided)(place.context)
+    verdict = host_state.check_other_hosts_stopped(place.decided)(place.context)
     assert not verdict.allowed and "somebody put it back" in verdict.reason
     place.do("stop etcd masternode2")  # -n: what was set aside first is never written over
     aside = place.two.at("/etc/kubernetes/etcd-pod.restore-20260921-143000.yaml")
@@ -202,9 +210,9 @@ def test_data_is_kept_under_a_dated_name_and_new_data_is_noticed(place: Place) -
 
 def test_another_machine_at_that_address_is_not_touched(place: Place) -> None:
     wrong = replace(place.other, node="masternode7", host="masternode2")
-    verdict = state.right_host(wrong)(place.context)
+    verdict = host_state.make_host_identity_check(wrong)(place.context)
     assert not verdict.allowed and "calls itself" in verdict.reason
-    assert state.right_host(place.other)(place.context).allowed
+    assert host_state.make_host_identity_check(place.other)(place.context).allowed
 
 
 def test_a_master_of_another_cluster_is_not_touched(place: Place) -> None:
@@ -214,7 +222,7 @@ def test_a_master_of_another_cluster_is_not_touched(place: Place) -> None:
     place.world.runners["192.168.50.12"] = runner
     for told, allowed in (("master-0.test.example", False), ("master-0", True)):
         runner.on("etcdtui-hostname", out=f"state\n{told}\nend\n")
-        assert state.right_host(wanted)(place.context).allowed is allowed, told
+        assert host_state.make_host_identity_check(wanted)(place.context).allowed is allowed, told
 
 
 @pytest.mark.parametrize(
@@ -225,7 +233,7 @@ def test_a_look_that_is_cut_off_says_nothing(place: Place, said: str, status: in
     place.world.runners = {"masternode2": runner}
     runner.on("etcdtui-restore-state", out=said, status=status)
     with pytest.raises(Unreachable, match="could not be read"):
-        state.pod_stopped(place.decided, place.other, "etcd")(place.context)
+        host_state.check_pod_stopped(place.decided, place.other, "etcd")(place.context)
 
 
 def test_a_runtime_that_does_not_tell_is_no_proof(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -233,7 +241,7 @@ def test_a_runtime_that_does_not_tell_is_no_proof(place: Place, monkeypatch: pyt
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
     if shutil.which("crictl"):
         pytest.skip("this machine has a crictl of its own")
-    verdict = state.all_stopped(place.decided)(place.context)
+    verdict = host_state.check_other_hosts_stopped(place.decided)(place.context)
     assert not verdict.allowed and "does not respond" in verdict.reason
 
 
@@ -250,7 +258,7 @@ def off(place: Place) -> tuple[Place, FakeRunner]:
 
 
 def off_verdict(place: Place) -> tuple[bool, str]:
-    (step,) = off_steps(place.decided)
+    (step,) = make_confirm_off_steps(place.decided)
     verdict = step.prechecks[0](place.context)
     return verdict.allowed, verdict.reason
 
@@ -264,7 +272,7 @@ def test_a_host_that_is_off_answers_nobody(off: tuple[Place, FakeRunner]) -> Non
 
 
 @pytest.mark.parametrize(
-    "fault", [Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.ODD]
+    "fault", [Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.UNEXPECTED_RESPONSE]
 )
 def test_whoever_takes_the_connection_is_not_off(off: tuple[Place, FakeRunner], fault: Fault) -> None:
     place, runner = off
@@ -279,7 +287,7 @@ def test_a_fault_of_the_host_that_asks_tells_nothing_of_the_one_that_is_asked(
 ) -> None:
     place, runner = off
     runner.on("true", raises=Unreachable("masternode2: no route to host."))
-    said = explain("could not load client certificate: can't open /etc/ssl/client.crt")
+    said = find_cause("could not load client certificate: can't open /etc/ssl/client.crt")
     assert said is not None and said.fault is Fault.TLS
     for problem in (said, Problem(Fault.LOGIN, "sudo wants a password"), Problem(Fault.NO_TOOLS, "openssl")):
         shown = replace(gone(2), status=Reading(None, None, problem, NOW))
@@ -321,7 +329,7 @@ def test_an_etcd_that_could_not_be_asked_is_not_said_to_be_silent(
     place, runner = off
     runner.on("true", raises=Unreachable("masternode2: no route to host."))
     old = endpoint(2).status.value
-    unasked = Problem(Fault.NOT_ASKED, "Nobody asked.")
+    unasked = Problem(Fault.NOT_QUERIED, "Nobody asked.")
     shown = {
         "stale": endpoint(2, status=Reading(old, NOW - 900)),
         "not asked": endpoint(2, status=Reading(old, NOW - 900, unasked, NOW - 800)),
@@ -346,16 +354,16 @@ class Quiet:
         self.cancelled = threading.Event()
         self.said: list[str] = []
 
-    def moved(self, moved: object) -> None:
+    def report_progress(self, progress: object) -> None:
         pass
 
-    def say(self, line: str) -> None:
+    def log(self, line: str) -> None:
         self.said.append(line)
 
-    def waited(self) -> None:
+    def note_outage(self) -> None:
         pass
 
-    def before_change(self) -> None:
+    def check_before_change(self) -> None:
         pass
 
 
@@ -368,14 +376,14 @@ def work(place: Place, key: str) -> tuple[bool, str]:
 
 def test_exactly_the_proven_pair_lies_in_a_folder_of_its_own(place: Place) -> None:
     assert work(place, "deliver")[0]
-    folder = Path(place.decided.folder)
+    folder = Path(place.decided.restore_directory)
     assert {p.name for p in folder.iterdir()} == {"snapshot_x.db", "static_kuberesources_x.tar.gz"}
     (folder / "snapshot_2030-01-01_000000.db").write_bytes(b"newer")
-    verdict = exactly_the_pair(place.decided)(place.context)
+    verdict = check_restore_directory(place.decided)(place.context)
     assert not verdict.allowed and "must hold exactly the two files" in verdict.reason
     (folder / "snapshot_2030-01-01_000000.db").unlink()
     (folder / "snapshot_x.db").write_bytes(b"changed")
-    assert "is not the verified file" in exactly_the_pair(place.decided)(place.context).reason
+    assert "is not the verified file" in check_restore_directory(place.decided)(place.context).reason
 
 
 def test_files_that_are_no_longer_those_of_the_manifest_are_not_restored(place: Place) -> None:
@@ -389,7 +397,7 @@ def test_a_snapshot_of_another_installation_is_not_restored_whatever_its_manifes
     (place.here / "snapshot_x.db").write_bytes(OPENSHIFT)
     (place.here / "static_kuberesources_x.tar.gz").write_bytes(packed())
     files = [
-        File(name, len(content), hashlib.sha256(content).hexdigest())
+        ManifestFile(name, len(content), hashlib.sha256(content).hexdigest())
         for name, content in (("snapshot_x.db", OPENSHIFT), ("static_kuberesources_x.tar.gz", packed()))
     ]
     taken = replace(place.decided.backup, snapshot=files[0], resources=files[1])
@@ -403,23 +411,23 @@ def test_a_snapshot_of_another_installation_is_not_restored_whatever_its_manifes
 def test_the_copy_is_whole_keeps_everything_and_may_be_made_twice(place: Place) -> None:
     place.runs()
     place.do("stop etcd masternode1")
-    one, decided = place.one, place.decided
+    one, decision = place.one, place.decided
     one.at("/var/lib/etcd/revision.json").write_text("{}")
     one.at("/var/lib/etcd/member-removed-archive-1/db").write_text("old")
-    Path(decided.moved_data, "member").mkdir(parents=True)
-    Path(decided.moved_data, "member", "db").write_text("an earlier restore's")
+    Path(decision.moved_data, "member").mkdir(parents=True)
+    Path(decision.moved_data, "member", "db").write_text("an earlier restore's")
     allowed, said = place.is_so("safe")
     assert not allowed and "holds other files" in said
     # An attempt that was cut in the middle leaves a part, which is no copy.
-    Path(decided.safety_copy, "member.part").mkdir(parents=True)
+    Path(decision.safety_copy, "member.part").mkdir(parents=True)
     for _ in range(2):
         place.do("safe")
         assert place.is_so("safe")[0]
-    safe = Path(decided.safety_copy)
+    safe = Path(decision.safety_copy)
     assert (safe / "member/snap/db").read_bytes() == REAL["3.5.1"][:-32]
     assert (safe / "revision.json").exists() and (safe / "member-removed-archive-1/db").exists()
     assert (safe / "member-of-an-earlier-restore/db").read_text() == "an earlier restore's"
-    assert not Path(decided.moved_data, "member").exists()
+    assert not Path(decision.moved_data, "member").exists()
     assert [p.name for p in one.at("/var/lib/etcd/member").parent.iterdir()] == ["member"]
 
 
@@ -496,8 +504,8 @@ def test_a_connection_that_drops_while_the_copy_is_compared_is_no_proof(
     place.do("safe")
 
     def dropped(*_: object) -> None:
-        raise Dropped("masternode1: the connection ended.")
+        raise ConnectionDropped("masternode1: the connection ended.")
 
-    monkeypatch.setattr(restore_run, "read_position", dropped)
-    with pytest.raises(Dropped):
+    monkeypatch.setattr(run_script, "read_database_position", dropped)
+    with pytest.raises(ConnectionDropped):
         place.is_so("safe")

@@ -10,13 +10,12 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.procedure import HostCommand, Procedure, Step
-from etcdtui.procedures.journal.reader import Entry, RunRecord
-from etcdtui.procedures.move_aside import move
-from etcdtui.procedures.restore import undo_plan as restore_undo
-from etcdtui.procedures.restore import undo_steps
-from etcdtui.procedures.restore.decision import PODS
-from etcdtui.procedures.restore.step_order import steps_of
-from etcdtui.procedures.restore.steps.moved_files import moved
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.move_aside import build_move_command
+from etcdtui.procedures.restore import undo_plan, undo_steps
+from etcdtui.procedures.restore.decision import STATIC_PODS
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
+from etcdtui.procedures.restore.steps.moved_files import make_move_change
 from etcdtui.procedures.states import GateKind
 from tests.support.records import make_record, rebuild_from_record, store
 from tests.unit.procedures.restore.test_restore_steps import Host, Place, place
@@ -32,16 +31,16 @@ def run_of(
     place: Place, done: Sequence[str], ended: Sequence[str] | None = None, *, abandoned: bool = True
 ) -> RunRecord:
     """A restore that ended after these steps."""
-    entries = [Entry("r", 1.0, "command", step) for step in done]
-    entries += [Entry("r", 2.0, "ended", step) for step in (done if ended is None else ended)]
-    entries.append(Entry("r", 3.0, "finished", "", {"ending": "stopped", "sentence": "Stopped."}))
+    entries = [JournalEntry("r", 1.0, "command", step) for step in done]
+    entries += [JournalEntry("r", 2.0, "ended", step) for step in (done if ended is None else ended)]
+    entries.append(JournalEntry("r", 3.0, "finished", "", {"ending": "stopped", "sentence": "Stopped."}))
     if abandoned:
-        entries.append(Entry("r", 4.0, "abandoned", "", {"reason": "Put back."}))
+        entries.append(JournalEntry("r", 4.0, "abandoned", "", {"reason": "Put back."}))
     return make_record("restore", store(place.decided), entries)
 
 
 def undo(place: Place, done: Sequence[str]) -> Procedure:
-    return restore_undo.plan(run_of(place, done), procedure_id="undo-1", stamp="20260921-160000")
+    return undo_plan.plan_undo(run_of(place, done), procedure_id="undo-1", stamp="20260921-160000")
 
 
 def carry_out(place: Place, made: Procedure) -> None:
@@ -49,18 +48,18 @@ def carry_out(place: Place, made: Procedure) -> None:
     for step in made.steps:
         if not step.argv:
             continue
-        assert step.already_done is not None and step.verify is not None
+        assert step.already_done is not None and step.goal is not None
         if step.already_done(place.context).allowed:
             continue
         for check in step.prechecks:
             assert check(place.context).allowed, (step.key, check(place.context).reason)
         subprocess.run(step.argv, check=True, capture_output=True)
-        assert step.verify.check(place.context).allowed, step.key
+        assert step.goal.check(place.context).allowed, step.key
 
 
 def old_again(host: Host) -> None:
     assert host.at("/var/lib/etcd/member/old").read_text() == OLD
-    for pod in PODS:
+    for pod in STATIC_PODS:
         assert host.at(f"/etc/kubernetes/manifests/{pod}-pod.yaml").read_text() == pod
 
 
@@ -72,7 +71,7 @@ def mark(place: Place) -> None:
 def script_ran(place: Place) -> None:
     """What cluster-restore.sh leaves, and the rollouts after it."""
     one = place.one
-    for pod in PODS[1:]:
+    for pod in STATIC_PODS[1:]:
         stopped = Path(place.decided.moved_manifests, f"{pod}-pod.yaml")
         stopped.parent.mkdir(parents=True, exist_ok=True)
         one.at(f"/etc/kubernetes/manifests/{pod}-pod.yaml").rename(stopped)
@@ -80,7 +79,7 @@ def script_ran(place: Place) -> None:
     one.at("/var/lib/etcd/member").rename(Path(place.decided.moved_data, "member"))
     for host in (one, place.two):
         host.at("/var/lib/etcd/member/new").write_text("restored")
-        for pod in PODS:
+        for pod in STATIC_PODS:
             host.at(f"/etc/kubernetes/manifests/{pod}-pod.yaml").write_text(f"new {pod}")
 
 
@@ -120,9 +119,9 @@ def test_nothing_is_put_back_while_anything_runs(place: Place) -> None:
 
 def test_the_first_gate_wants_the_cluster_named_and_nothing_is_deleted(place: Place) -> None:
     made = undo(place, ["stop etcd masternode2", "restore"])
-    gate = made.step("begin").gate
+    gate = made.get_step("begin").gate
     assert gate.kind is GateKind.PHRASE and gate.phrase == "put prod back"
-    assert all("rm" not in step.argv for step in made.steps) and made.locks
+    assert all("rm" not in step.argv for step in made.steps) and made.needs_locks
     again = rebuild_from_record(made)
     assert [(s.key, s.argv) for s in again.steps] == [(s.key, s.argv) for s in made.steps]
 
@@ -132,16 +131,16 @@ def test_data_is_set_aside_for_the_old_data_not_to_join_anew(place: Place) -> No
     assert any(step.key.startswith("aside ") for step in steps)
     for step in steps:
         if step.key.startswith("aside "):
-            assert "returns to its place" in step.why and "new member" not in step.why
+            assert "returns to its place" in step.explanation and "new member" not in step.explanation
 
 
 def test_what_cannot_be_undone_is_refused(place: Place) -> None:
     with pytest.raises(NotAllowed, match="is not finished"):
-        restore_undo.plan(run_of(place, ["restore"], abandoned=False), procedure_id="u", stamp="s")
+        undo_plan.plan_undo(run_of(place, ["restore"], abandoned=False), procedure_id="u", stamp="s")
     with pytest.raises(NotAllowed, match="nothing to undo"):
         undo(place, ["prove"])
     with pytest.raises(NotAllowed, match="may still run on masternode1"):
-        restore_undo.plan(
+        undo_plan.plan_undo(
             run_of(place, ["stop etcd masternode2", "restore"], ["stop etcd masternode2"]),
             procedure_id="u",
             stamp="s",
@@ -160,12 +159,20 @@ def test_any_other_file_that_a_step_moves_returns_to_its_place(
             "Move a file",
             "",
             host=master.host,
-            action=HostCommand(move((), at[master.host], told.file_aside(at[master.host]))),
-            changes=(moved(master, at[master.host], told.file_aside(at[master.host]), what="a file"),),
+            action=HostCommand(
+                build_move_command((), at[master.host], told.get_moved_file_path(at[master.host]))
+            ),
+            changes=(
+                make_move_change(
+                    master, at[master.host], told.get_moved_file_path(at[master.host]), description="a file"
+                ),
+            ),
         )
-        for master in (told.recovery, *told.reached)
+        for master in (told.recovery, *told.reachable_others)
     ]
-    monkeypatch.setattr(undo_steps, "steps_of", lambda decided: (*steps_of(decided), *steps))
+    monkeypatch.setattr(
+        undo_steps, "make_steps_for_decision", lambda decision: (*make_steps_for_decision(decision), *steps)
+    )
     place.one.at(path).write_text("old")  # the other host has no such file
     place.stop_all()
     for step in steps:

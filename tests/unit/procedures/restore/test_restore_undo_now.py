@@ -10,14 +10,14 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
-from etcdtui.model.advice.risks import Acceptance
+from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, Procedure, StepContext
-from etcdtui.procedures.engine.unfinished_jobs import unended
-from etcdtui.procedures.journal.reader import Entry, RunRecord
-from etcdtui.procedures.restore import undo_plan as restore_undo
-from etcdtui.procedures.restore.undo_steps import quorum_step
+from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, Procedure, StepContext
+from etcdtui.procedures.engine.unfinished_jobs import list_unfinished_jobs
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.restore import undo_plan
+from etcdtui.procedures.restore.undo_steps import make_wait_for_old_cluster_step
 from etcdtui.remote.runner import Runner
 from tests.procedures import FakeRunner
 from tests.restoring import Node, Restoring
@@ -31,11 +31,11 @@ __all__ = ["place"]
 BEGUN = 1_000.0
 
 
-def entry(kind: str, at: float = BEGUN, **facts: Any) -> Entry:
-    return Entry("r", at, kind, "restore", facts)
+def entry(kind: str, at: float = BEGUN, **facts: Any) -> JournalEntry:
+    return JournalEntry("r", at, kind, "restore", facts)
 
 
-def command(job: str) -> Entry:
+def command(job: str) -> JournalEntry:
     return entry("command", host="masternode1", job=job, directory="/var/tmp/etcdtui", argv=["/script", "/b"])
 
 
@@ -43,7 +43,7 @@ LOST = [command("one"), entry("started")]
 SECOND = [command("one"), entry("ended", status=1), entry("attempt", number=2), command("one-2")]
 
 
-def run_with(place: Place, entries: Sequence[Entry]) -> RunRecord:
+def run_with(place: Place, entries: Sequence[JournalEntry]) -> RunRecord:
     first = run_of(place, ["stop etcd masternode2"])
     return replace(first, entries=(*first.entries[:-2], *entries, *first.entries[-2:]))
 
@@ -52,12 +52,12 @@ def plan(run: RunRecord, runner: Any = None, view: ClusterView | None = None) ->
     def runner_of(host: str) -> Runner:
         return cast(Runner, runner)
 
-    return restore_undo.plan(
+    return undo_plan.plan_undo(
         run,
         procedure_id="undo-1",
         stamp="20260921-160000",
         view=view,
-        runner_of=runner_of if runner else None,
+        get_runner=runner_of if runner else None,
     )
 
 
@@ -66,18 +66,18 @@ def plan(run: RunRecord, runner: Any = None, view: ClusterView | None = None) ->
 
 @pytest.mark.parametrize(("entries", "job"), [(LOST, "one"), (SECOND, "one-2")])
 def test_a_job_that_lives_holds_the_way_back_whatever_an_earlier_attempt_came_to(
-    place: Place, entries: Sequence[Entry], job: str
+    place: Place, entries: Sequence[JournalEntry], job: str
 ) -> None:
     run, node = run_with(place, entries), Node("masternode1", jobs={job: "running"})
-    assert [one.job.id for one in unended(run.entries)] == [job]
+    assert [one.job.id for one in list_unfinished_jobs(run.entries)] == [job]
     with pytest.raises(NotAllowed, match=f"still runs on masternode1, as the job {job}"):
         plan(run, node)
     made = plan(run)  # nobody could ask: then it is asked before anything is done
     place.world.runners = cast(Any, {"masternode1": node})
-    check = made.step("begin").prechecks[0]
+    check = made.get_step("begin").prechecks[0]
     assert not check(place.context).allowed
     again = rebuild_from_record(made)
-    assert not again.step("begin").prechecks[0](place.context).allowed
+    assert not again.get_step("begin").prechecks[0](place.context).allowed
     node.jobs[job] = "ended"
     assert check(place.context).allowed
 
@@ -86,7 +86,7 @@ def test_a_job_that_lives_holds_the_way_back_whatever_an_earlier_attempt_came_to
 def test_a_job_that_is_gone_is_no_obstacle(place: Place, became: str) -> None:
     made = plan(run_with(place, LOST), Node("masternode1", jobs={"one": became}))
     place.world.runners = cast(Any, {"masternode1": Node("masternode1", jobs={"one": became})})
-    assert made.step("begin").prechecks[0](place.context).allowed
+    assert made.get_step("begin").prechecks[0](place.context).allowed
 
 
 def test_a_host_that_does_not_answer_lets_it_be_planned_but_not_begun(place: Place) -> None:
@@ -95,7 +95,7 @@ def test_a_host_that_does_not_answer_lets_it_be_planned_but_not_begun(place: Pla
     made = plan(run_with(place, LOST), runner)
     place.world.runners = {"masternode1": runner}
     with pytest.raises(Unreachable):
-        made.step("begin").prechecks[0](place.context)
+        made.get_step("begin").prechecks[0](place.context)
 
 
 # -- members beside it
@@ -104,15 +104,15 @@ def test_a_host_that_does_not_answer_lets_it_be_planned_but_not_begun(place: Pla
 def test_a_member_that_the_restore_did_not_stop_would_go_on_beside_the_old_cluster(place: Place) -> None:
     ended = [command("one"), entry("ended", status=0)]
     view = healthy()  # of three members; the restore knows two hosts
-    view = replace(view, members=replace(view.members, at=BEGUN + 60))
+    view = replace(view, members=replace(view.members, read_at=BEGUN + 60))
     with pytest.raises(NotAllowed, match="masternode3 is a member of the restored cluster"):
         plan(run_with(place, ended), view=view)
     made = plan(run_with(place, ended))
     place.world.shown = view
-    verdict = made.step("begin").prechecks[1](place.context)
+    verdict = made.get_step("begin").prechecks[1](place.context)
     assert not verdict.allowed and "form a second cluster" in verdict.reason
     # A list of before the script says nothing of the restored cluster.
-    plan(run_with(place, ended), view=replace(view, members=replace(view.members, at=BEGUN - 60)))
+    plan(run_with(place, ended), view=replace(view, members=replace(view.members, read_at=BEGUN - 60)))
     plan(run_with(place, ended), view=replace(view, members=Reading()))
     plan(run_with(place, []), view=view)  # nothing was restored: they are all of the old cluster
     assert view.members.value is not None
@@ -122,11 +122,11 @@ def test_a_member_that_the_restore_did_not_stop_would_go_on_beside_the_old_clust
 
 def test_what_is_typed_is_asked_with_the_age_of_the_restore(place: Place) -> None:
     made = plan(run_with(place, [command("one"), entry("ended", status=0)]))
-    ask = made.step("begin").ask
+    ask = made.get_step("begin").make_gate
     assert ask is not None
     place.world.now = lambda: BEGUN + 3 * 86400 + 3600  # type: ignore[method-assign]
     gate = ask(place.context)
-    assert "which was run 3 d 1 h ago" in gate.prompt and gate.phrase == made.step("begin").gate.phrase
+    assert "which was run 3 d 1 h ago" in gate.prompt and gate.phrase == made.get_step("begin").gate.phrase
 
 
 # -- the quorum
@@ -134,36 +134,39 @@ def test_what_is_typed_is_asked_with_the_age_of_the_restore(place: Place) -> Non
 
 def test_where_no_quorum_was_known_that_every_etcd_runs_is_enough(tmp_path: Path) -> None:
     hosts = Restoring(tmp_path)
-    hosts.world.shown = healthy(endpoints=(endpoint(1), gone(2), gone(3)))
+    hosts.context.shown = healthy(endpoints=(endpoint(1), gone(2), gone(3)))
     before = hosts.decided
-    context = cast(StepContext, hosts.world)
-    step = quorum_step(before)
-    assert step.verify is not None
-    verdict = step.verify.check(context)
+    context = cast(StepContext, hosts.context)
+    step = make_wait_for_old_cluster_step(before)
+    assert step.goal is not None
+    verdict = step.goal.check(context)
     assert verdict.allowed and "no quorum, as before" in verdict.reason
     del hosts.two.paths["/etc/kubernetes/manifests/etcd-pod.yaml"]
-    assert step.verify.check(context).reason == "etcd on masternode2 does not run yet."
+    assert step.goal.check(context).reason == "etcd on masternode2 does not run yet."
     answers = replace(
-        before, accept=(Acceptance("answers", "The cluster answers", "It does.", "take prod back"),)
+        before, accept=(AcceptableRisk("answers", "The cluster answers", "It does.", "take prod back"),)
     )
-    had = quorum_step(answers).verify
+    had = make_wait_for_old_cluster_step(answers).goal
     assert had is not None and "No quorum yet" in had.check(context).reason
 
 
 def test_clients_that_watched_the_restored_cluster_are_to_be_restarted(tmp_path: Path) -> None:
     hosts = Restoring(tmp_path)
-    context = cast(StepContext, hosts.world)
-    hosts.world.shown = healthy()
+    context = cast(StepContext, hosts.context)
+    hosts.context.shown = healthy()
     before = replace(hosts.decided, etcd_only=True)
-    never, ran = quorum_step(before).verify.check, quorum_step(before, ran=True).verify.check
+    never, ran = (
+        make_wait_for_old_cluster_step(before).goal.check,
+        make_wait_for_old_cluster_step(before, script_ran=True).goal.check,
+    )
     assert never is not None and ran is not None and not never(context).facts
     verdict = ran(context)
     assert verdict.allowed and "Clients may still hold the state of the restored cluster" in verdict.reason
-    first, *others = verdict.facts[NEXT_STEPS]
+    first, *others = verdict.facts[NEXT_STEPS_FACT]
     assert "sudo crictl stop" in first, "the API servers were not stopped with etcd"
     assert any("systemctl restart kubelet" in one for one in others)
-    verdict = cast(Any, quorum_step(hosts.decided, ran=True).verify).check(context)
-    assert not any("crictl" in one for one in verdict.facts[NEXT_STEPS])
+    verdict = cast(Any, make_wait_for_old_cluster_step(hosts.decided, script_ran=True).goal).check(context)
+    assert not any("crictl" in one for one in verdict.facts[NEXT_STEPS_FACT])
 
 
 # -- hosts without data
@@ -172,17 +175,19 @@ def test_clients_that_watched_the_restored_cluster_are_to_be_restarted(tmp_path:
 def test_a_host_that_had_no_data_gets_none_of_the_restored_cluster(place: Place) -> None:
     said = {"state": "done", "sentence": "There is no data of etcd on masternode2."}
     ran = [command("one"), entry("ended", status=0)]
-    made = plan(run_with(place, [Entry("r", 1.0, "state", "aside masternode2", said), *ran]))
+    made = plan(run_with(place, [JournalEntry("r", 1.0, "state", "aside masternode2", said), *ran]))
     keys = [step.key for step in made.steps]
     assert "data masternode1" in keys and "data masternode2" not in keys
-    assert "manifest etcd masternode2" in keys and len(made.step("manifest etcd masternode2").prechecks) == 1
+    assert (
+        "manifest etcd masternode2" in keys and len(made.get_step("manifest etcd masternode2").prechecks) == 1
+    )
     again = rebuild_from_record(made)
     assert [step.key for step in again.steps] == keys
 
 
 def test_what_came_after_the_script_is_never_taken_for_the_data_of_before(place: Place) -> None:
     made = plan(run_with(place, [command("one"), entry("ended", status=0)]))
-    argv = made.step("data masternode2").argv
+    argv = made.get_step("data masternode2").argv
     data = f"{place.two.root}/var/lib/etcd"
     kept = (f"{data}/member-restore-20260921-143000", f"{data}-restore-20260921-143000")
     assert argv[-3:] == (f"{data}/member", *kept)

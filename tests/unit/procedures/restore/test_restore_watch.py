@@ -7,12 +7,11 @@ import pytest
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import JobStatus
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore.script_progress import watch
-from etcdtui.procedures.restore.steps.run_script import run_steps
+from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.steps.run_script import make_restore_script_steps
 from tests.procedures import QUICK, FakeJobs, Human, job_step, procedure, run
-from tests.unit.procedures.restore.test_restore_etcd_alone import made as newest_plan
-from tests.unit.procedures.restore.test_restore_quorum import plan as quorum_plan
-from tests.unit.procedures.restore.test_restore_quorum import seen as survivors_seen
+from tests.unit.procedures.restore.test_restore_etcd_alone import made
+from tests.unit.procedures.restore.test_restore_quorum import plan, seen
 from tests.unit.procedures.restore.test_restore_steps import Place, place
 
 __all__ = ["place"]
@@ -21,13 +20,13 @@ BEGAN = "...stopping etcd-pod.yaml\nWaiting for container etcd to stop\n"
 
 
 def sight(place: Place, said: str, quiet: float = 0.0) -> JobStatus:
-    return watch(place.decided)(place.context, said, quiet)
+    return make_script_watcher(place.decided)(place.context, said, quiet)
 
 
 def test_a_wait_that_is_as_long_as_usual_is_no_alarm(place: Place) -> None:
     found = sight(place, f"{BEGAN}{'.' * 8}")
     assert (
-        found.sentence == ("It waits for the container etcd to stop, 8 s so far; usually up to 40 s.")
+        found.message == ("It waits for the container etcd to stop, 8 s so far; usually up to 40 s.")
         and not found.alarm
     )
 
@@ -39,7 +38,7 @@ def test_a_longer_one_says_what_runs_what_crictl_says_and_the_ways_out(place: Pl
     assert "waited 45 s for the container etcd to stop, usually it is up to 40 s" in found.alarm
     assert "it still runs (crictl: 0123456789abcdef Running etcd)" in found.alarm
     assert "sudo crictl stop ID" in found.alarm
-    assert found.about == "etcd" and "etcd-pod.yaml" not in found.alarm
+    assert found.alarm_key == "etcd" and "etcd-pod.yaml" not in found.alarm
 
 
 def test_a_manifest_that_somebody_put_back_is_the_reason(place: Place) -> None:
@@ -63,17 +62,17 @@ def test_silence_outside_of_a_wait_is_told_with_what_lies_where(place: Place) ->
 
 
 def test_the_restore_step_is_watched(place: Place) -> None:
-    (step,) = [s for s in run_steps(place.decided) if s.key == "restore"]
+    (step,) = [s for s in make_restore_script_steps(place.decided) if s.key == "restore"]
     assert step.action.watch is not None
 
 
 def test_the_other_scripts_are_watched_too_and_called_by_their_names(place: Place) -> None:
-    newest = newest_plan()
+    newest = made()
     steps = [s for s in newest.steps if s.argv[-1:] == ("/usr/local/bin/disable-etcd.sh",)]
     assert len(steps) == 2 and all(
-        s.verify.usual_seconds and "crictl stop" in s.verify.alternatives for s in steps
+        s.goal.usual_seconds and "crictl stop" in s.goal.alternatives for s in steps
     )
-    for step in (*steps, quorum_plan(survivors_seen(900, 950, 900)).step("restore")):
+    for step in (*steps, plan(seen(900, 950, 900)).get_step("restore")):
         assert step.action.watch is not None
         found = step.action.watch(place.context, "", 300.0)
         assert f"{step.argv[-1].rpartition('/')[2]} on {step.host} has printed nothing" in found.alarm
@@ -82,7 +81,7 @@ def test_the_other_scripts_are_watched_too_and_called_by_their_names(place: Plac
 
 def test_a_wait_of_another_script_is_looked_at_on_its_own_host(place: Place) -> None:
     place.runs("etcd")
-    found = watch(place.decided, place.decided.recovery, "disable-etcd.sh", "Move it back.")(
+    found = make_script_watcher(place.decided, place.decided.recovery, "disable-etcd.sh", "Move it back.")(
         place.context, f"{BEGAN}{'.' * 45}", 0.0
     )
     assert found.alarm.startswith("disable-etcd.sh on masternode1 has waited 45 s")
@@ -91,19 +90,19 @@ def test_a_wait_of_another_script_is_looked_at_on_its_own_host(place: Place) -> 
 def test_the_engine_shows_what_is_seen_and_tells_and_records_an_alarm_once(journal_dir: Journal) -> None:
     looks: list[str] = []
 
-    def looking(world: object, said: str, quiet: float) -> JobStatus:
+    def looking(context: object, said: str, quiet: float) -> JobStatus:
         looks.append(said)
         return JobStatus("It waits for etcd.", f"Too long, look {len(looks)}.", "etcd")
 
     made = procedure(job_step(watch=looking))
-    pace = type(QUICK)(**{f: getattr(QUICK, f) for f in QUICK.__slots__} | {"watch": 0.0})
+    pace = type(QUICK)(**{f: getattr(QUICK, f) for f in QUICK.__slots__} | {"job_watch_interval": 0.0})
     human = Human()
     run(made, journal_dir, human=human, jobs=FakeJobs(needs=6), pace=pace)
     assert len(looks) > 2
     assert any("It waits for etcd." in said for said in human.awaited)
-    told = [e for e in human.events if isinstance(e, StepChanged) and e.sentence.startswith("Too long")]
-    recorded = [e for e in journal_dir.read(made.id).entries if e.kind == "trouble"]
-    assert [e.sentence for e in told] == [e.text("sentence") for e in recorded] == ["Too long, look 1."]
+    told = [e for e in human.events if isinstance(e, StepChanged) and e.message.startswith("Too long")]
+    recorded = [e for e in journal_dir.read_run(made.id).entries if e.kind == "trouble"]
+    assert [e.message for e in told] == [e.get_text("sentence") for e in recorded] == ["Too long, look 1."]
 
 
 @pytest.fixture

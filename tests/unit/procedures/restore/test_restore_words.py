@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.procedures.restore.script_output import heard
+from etcdtui.procedures.restore.script_output import parse_script_progress
 
 STOPPING = """\
 {"hash":3582676845,"revision":38858,"totalKey":11627,"totalSize":89231360}
@@ -28,16 +28,18 @@ STARTED = MOVED + "starting restore-etcd static pod\nstarting kube-apiserver-pod
 
 
 def test_where_it_is_is_told_by_its_last_lines() -> None:
-    assert heard("").sentence == "It has not stopped anything yet."
-    told = heard(STOPPING)
-    assert (told.waiting, told.seconds, told.destroyed) == ("kube-apiserver", 30, False)
-    assert told.sentence == "It waits for the container kube-apiserver to stop, 30 s so far."
-    assert told.ended == ("kube-controller-manager",) and len(told.stopped) == 3
-    assert heard(MOVED).destroyed and not heard(MOVED).restoring
-    assert heard(MOVED).sentence == "It has moved the old data away."
-    assert heard(STARTED).started == ("kube-apiserver",)
-    assert heard(STARTED).sentence == "It has put back the manifests of kube-apiserver."
+    assert parse_script_progress("").message == "It has not stopped anything yet."
+    told = parse_script_progress(STOPPING)
+    assert (told.waiting_for, told.waited_seconds, told.old_data_moved) == ("kube-apiserver", 30, False)
+    assert told.message == "It waits for the container kube-apiserver to stop, 30 s so far."
+    assert told.stopped_containers == ("kube-controller-manager",) and len(told.moved_manifests) == 3
+    assert (
+        parse_script_progress(MOVED).old_data_moved and not parse_script_progress(MOVED).restore_pod_started
+    )
+    assert parse_script_progress(MOVED).message == "It has moved the old data away."
+    assert parse_script_progress(STARTED).started_pods == ("kube-apiserver",)
+    assert parse_script_progress(STARTED).message == "It has put back the manifests of kube-apiserver."
 
 
 def test_foreign_text_is_made_harmless() -> None:
-    assert "\x1b" not in heard("etcd snapshot \x1b[2J does not exist").trouble
+    assert "\x1b" not in parse_script_progress("etcd snapshot \x1b[2J does not exist").error

@@ -25,14 +25,14 @@ from etcdtui.errors import (
     ConfigError,
     ConnectionRefused,
     Forbidden,
-    NameUnknown,
+    NameNotResolved,
     NotFound,
     TimedOut,
     TlsFailed,
     UnexpectedOutput,
     Unreachable,
 )
-from etcdtui.remote.kubernetes.api import Api
+from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
 from tests.support.proc import has_ended
 from tests.waiting import GIVE_UP, soon, until
@@ -40,8 +40,8 @@ from tests.waiting import GIVE_UP, soon, until
 QUICK = (1.0, 0.5)
 
 
-def logged_in(*words: str | None) -> Api:
-    api = Api(*words)
+def logged_in(*words: str | None) -> ApiClient:
+    api = ApiClient(*words)
     api.load()
     return api
 
@@ -212,7 +212,7 @@ def test_an_object_comes_as_it_is(api, server):
     assert api.get("/version", [("a", "b c")]) == {"major": "1", "unknown": None}
     assert server.seen == [("/version", {"a": ["b c"]}, "Bearer secret-a")]
     assert api.server == f"127.0.0.1:{server.port}"
-    assert api.source.endswith("/config")
+    assert api.credentials_source.endswith("/config")
 
 
 def test_a_large_answer_in_chunks(api, server):
@@ -344,7 +344,7 @@ def test_nothing_listens(server, tmp_path):
 
 def test_the_name_is_unknown(server, tmp_path):
     api = logged_in(kubeconfig(tmp_path, "https://api.no-such.invalid:6443", server.ca))
-    with pytest.raises(NameUnknown, match=r"api\.no-such\.invalid:6443"):
+    with pytest.raises(NameNotResolved, match=r"api\.no-such\.invalid:6443"):
         api.get("/x", timeout=QUICK)
     api.close()
 
@@ -587,14 +587,14 @@ def test_a_login_program_has_no_terminal_and_knows_it(server, tmp_path):
 def test_a_login_program_that_hangs_is_ended_with_what_it_started(tmp_path):
     user = plugin(tmp_path, 'sleep 60 & echo $! >"$0.child"; wait\n')
     with pytest.raises(AuthFailed, match="did not end within"):
-        LoginProgram().run(user["exec"], {}, patience=0.5)
+        LoginProgram().run(user["exec"], {}, timeout=0.5)
     child = int((tmp_path / "plugin.child").read_text())
     until(lambda: has_ended(child), "it lives on")
 
 
 def test_closing_ends_a_login_program(server, tmp_path):
     user = plugin(tmp_path, 'echo $$ >"$0.pid"; sleep 60\n')
-    api = Api(kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
+    api = ApiClient(kubeconfig(tmp_path, f"https://127.0.0.1:{server.port}", server.ca, user=user))
     failed = []
 
     def load():
@@ -618,11 +618,11 @@ def test_a_kubeconfig_that_changed_is_noticed_and_read_anew(server, tmp_path):
     address = f"https://127.0.0.1:{server.port}"
     api = logged_in(kubeconfig(tmp_path, address, server.ca))
     server.pages["/x"] = (200, b"{}")
-    assert not api.changed
+    assert not api.is_kubeconfig_changed
     kubeconfig(tmp_path, address, server.ca, user={"token": "a-newer-one"})
-    assert api.changed
+    assert api.is_kubeconfig_changed
     api.load()
-    assert not api.changed
+    assert not api.is_kubeconfig_changed
     server.seen.clear()
     api.get("/x")
     assert server.seen[0][2] == "Bearer a-newer-one"
@@ -632,12 +632,12 @@ def test_a_kubeconfig_that_changed_is_noticed_and_read_anew(server, tmp_path):
 def test_whether_the_server_proves_who_it_is(server, tmp_path):
     address = f"https://127.0.0.1:{server.port}"
     api = logged_in(kubeconfig(tmp_path, address, server.ca))
-    assert api.authenticated
+    assert api.is_server_verified
     path = Path(kubeconfig(tmp_path, address, None))
     text = json.loads(path.read_text())
     text["clusters"][0]["cluster"]["insecure-skip-tls-verify"] = True
     path.write_text(json.dumps(text))
     api.load()
-    assert not api.authenticated
+    assert not api.is_server_verified
     api.close()
-    assert not logged_in(kubeconfig(tmp_path, "http://127.0.0.1:1", None)).authenticated
+    assert not logged_in(kubeconfig(tmp_path, "http://127.0.0.1:1", None)).is_server_verified

@@ -13,7 +13,7 @@ import pytest
 
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.remote.kubernetes import websocket
-from etcdtui.remote.kubernetes.api import Api
+from etcdtui.remote.kubernetes.api_client import ApiClient
 
 
 class Served:
@@ -82,7 +82,7 @@ def api(folder, server, user=None, **cluster):
         "current-context": "x",
     }
     path.write_text(json.dumps(text))
-    made = Api(str(path))
+    made = ApiClient(str(path))
     made.load()
     return made
 
@@ -96,8 +96,8 @@ def test_a_user_who_acts_as_another(served, tmp_path):
     }
     user = api(tmp_path, f"http://127.0.0.1:{served.port}", as_other)
     user.get("/version")
-    with pytest.raises(websocket.Refused):
-        websocket.connect(user.settings, "/exec", [], 5.0)
+    with pytest.raises(websocket.UpgradeRefused):
+        websocket.open_websocket(user.settings, "/exec", [], 5.0)
     user.close()
     for headers in served.seen:
         acting = [(name.title(), value) for name, value in headers if name.lower().startswith("impersonate")]
@@ -123,8 +123,8 @@ def test_a_socks_proxy_finds_the_names(served, tmp_path):
         through = f"socks5://127.0.0.1:{proxy.server_address[1]}"
         private = api(tmp_path, "http://api.private.invalid:6443", **{"proxy-url": through})
         assert private.get("/version")["kind"] == "Version"
-        with pytest.raises(websocket.Refused):
-            websocket.connect(private.settings, "/exec", [], 5.0)
+        with pytest.raises(websocket.UpgradeRefused):
+            websocket.open_websocket(private.settings, "/exec", [], 5.0)
         private.close()
         assert proxy.asked == [b"api.private.invalid"] * 2
         proxy.shutdown()
@@ -150,9 +150,9 @@ def test_a_kubeconfig_in_another_encoding(tmp_path):
     api(tmp_path, "https://127.0.0.1:1").close()
     text = path.read_text()
     path.write_bytes(b"\xef\xbb\xbf\r\n" + text.encode())
-    marked = Api(str(path))
+    marked = ApiClient(str(path))
     marked.load()
     assert marked.server == "127.0.0.1:1"
     path.write_bytes(text.encode("utf-16"))
     with pytest.raises(ConfigError, match="not saved as UTF-8"):
-        Api(str(path)).load()
+        ApiClient(str(path)).load()

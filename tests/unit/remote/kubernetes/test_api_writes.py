@@ -20,7 +20,7 @@ from etcdtui.errors import (
     DatabaseFull,
     EtcdTuiError,
     Forbidden,
-    Invalid,
+    InvalidObject,
     NotAllowed,
     NotFound,
     UnexpectedOutput,
@@ -28,8 +28,8 @@ from etcdtui.errors import (
     WriteUnconfirmed,
 )
 from etcdtui.monitoring.command_log import CommandLog
-from etcdtui.openshift import oc_command as oc
-from etcdtui.remote.kubernetes.api import Api
+from etcdtui.openshift import oc_command
+from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.waiting import GIVE_UP
 
 ETCD = "/apis/operator.openshift.io/v1/etcds/cluster"
@@ -90,7 +90,7 @@ def status(code: int, message: str, reason: str = "") -> tuple[int, bytes]:
     return code, json.dumps({"kind": "Status", "message": message, "reason": reason}).encode()
 
 
-def client(folder: Path, where: str, log: CommandLog, *, read_only: bool = False) -> Api:
+def client(folder: Path, where: str, log: CommandLog, *, read_only: bool = False) -> ApiClient:
     path = folder / "config"
     text = {
         "current-context": "a",
@@ -99,7 +99,7 @@ def client(folder: Path, where: str, log: CommandLog, *, read_only: bool = False
         "contexts": [{"name": "a", "context": {"cluster": "c", "user": "u"}}],
     }
     path.write_text(json.dumps(text))
-    api = Api(str(path), log=log, read_only=read_only)
+    api = ApiClient(str(path), log=log, read_only=read_only)
     api.load()
     return api
 
@@ -123,13 +123,13 @@ def api(server: Server, tmp_path: Path, log: CommandLog):
     made.close()
 
 
-def test_a_merge_patch_with_its_nulls(api: Api, server: Server) -> None:
+def test_a_merge_patch_with_its_nulls(api: ApiClient, server: Server) -> None:
     server.answer = 200, b'{"spec": {"x": 1}}'
     assert api.patch(ETCD, GUARD_OFF) == {"spec": {"x": 1}}
     assert server.seen == [("PATCH", ETCD, "application/merge-patch+json", GUARD_OFF)]
 
 
-def test_create_and_replace(api: Api, server: Server) -> None:
+def test_create_and_replace(api: ApiClient, server: Server) -> None:
     body = {"kind": "Machine", "metadata": {"name": "prod-master-3"}, "spec": {}}
     server.answer = 201, json.dumps(body).encode()
     assert api.create(MACHINES, body) == body
@@ -141,7 +141,7 @@ def test_create_and_replace(api: Api, server: Server) -> None:
     assert {media for _, _, media, _ in server.seen} == {"application/json"}
 
 
-def test_delete_alone_and_only_that_very_object(api: Api, server: Server) -> None:
+def test_delete_alone_and_only_that_very_object(api: ApiClient, server: Server) -> None:
     api.delete(SECRET)
     api.delete(SECRET, {"preconditions": {"uid": "u-1"}})
     assert server.seen[0][::3] == ("DELETE", None)
@@ -152,13 +152,13 @@ def test_delete_alone_and_only_that_very_object(api: Api, server: Server) -> Non
     }
 
 
-def test_dry_deletion_with_options_says_so_in_its_body(api: Api, server: Server) -> None:
-    api.delete(SECRET, {"preconditions": {"uid": "u-1"}}, dry=True)
+def test_dry_deletion_with_options_says_so_in_its_body(api: ApiClient, server: Server) -> None:
+    api.delete(SECRET, {"preconditions": {"uid": "u-1"}}, dry_run=True)
     assert server.seen[0][3]["dryRun"] == ["All"]
 
 
-def test_a_trial_says_so_to_the_server(api: Api, server: Server, log: CommandLog) -> None:
-    api.patch(ETCD, GUARD_OFF, dry=True)
+def test_a_trial_says_so_to_the_server(api: ApiClient, server: Server, log: CommandLog) -> None:
+    api.patch(ETCD, GUARD_OFF, dry_run=True)
     assert urlsplit(server.seen[0][1]).query == "dryRun=All"
     assert log.records()[0].command.endswith("--dry-run=server")
 
@@ -170,8 +170,12 @@ def test_a_trial_says_so_to_the_server(api: Api, server: Server, log: CommandLog
         (status(404, "no such"), NotFound, "has no etcd/cluster: no such"),
         (status(409, "modified", "Conflict"), Conflict, "did not patch etcd/cluster.*modified"),
         (status(409, "is there", "AlreadyExists"), AlreadyExists, "is there"),
-        (status(422, 'spec.x: Invalid value: "7"'), Invalid, 'refuses to patch etcd/cluster: spec.x: .*"7"'),
-        (status(400, "bad"), Invalid, "bad"),
+        (
+            status(422, 'spec.x: Invalid value: "7"'),
+            InvalidObject,
+            'refuses to patch etcd/cluster: spec.x: .*"7"',
+        ),
+        (status(400, "bad"), InvalidObject, "bad"),
         (status(429, "slow down"), Unreachable, "too busy.*Nothing was written"),
         (status(500, "etcdserver: request timed out"), WriteUnconfirmed, "request timed out.*not known"),
         (status(500, "etcdserver: mvcc: database space exceeded"), DatabaseFull, "etcd is full"),
@@ -180,7 +184,7 @@ def test_a_trial_says_so_to_the_server(api: Api, server: Server, log: CommandLog
     ],
 )
 def test_refusals_say_whether_it_was_done(
-    api: Api,
+    api: ApiClient,
     server: Server,
     log: CommandLog,
     answer: tuple[int, bytes],
@@ -194,14 +198,14 @@ def test_refusals_say_whether_it_was_done(
     assert log.records()[0].error == caught.value.message
 
 
-def test_a_refused_write_is_not_taken_for_an_unknown_one(api: Api, server: Server) -> None:
+def test_a_refused_write_is_not_taken_for_an_unknown_one(api: ApiClient, server: Server) -> None:
     server.answer = status(429, "slow down")
     with pytest.raises(Unreachable) as caught:
         api.delete(SECRET)
     assert not isinstance(caught.value, WriteUnconfirmed)
 
 
-def test_the_missing_right_is_named(api: Api, server: Server) -> None:
+def test_the_missing_right_is_named(api: ApiClient, server: Server) -> None:
     told = (
         'secrets "etcd-peer-masternode3" is forbidden: User "jane" cannot delete resource "secrets" in API '
         'group "" in the namespace "openshift-etcd"'
@@ -220,7 +224,7 @@ def test_the_missing_right_is_named(api: Api, server: Server) -> None:
 
 
 @pytest.mark.parametrize("manner", ["break", "cut", "hang"])
-def test_an_api_that_goes_away_in_the_middle(api: Api, server: Server, manner: str) -> None:
+def test_an_api_that_goes_away_in_the_middle(api: ApiClient, server: Server, manner: str) -> None:
     server.manner = manner
     with pytest.raises(
         WriteUnconfirmed, match=r"was asked to patch etcd/cluster.*Whether it was done is not known"
@@ -252,7 +256,9 @@ def test_read_only_nothing_is_sent(tmp_path: Path, server: Server, log: CommandL
     api.close()
 
 
-def test_every_write_is_in_the_log_as_one_would_type_it(api: Api, server: Server, log: CommandLog) -> None:
+def test_every_write_is_in_the_log_as_one_would_type_it(
+    api: ApiClient, server: Server, log: CommandLog
+) -> None:
     api.patch(ETCD, {"spec": {"a": None}})
     api.delete(SECRET)
     api.create(MACHINES, {"metadata": {"name": "m-3"}})
@@ -279,6 +285,6 @@ def test_every_write_is_in_the_log_as_one_would_type_it(api: Api, server: Server
     ],
 )
 def test_requests_as_commands(verb: Any, path: str, body: Any, command: str) -> None:
-    line = " ".join(oc.command(verb, path, body))
+    line = " ".join(oc_command.build_oc_command(verb, path, body))
     assert command in line
     assert "hush" not in line

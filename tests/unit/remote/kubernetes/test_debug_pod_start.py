@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdtui.config.operator_process import myself
+from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import AlreadyExists, EtcdTuiError, NotFound, TimedOut, Unreachable, WriteUnconfirmed
 from etcdtui.openshift import debug_pod as pods
 from etcdtui.openshift import etcd_pod
@@ -28,7 +28,7 @@ class PendingApi:
         self.asked, self.node = threading.Event(), {}
 
     def get(self, path: str) -> dict[str, Any]:
-        if path.endswith(etcd_pod.pod_on("node1")):
+        if path.endswith(etcd_pod.format_pod_name("node1")):
             return {"spec": {"containers": [{"name": "etcd", "image": "quay.io/etcd"}]}}
         if "/nodes/" in path:
             return self.node
@@ -38,11 +38,11 @@ class PendingApi:
     def get_list(self, path: str, query: object) -> list[dict[str, Any]]:
         return []
 
-    def review(self, path: str, body: object) -> dict[str, Any]:
+    def post_review(self, path: str, body: object) -> dict[str, Any]:
         return {"status": {"allowed": True}}
 
-    def create(self, path: str, body: dict[str, Any], *, dry: bool = False) -> dict[str, Any]:
-        assert path == pods.pods("default")
+    def create(self, path: str, body: dict[str, Any], *, dry_run: bool = False) -> dict[str, Any]:
+        assert path == pods.build_pods_path("default")
         return body
 
 
@@ -53,7 +53,7 @@ def test_whoever_leaves_does_not_wait_for_it() -> None:
 
     def start() -> None:
         with pytest.raises(Unreachable) as caught:
-            pod.runner()
+            pod.ensure_runner()
         errors.append(caught.value)
 
     starting = threading.Thread(target=start)
@@ -74,8 +74,8 @@ class RunningApi(PendingApi):
     def get(self, path: str) -> dict[str, Any]:
         return super().get(path) | ({} if "/nodes/" in path else {"status": {"phase": "Running"}})
 
-    def create(self, path: str, body: dict[str, Any], *, dry: bool = False) -> dict[str, Any]:
-        self.made += not dry
+    def create(self, path: str, body: dict[str, Any], *, dry_run: bool = False) -> dict[str, Any]:
+        self.made += not dry_run
         self.spec = body["spec"]
         return super().create(path, body) | {"metadata": {"name": "debug-1"}}
 
@@ -89,12 +89,12 @@ def test_a_command_that_finds_its_pod_removed_makes_no_other(monkeypatch: pytest
     node = NodeRunner("m1", lambda: "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
 
     def too_late(*_: object, **__: object) -> None:
-        node.withdraw()
+        node.remove_debug_pod()
         raise NotFound("There is no pod debug-1.")
 
-    monkeypatch.setattr(debug_pod, "busy", lambda *_: False)
+    monkeypatch.setattr(debug_pod, "is_job_running", lambda *_: False)
     monkeypatch.setattr(PodRunner, "run", too_late)
-    node.allow()
+    node.allow_debug_pod()
     with pytest.raises(Unreachable, match="let go of its debug pod"):
         node.run(("true",), timeout=GIVE_UP)
     assert api.made == 1
@@ -103,9 +103,9 @@ def test_a_command_that_finds_its_pod_removed_makes_no_other(monkeypatch: pytest
 
 @pytest.mark.parametrize("job", [False, True])
 def test_pod_of_a_killed_run_is_not_used_and_goes_at_the_end_unless_a_job_runs(job, monkeypatch):
-    dead = f"{myself()} 0 {myself().started}"
+    dead = f"{get_current_process()} 0 {get_current_process().started}"
     earlier = [
-        pods.manifest(node, "etcd", jobs, made_by, mark) | {"status": {"phase": "Running"}}
+        pods.build_manifest(node, "etcd", jobs, made_by, mark) | {"status": {"phase": "Running"}}
         for node, jobs, made_by, mark in (
             ("node1", "/jobs", dead, "left"),
             ("node1", "/other-jobs", dead, "other"),
@@ -114,11 +114,11 @@ def test_pod_of_a_killed_run_is_not_used_and_goes_at_the_end_unless_a_job_runs(j
         )
     ]
     api, gone = RunningApi(), []
-    api.get_list = lambda path, query: earlier if path == pods.pods("default") else []
+    api.get_list = lambda path, query: earlier if path == pods.build_pods_path("default") else []
     api.delete = lambda path, body: gone.append(path.rpartition("/")[2])
-    monkeypatch.setattr(debug_pod, "busy", lambda *_: job)
+    monkeypatch.setattr(debug_pod, "is_job_running", lambda *_: job)
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)
-    own = pod.runner().container.pod
+    own = pod.ensure_runner().container.pod
     pod.remove()
     assert api.made == 1
     assert gone == ([] if job else [own, "node1-debug-left"])
@@ -129,18 +129,20 @@ def test_pod_is_deleted_although_single_requests_fail(monkeypatch):
     api.delete = Mock(side_effect=[WriteUnconfirmed("The API gave no answer."), {}])
     monkeypatch.setattr(PodRunner, "run", Mock(side_effect=[TimedOut("No answer."), Mock(ok=False)]))
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)
-    name = pod.runner().container.pod
+    name = pod.ensure_runner().container.pod
     pod.remove()
-    assert [call.args[0] for call in api.delete.mock_calls] == 2 * [f"{pods.pods('default')}/{name}"]
+    assert [call.args[0] for call in api.delete.mock_calls] == 2 * [
+        f"{pods.build_pods_path('default')}/{name}"
+    ]
 
 
 def test_pod_that_two_commands_find_gone_is_replaced_once():
     api = RunningApi()
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)
-    gone = pod.runner()
+    gone = pod.ensure_runner()
     for _ in range(2):
-        pod.forget(gone)
-        assert pod.runner() is not gone
+        pod.discard_runner(gone)
+        assert pod.ensure_runner() is not gone
     pod.close()
     assert api.made == 2
 
@@ -152,11 +154,11 @@ class BusyApi(RunningApi):
         super().__init__()
         self.lost = False
 
-    def create(self, path: str, body: dict[str, Any], *, dry: bool = False) -> dict[str, Any]:
+    def create(self, path: str, body: dict[str, Any], *, dry_run: bool = False) -> dict[str, Any]:
         if self.made:
             raise AlreadyExists("It is there.")
-        created = super().create(path, body, dry=dry)
-        if not dry:
+        created = super().create(path, body, dry_run=dry_run)
+        if not dry_run:
             raise WriteUnconfirmed("The API gave no answer.")
         return created
 
@@ -170,7 +172,7 @@ class BusyApi(RunningApi):
 def test_a_lost_answer_does_not_cost_the_pod() -> None:
     api = BusyApi()
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
-    assert pod.runner().container.pod.startswith("node1-debug-")
+    assert pod.ensure_runner().container.pod.startswith("node1-debug-")
     assert api.made == 1 and api.lost
     pod.close()
 
@@ -180,6 +182,6 @@ def test_pod_is_critical_only_under_disk_pressure(pressure, priority):
     api = RunningApi()
     api.node = {"status": {"conditions": [{"type": "DiskPressure", "status": pressure}]}}
     pod = DebugPod("master1", "node1", "/jobs", lambda: api)
-    pod.runner()
+    pod.ensure_runner()
     pod.close()
     assert api.spec.get("priorityClassName") == priority

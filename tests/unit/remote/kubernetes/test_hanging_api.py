@@ -5,38 +5,38 @@ from unittest.mock import Mock
 
 import pytest
 
-from etcdtui.errors import KubeletSilent, PodMissing, Unanswered, Unreachable
-from etcdtui.remote.kubernetes import api, pace, pod_runner
-from etcdtui.remote.kubernetes.exec import Container, Exec
+from etcdtui.errors import KubeletUnreachable, PodMissing, RequestTimedOut, Unreachable
+from etcdtui.remote.kubernetes import api_client, pod_runner, request_times
+from etcdtui.remote.kubernetes.pod_exec import ExecTarget, PodExecStream
 
-CONTAINER = Container("m0", "openshift-etcd", "etcd-m0", "etcdctl")
+CONTAINER = ExecTarget("m0", "openshift-etcd", "etcd-m0", "etcdctl")
 POST = 'error sending request: Post \\"https://192.0.2.10:10250/exec\\": '
 
 
 @pytest.fixture
 def clock(monkeypatch):
     clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
-    for module in (api, pod_runner):
+    for module in (api_client, pod_runner):
         monkeypatch.setattr(module, "time", clock)
     return clock
 
 
 def make_api(clock, durations):
-    def ask(method, request, query, media):
+    def ask(method, request, query, content_type):
         needed = durations.pop(0)
         clock.now += min(needed, request.timeout[1])
         if needed > request.timeout[1]:
-            raise Unanswered("No answer.")
+            raise RequestTimedOut("No answer.")
         return 200, b"{}"
 
-    client = api.Api()
-    client._ask = ask
+    client = api_client.ApiClient()
+    client._send_request = ask
     return client
 
 
 def test_read_that_hangs_is_repeated_soon(clock):
     assert make_api(clock, [60, 60, 0]).get("/x") == {}
-    assert clock.now == 2 * pace.BRIEF
+    assert clock.now == 2 * request_times.MIN_SHORT_TIMEOUT
 
 
 def test_reads_of_a_slow_api_are_repeated_only_at_first(clock):
@@ -51,18 +51,18 @@ def test_reads_of_a_slow_api_are_repeated_only_at_first(clock):
 def test_long_command_is_not_started_long_after_its_checks(clock, monkeypatch):
     def hang(api, container, words, deadline):
         clock.now = deadline
-        raise Unanswered("No answer.")
+        raise RequestTimedOut("No answer.")
 
-    monkeypatch.setattr(pod_runner, "start", start := Mock(side_effect=hang))
-    with pytest.raises(Unanswered):
-        pod_runner.PodRunner(CONTAINER, api.Api).run(("etcdctl", "defrag"), timeout=1800)
-    assert (clock.now, start.call_count) == (pod_runner.START, 4)
+    monkeypatch.setattr(pod_runner, "start_exec", start := Mock(side_effect=hang))
+    with pytest.raises(RequestTimedOut):
+        pod_runner.PodRunner(CONTAINER, api_client.ApiClient).run(("etcdctl", "defrag"), timeout=1800)
+    assert (clock.now, start.call_count) == (pod_runner.START_TIMEOUT, 4)
 
 
 @pytest.fixture
 def time_start(clock, monkeypatch):
     """Gives the seconds until a command runs, or None, when the handshakes take ``durations``."""
-    client = api.Api()
+    client = api_client.ApiClient()
 
     def time_start(*durations):
         left = list(durations)
@@ -71,15 +71,15 @@ def time_start(clock, monkeypatch):
             ready = clock.now + (left.pop(0) if len(left) > 1 else left[0])
             clock.now = min(ready, deadline)
             if ready > deadline:
-                raise Unanswered("No answer.")
+                raise RequestTimedOut("No answer.")
             return Mock()
 
-        monkeypatch.setattr(pod_runner, "start", start)
+        monkeypatch.setattr(pod_runner, "start_exec", start)
         clock.now = 0
         try:
             pod_runner.PodRunner(CONTAINER, lambda: client).stream(("true",), timeout=60)
-        except Unanswered:
-            assert clock.now == pod_runner.START
+        except RequestTimedOut:
+            assert clock.now == pod_runner.START_TIMEOUT
             return None
         return clock.now
 
@@ -95,13 +95,13 @@ def test_commands_of_a_slow_api_start_at_once_after_the_first(time_start, handsh
 def test_handshake_that_hangs_is_repeated_soon_after_an_outage(time_start, failures):
     assert [time_start(60) for _ in range(failures)] == [None] * failures
     assert time_start(0.25) == 0.25
-    assert time_start(60, 0.25) == pace.BRIEF + 0.25
+    assert time_start(60, 0.25) == request_times.MIN_SHORT_TIMEOUT + 0.25
 
 
 @pytest.mark.parametrize(
     ("before", "cause", "error"),
     [
-        (POST, "connect: connection refused", KubeletSilent),
+        (POST, "connect: connection refused", KubeletUnreachable),
         (POST, "x509: certificate has expired", Unreachable),
         ("unable to upgrade connection: ", "container not found", PodMissing),
         ("failed to exec in container: ", "cannot exec in a stopped state", PodMissing),
@@ -110,5 +110,7 @@ def test_handshake_that_hangs_is_repeated_soon_after_an_outage(time_start, failu
 def test_failure_before_the_first_output_keeps_its_cause(before, cause, error):
     status = f'\x03{{"status": "Failure", "message": "{before}{cause}"}}'.encode()
     with pytest.raises(Unreachable, match=cause) as failure:
-        Exec(CONTAINER, Mock(last_sent=0, receive=lambda deadline: [status])).await_start(0)
+        PodExecStream(CONTAINER, Mock(last_sent_at=0, receive=lambda deadline: [status])).wait_until_started(
+            0
+        )
     assert failure.type is error

@@ -13,8 +13,8 @@ import pytest
 from kubernetes.config import kube_config
 
 from etcdtui.errors import ConfigError, Unreachable
-from etcdtui.remote.kubernetes import kubeconfig, websocket
-from etcdtui.remote.kubernetes.api import Api
+from etcdtui.remote.kubernetes import kubeconfig_loader, websocket
+from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.data.record import Authority
 from tests.unit.remote.kubernetes.test_api_identity import Served
 from tests.waiting import GIVE_UP
@@ -49,12 +49,12 @@ def written(path, cluster=None, user=None, current="x"):
 
 def token_seen(served, kubeconfig=None):
     """What the API was shown as the login."""
-    api = Api(kubeconfig)
+    api = ApiClient(kubeconfig)
     api.load()
     try:
         api.get("/version")
-        with pytest.raises(websocket.Refused):
-            websocket.connect(api.settings, "/exec", [], 5.0)
+        with pytest.raises(websocket.UpgradeRefused):
+            websocket.open_websocket(api.settings, "/exec", [], 5.0)
     finally:
         api.close()
     ways = [dict((name.lower(), value) for name, value in seen) for seen in served.seen[-2:]]
@@ -103,17 +103,17 @@ def test_several_files_each_with_its_own_folder(served, authority, tmp_path, mon
 def test_without_a_current_context_the_way_to_choose_one_is_named(tmp_path):
     path = written(tmp_path / "config", {"server": "https://127.0.0.1:1"}, {"token": "x"}, current="")
     with pytest.raises(ConfigError, match="oc config use-context"):
-        Api(path).load()
+        ApiClient(path).load()
 
 
 def test_a_file_far_too_large_is_refused_by_its_size(tmp_path, monkeypatch):
     """Before it is parsed: YAML of that size takes minutes and gigabytes."""
-    monkeypatch.setattr(kubeconfig, "LARGEST_KUBECONFIG", 1 << 20)
+    monkeypatch.setattr(kubeconfig_loader, "MAX_KUBECONFIG_BYTES", 1 << 20)
     path = tmp_path / "config"
     path.write_bytes(b"#" * (1 << 20) + b"\n")
-    monkeypatch.setattr(kubeconfig, "safe_load", None)
+    monkeypatch.setattr(kubeconfig_loader, "safe_load", None)
     with pytest.raises(ConfigError, match=f"{path} cannot be used: it has more than 1 MiB"):
-        Api(str(path)).load()
+        ApiClient(str(path)).load()
 
 
 @pytest.mark.parametrize(
@@ -128,14 +128,14 @@ def test_a_file_far_too_large_is_refused_by_its_size(tmp_path, monkeypatch):
 def test_a_file_that_was_not_saved_well_is_told_by_its_line(tmp_path, text, words):
     (tmp_path / "config").write_text(text, encoding="utf-8")
     with pytest.raises(ConfigError, match=words):
-        Api(str(tmp_path / "config")).load()
+        ApiClient(str(tmp_path / "config")).load()
 
 
 def test_a_pipe_cannot_be_read_twice(tmp_path):
     """As in --kubeconfig <(command)."""
     os.mkfifo(tmp_path / "config")
     with pytest.raises(ConfigError, match=r"is a pipe.*Write it to a file"):
-        Api(str(tmp_path / "config")).load()
+        ApiClient(str(tmp_path / "config")).load()
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):
@@ -163,12 +163,12 @@ def test_the_login_of_a_proxy(tmp_path, monkeypatch, named):
             cluster[named] = f"http://{through}"
         else:
             monkeypatch.setenv(named, through)
-        api = Api(written(tmp_path / "config", cluster, {"token": "x"}))
+        api = ApiClient(written(tmp_path / "config", cluster, {"token": "x"}))
         api.load()
         with pytest.raises(Unreachable, match="USER:PASSWORD@") as caught:
             api.get("/version")
         with pytest.raises(Exception, match="407"):
-            websocket.connect(api.settings, "/exec", [], 5.0)
+            websocket.open_websocket(api.settings, "/exec", [], 5.0)
         api.close()
         proxy.shutdown()
     assert proxy.shown == ["Basic " + base64.b64encode("joe:p@€".encode()).decode()] * 2
@@ -186,7 +186,7 @@ def test_the_login_of_a_proxy(tmp_path, monkeypatch, named):
 def test_the_password_of_a_proxy_that_cannot_be_used_is_not_shown(tmp_path, proxy, says):
     cluster = {"server": "https://127.0.0.1:1", "proxy-url": proxy}
     with pytest.raises(ConfigError, match=says) as caught:
-        Api(written(tmp_path / "config", cluster, {"token": "x"})).load()
+        ApiClient(written(tmp_path / "config", cluster, {"token": "x"})).load()
     assert "secret" not in str(caught.value)
 
 
@@ -204,7 +204,7 @@ def test_two_that_log_in_at_once_both_get_the_whole_authority(served, authority,
         return open(*words)
 
     def load():
-        api = Api(file)
+        api = ApiClient(file)
         api.load()
         with open(api.settings.ssl_ca_cert, "rb") as known:
             read.append(known.read())
@@ -226,4 +226,4 @@ def test_a_server_that_is_none_is_named(tmp_path, server):
     cluster = {"server": server} if server else {"certificate-authority": "ca.crt"}
     (tmp_path / "ca.crt").write_text("")
     with pytest.raises(ConfigError, match="config names no server that can be asked"):
-        Api(written(tmp_path / "config", cluster, {"token": "x"})).load()
+        ApiClient(written(tmp_path / "config", cluster, {"token": "x"})).load()

@@ -7,10 +7,9 @@ import pytest
 
 from etcdtui.errors import Forbidden, PodMissing
 from etcdtui.openshift import etcd_pod
-from etcdtui.remote.kubernetes import exec as pod_exec
-from etcdtui.remote.kubernetes import websocket
+from etcdtui.remote.kubernetes import pod_exec, websocket
 from etcdtui.remote.kubernetes.node_runner import NodeRunner
-from etcdtui.remote.kubernetes.pace import Pace
+from etcdtui.remote.kubernetes.request_times import RequestTimeEstimate
 
 NOT_IN_POD = (400, "container {} is not valid for pod etcd-node1")
 # The API still has the usual pod, and the kubelet runs another.
@@ -22,9 +21,11 @@ class Pod:
 
     def __init__(self, monkeypatch, **refusals):
         self.refusals, self.requested = refusals, []
-        monkeypatch.setattr(websocket, "connect", self._connect)
-        monkeypatch.setattr(pod_exec.Exec, "await_start", Mock())
-        api = Mock(server="https://api", source="kubeconfig", handshakes=Pace())
+        monkeypatch.setattr(websocket, "open_websocket", self._connect)
+        monkeypatch.setattr(pod_exec.PodExecStream, "wait_until_started", Mock())
+        api = Mock(
+            server="https://api", credentials_source="kubeconfig", handshake_times=RequestTimeEstimate()
+        )
         self._runner = NodeRunner("m1", lambda: "node1", "/jobs", lambda: api)
 
     def _connect(self, settings, path, query, seconds):
@@ -32,12 +33,14 @@ class Pod:
         self.requested.append(name)
         if name in self.refusals:
             status, message = self.refusals[name]
-            raise websocket.Refused(status, json.dumps({"message": message.format(name)}).encode())
+            raise websocket.UpgradeRefused(status, json.dumps({"message": message.format(name)}).encode())
         return Mock()
 
     def start_command(self):
         """The container in which a command starts."""
-        return self._runner.stream((*etcd_pod.exec_words("etcd-node1"), "cat"), timeout=60).container.name
+        return self._runner.stream(
+            (*etcd_pod.build_exec_prefix("etcd-node1"), "cat"), timeout=60
+        ).container.name
 
 
 @pytest.mark.parametrize("refusal", [NOT_IN_POD, NOT_ON_NODE])

@@ -17,10 +17,10 @@ from hypothesis import strategies as st
 from kubernetes.client import Configuration
 
 import etcdtui.lab.api.websocket
-from etcdtui.errors import Unanswered, Unreachable
-from etcdtui.lab.api.websocket import Messages
+from etcdtui.errors import RequestTimedOut, Unreachable
+from etcdtui.lab.api.websocket import MessageChannel
 from etcdtui.remote.kubernetes import websocket
-from etcdtui.remote.kubernetes.exec import Container, start
+from etcdtui.remote.kubernetes.pod_exec import ExecTarget, start_exec
 from tests.data.record import Authority
 from tests.waiting import GIVE_UP
 
@@ -85,14 +85,14 @@ def test_ping_between_fragments_is_answered_and_is_no_data(pair):
     ],
 )
 def test_messages_before_an_end_arrive_and_none_after_it(pair, monkeypatch, end, why):
-    monkeypatch.setattr(websocket, "LONGEST", 100)
+    monkeypatch.setattr(websocket, "MAX_MESSAGE_BYTES", 100)
     client, server = pair
     server.sendall(make_frame(BINARY, b"x" * 100) + make_frame(TEXT, b"text") + end)
     assert receive(client) == [b"x" * 100, b"text"]
     for _ in range(2):
-        with pytest.raises(websocket.Ended, match=why) as ended:
+        with pytest.raises(websocket.WebSocketClosed, match=why) as ended:
             receive(client)
-        assert not ended.value.ours
+        assert not ended.value.closed_locally
 
 
 def test_last_message_arrives_although_its_ping_cannot_be_answered(pair):
@@ -105,9 +105,9 @@ def test_last_message_arrives_although_its_ping_cannot_be_answered(pair):
 def test_close_by_another_thread_wakes_the_reader(pair):
     client, _ = pair
     threading.Thread(target=client.close).start()
-    with pytest.raises(websocket.Ended) as ended:
+    with pytest.raises(websocket.WebSocketClosed) as ended:
         receive(client)
-    assert ended.value.ours
+    assert ended.value.closed_locally
 
 
 class Upgrading(http.server.BaseHTTPRequestHandler):
@@ -155,19 +155,19 @@ def make_settings(tmp_path):
 
 @pytest.mark.parametrize(("scheme", "proxy"), [("http", None), ("https", None), ("https", "http")])
 def test_message_that_comes_with_the_handshake_is_kept(make_settings, scheme, proxy):
-    client = websocket.connect(make_settings(scheme, proxy), "/right", [], GIVE_UP)
+    client = websocket.open_websocket(make_settings(scheme, proxy), "/right", [], GIVE_UP)
     assert receive(client) == [b"first"]
     client.close()
 
 
 def test_handshake_with_a_wrong_proof_is_refused(make_settings):
-    with pytest.raises(websocket.Refused):
-        websocket.connect(make_settings("http"), "/wrong", [], GIVE_UP)
+    with pytest.raises(websocket.UpgradeRefused):
+        websocket.open_websocket(make_settings("http"), "/wrong", [], GIVE_UP)
 
 
 def test_tls_within_the_tls_of_a_proxy_is_refused(make_settings):
     with pytest.raises(Unreachable, match="https://"):
-        websocket.connect(make_settings("https", "https"), "/right", [], GIVE_UP)
+        websocket.open_websocket(make_settings("https", "https"), "/right", [], GIVE_UP)
 
 
 @pytest.mark.parametrize("scheme", ["http", "https"])
@@ -175,8 +175,10 @@ def test_handshake_without_an_answer_ends_at_its_deadline(scheme):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         settings = Configuration(host=f"{scheme}://127.0.0.1:{silent.getsockname()[1]}", retries=False)
         settings.proxy = None
-        with pytest.raises(Unanswered):
-            start(Mock(settings=settings), Container("m0", "n", "p", "c"), ["true"], time.monotonic() + 0.3)
+        with pytest.raises(RequestTimedOut):
+            start_exec(
+                Mock(settings=settings), ExecTarget("m0", "n", "p", "c"), ["true"], time.monotonic() + 0.3
+            )
 
 
 class Client:
@@ -201,9 +203,9 @@ class Client:
 def test_lab_joins_fragments_around_a_ping():
     frames = [(BINARY, b"\x00ab", False), (PING, b"hi", True), (MORE, b"cd", True)]
     client = Client(b"".join(make_frame(*frame, masked=True) for frame in frames))
-    messages = Messages(client)
-    assert messages.received() == [b"\x00abcd"]
-    assert (client.sent, messages.ended) == (make_frame(PONG, b"hi"), False)
+    messages = MessageChannel(client)
+    assert messages.receive_messages() == [b"\x00abcd"]
+    assert (client.sent, messages.is_disconnected) == (make_frame(PONG, b"hi"), False)
 
 
 @pytest.mark.parametrize(
@@ -211,6 +213,6 @@ def test_lab_joins_fragments_around_a_ping():
     [make_frame(CLOSE, b"", masked=True), make_frame(BINARY, b"x" * 101, masked=True), b"\x83\x80\0\0\0\0"],
 )
 def test_lab_ends_on_a_close_an_oversized_message_or_a_bad_frame(monkeypatch, end):
-    monkeypatch.setattr(etcdtui.lab.api.websocket, "LONGEST", 100)
-    messages = Messages(Client(make_frame(BINARY, b"last", masked=True) + end))
-    assert (messages.received(), messages.ended) == ([b"last"], True)
+    monkeypatch.setattr(etcdtui.lab.api.websocket, "MAX_MESSAGE_BYTES", 100)
+    messages = MessageChannel(Client(make_frame(BINARY, b"last", masked=True) + end))
+    assert (messages.receive_messages(), messages.is_disconnected) == ([b"last"], True)

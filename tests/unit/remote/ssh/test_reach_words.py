@@ -14,17 +14,17 @@ import pytest
 from paramiko.agent import AgentKey
 
 from etcdtui.errors import TimedOut, Unreachable
-from etcdtui.openshift.host.host_scripts import access_script, look_script
+from etcdtui.openshift.host.host_scripts import build_access_script, build_full_probe_script
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.output_capture import short
+from etcdtui.remote.output_capture import format_short_command
 from etcdtui.remote.ping import Ping
-from etcdtui.remote.ssh import auth, connection
-from etcdtui.remote.ssh.channel import Exec
+from etcdtui.remote.ssh import connection, public_key_auth
+from etcdtui.remote.ssh.command_channel import SshCommand
 from etcdtui.remote.ssh.config import SshTarget
-from etcdtui.remote.ssh.connection import Link, as_error
+from etcdtui.remote.ssh.connection import SshConnection, convert_connection_error
 from etcdtui.remote.ssh.keys import AGENT_TIMEOUT, KeyRing
-from etcdtui.remote.ssh.pool import Pool
+from etcdtui.remote.ssh.pool import ConnectionPool
 from tests.waiting import GIVE_UP, until
 
 SCRIPT = "\nset -e\necho one\n"
@@ -33,8 +33,8 @@ SCRIPT = "\nset -e\necho one\n"
 @pytest.mark.parametrize(
     ("argv", "words"),
     [
-        (look_script(Layout()), "etcdtui-look"),
-        (access_script(Layout(sudo=())), "etcdtui-access"),
+        (build_full_probe_script(Layout()), "etcdtui-look"),
+        (build_access_script(Layout(sudo=())), "etcdtui-access"),
         (("sudo", "-n", "sh", "-c", SCRIPT, "read-file", "/a b"), "read-file"),
         (("sh", "-c", SCRIPT), "sh -c 'set -e'"),
         (("sh", "-c", "echo one", "name"), "sh -c 'echo one' name"),
@@ -43,7 +43,7 @@ SCRIPT = "\nset -e\necho one\n"
     ],
 )
 def test_a_command_is_called_in_one_short_line(argv: Sequence[str], words: str) -> None:
-    assert short(argv) == words
+    assert format_short_command(argv) == words
 
 
 def test_a_script_that_takes_too_long_is_called_by_its_name() -> None:
@@ -71,19 +71,19 @@ class Transport:
         return None
 
 
-def link() -> Link:
-    return Link(cast("Any", Transport()), [])
+def link() -> SshConnection:
+    return SshConnection(cast("Any", Transport()), [])
 
 
-def broken(one: Link) -> str:
-    run = Exec.__new__(Exec)
+def broken(one: SshConnection) -> str:
+    run = SshCommand.__new__(SshCommand)
     run.link, run.name = one, "m1"
-    return run.broke().message
+    return run.make_disconnect_error().message
 
 
 def test_commands_that_end_because_another_hung_tell_that() -> None:
     one = link()
-    with one.guard(0.05):
+    with one.close_on_timeout(0.05):
         until(lambda: not one.transport.is_active())
     assert broken(one) == "A command on m1 was cut short: the host did not answer for 0.05 s."
     one.close()
@@ -92,7 +92,7 @@ def test_commands_that_end_because_another_hung_tell_that() -> None:
 
 def test_commands_that_end_because_nobody_waits_any_more_tell_that() -> None:
     one = link()
-    pool = Pool("m1", lambda phase: one)
+    pool = ConnectionPool("m1", lambda phase: one)
     assert pool.acquire(time.monotonic() + GIVE_UP) is one
     pool.close()
     assert broken(one) == "A command on m1 was cut short: etcdtui let go of that host."
@@ -110,10 +110,10 @@ def test_commands_that_end_because_nobody_waits_any_more_tell_that() -> None:
     ids=lambda error: type(error).__name__,
 )
 def test_failed_connect_logs_a_traceback_only_for_a_defect(error: Exception) -> None:
-    def connect(phase: Any) -> Link:
+    def connect(phase: Any) -> SshConnection:
         raise error
 
-    pool = Pool("m1", connect)
+    pool = ConnectionPool("m1", connect)
     with pytest.raises(Unreachable):
         pool.acquire(time.monotonic() + GIVE_UP)
     pool.close()
@@ -122,12 +122,12 @@ def test_failed_connect_logs_a_traceback_only_for_a_defect(error: Exception) -> 
 def test_what_was_waited_for_is_a_sentence() -> None:
     done = threading.Event()
 
-    def connect(phase: Any) -> Link:
+    def connect(phase: Any) -> SshConnection:
         phase("the sshd of m1 sent no greeting")
         done.wait(GIVE_UP)
         return link()
 
-    pool = Pool("m1", connect)
+    pool = ConnectionPool("m1", connect)
     with pytest.raises(TimedOut) as caught:
         pool.acquire(time.monotonic() + 0.2)
     said = "m1 does not answer: the sshd of m1 sent no greeting within 0."
@@ -138,8 +138,8 @@ def test_what_was_waited_for_is_a_sentence() -> None:
 
 
 def test_a_busy_host_is_not_called_silent() -> None:
-    pool = Pool("m1", lambda phase: link(), most=1)
-    for _ in range(Link.capacity):
+    pool = ConnectionPool("m1", lambda phase: link(), max_connections=1)
+    for _ in range(SshConnection.capacity):
         pool.acquire(time.monotonic() + GIVE_UP)
     with pytest.raises(TimedOut) as caught:
         pool.acquire(time.monotonic() + 0.2)
@@ -153,12 +153,12 @@ def test_a_machine_without_a_free_thread_connects_later(monkeypatch: pytest.Monk
     def no_thread(_: object) -> None:
         raise RuntimeError("can't start new thread")
 
-    pool = Pool("m1", lambda phase: link())
+    pool = ConnectionPool("m1", lambda phase: link())
     with monkeypatch.context() as full:
         full.setattr(threading.Thread, "start", no_thread)
         with pytest.raises(RuntimeError):
             pool.acquire(time.monotonic() + GIVE_UP)
-    assert pool.acquire(time.monotonic() + GIVE_UP).alive
+    assert pool.acquire(time.monotonic() + GIVE_UP).is_alive
     pool.close()
 
 
@@ -166,25 +166,28 @@ def test_much_data_has_a_connection_of_its_own_where_one_can_be_made() -> None:
     """On a slow line it would hold up the others, and their hosts and members would look dead."""
     broken, end = False, time.monotonic() + GIVE_UP
 
-    def connect(phase: Any) -> Link:
+    def connect(phase: Any) -> SshConnection:
         if broken:
             raise TimedOut("m1 does not answer.")
         return link()
 
-    pool = Pool("m1", connect)
+    pool = ConnectionPool("m1", connect)
     shared = pool.acquire(end)
-    own = pool.acquire(end, alone=True)
+    own = pool.acquire(end, exclusive=True)
     assert own is not shared
     assert [pool.acquire(end) for _ in range(7)] == [shared] * 7
     pool.release(own)
     assert pool.acquire(end) is own, "free for all afterwards"
     broken = True
-    assert pool.acquire(end, alone=True) is own
+    assert pool.acquire(end, exclusive=True) is own
     pool.close()
 
 
 def test_no_reason_is_no_closed_connection() -> None:
-    assert as_error(EOFError(), "m1").message == "The SSH connection to m1 broke: the other side hung up."
+    assert (
+        convert_connection_error(EOFError(), "m1").message
+        == "The SSH connection to m1 broke: the other side hung up."
+    )
 
 
 def test_a_runner_that_is_let_go_of_says_who_did_it() -> None:
@@ -217,10 +220,12 @@ def test_of_several_addresses_the_one_that_was_reached_counts(
     def refuse(*_: object) -> None:
         raise left.pop(0)
 
-    monkeypatch.setattr(connection, "_addresses", lambda *_: [(socket.AF_INET, ("::", 22))] * len(errors))
-    monkeypatch.setattr(connection, "_connected", refuse)
+    monkeypatch.setattr(
+        connection, "_resolve_addresses", lambda *_: [(socket.AF_INET, ("::", 22))] * len(errors)
+    )
+    monkeypatch.setattr(connection, "_connect_to_address", refuse)
     with pytest.raises(Unreachable, match=words):
-        connection.connect(SshTarget("m1", "m1"), connection.Limits(), lambda _: None)
+        connection.open_connection(SshTarget("m1", "m1"), connection.ConnectTimeouts(), lambda _: None)
     assert not left
 
 
@@ -237,5 +242,5 @@ def test_whoever_has_to_touch_a_key_has_the_time_for_it() -> None:
 
     held = AgentKey(cast(Any, None), b"\0\0\0\4test")
     with pytest.raises(TimedOut) as caught:
-        auth._try(cast(Any, Login()), SshTarget("m1", "m1"), KeyRing([("key (agent)", held)]))
+        public_key_auth._try_keys(cast(Any, Login()), SshTarget("m1", "m1"), KeyRing([("key (agent)", held)]))
     assert given == [AGENT_TIMEOUT] and "to touch a security key" in caught.value.hint

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config.clusters import Host, SshOptions
+from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import ConfigError
-from etcdtui.remote.ssh.config import resolve
-from etcdtui.remote.ssh.ssh_config import parse_settings, read_settings
+from etcdtui.remote.ssh.config import resolve_target
+from etcdtui.remote.ssh.ssh_config import parse_settings, read_ssh_settings
 
-HOST = Host("m1", "m1")
+HOST = ConfiguredHost("m1", "m1")
 G = """user anna
 hostname 10.0.0.1
 port 2222
@@ -34,7 +34,7 @@ def from_g(text):
 
 
 def test_ssh_config_fills_what_the_configuration_leaves_open():
-    target = resolve(HOST, SshOptions(), ssh_g=from_g(G))
+    target = resolve_target(HOST, SshOptions(), settings_reader=from_g(G))
     home = str(Path.home())
     assert (target.name, target.address, target.port, target.user) == ("m1", "10.0.0.1", 2222, "anna")
     assert target.identities == (f"{home}/.ssh/id_a", "/keys/10.0.0.1-anna-2222")
@@ -55,17 +55,17 @@ def test_who_has_no_name_on_this_machine_is_known_by_a_number(monkeypatch):
         raise KeyError("getpwuid(): uid not found: 1000660000")
 
     monkeypatch.setattr(getpass, "getuser", nobody)
-    target = resolve(HOST, SshOptions(config="none"))
+    target = resolve_target(HOST, SshOptions(config="none"))
     assert target.user == str(os.getuid())
 
 
 def test_configuration_comes_before_ssh_config():
     options = SshOptions(user="core", port=23, identity="/mine", known_hosts="/known")
-    target = resolve(Host("m1", "192.0.2.1"), options, ssh_g=from_g(G))
+    target = resolve_target(ConfiguredHost("m1", "192.0.2.1"), options, settings_reader=from_g(G))
     assert (target.address, target.port, target.user) == ("192.0.2.1", 23, "core")
     assert target.identities[0] == "/mine"
     assert target.known_hosts == ("/known",)
-    own = resolve(Host("m1", "m1", 24, "root"), options, ssh_g=from_g(G))
+    own = resolve_target(ConfiguredHost("m1", "m1", 24, "root"), options, settings_reader=from_g(G))
     assert (own.port, own.user) == (24, "root")
 
 
@@ -73,10 +73,10 @@ def test_none_reads_no_ssh_config():
     def refuse(*_):
         raise AssertionError("ssh_config was read")
 
-    target = resolve(HOST, SshOptions(config="none"), ssh_g=refuse)
+    target = resolve_target(HOST, SshOptions(config="none"), settings_reader=refuse)
     assert (target.user, target.port, target.address) == (getpass.getuser(), 22, "m1")
     assert target.identities[0] == str(Path.home() / ".ssh/id_ed25519")
-    only = resolve(HOST, SshOptions(config="none", identity="/key"), ssh_g=refuse)
+    only = resolve_target(HOST, SshOptions(config="none", identity="/key"), settings_reader=refuse)
     assert (only.identities, only.identities_only) == (("/key",), True)
 
 
@@ -90,7 +90,7 @@ def test_the_agent(monkeypatch):
         ("identityagent ~/agent", str(Path.home() / "agent")),
         ("identityagent none", ""),
     ):
-        assert resolve(HOST, SshOptions(), ssh_g=from_g(setting)).agent == path
+        assert resolve_target(HOST, SshOptions(), settings_reader=from_g(setting)).agent == path
 
 
 def test_jumps_in_order_each_with_its_own_settings():
@@ -108,7 +108,7 @@ def test_jumps_in_order_each_with_its_own_settings():
         asked.append(name)
         return parse_settings(files[name])
 
-    target = resolve(HOST, SshOptions(identity="/mine", known_hosts="/ours"), ssh_g=ssh_g)
+    target = resolve_target(HOST, SshOptions(identity="/mine", known_hosts="/ours"), settings_reader=ssh_g)
     hops = [(hop.user, hop.address, hop.port) for hop in target.jumps]
     assert hops == [
         ("z", "10.9.9.9", 22),
@@ -123,16 +123,19 @@ def test_jumps_in_order_each_with_its_own_settings():
 
 def test_a_proxy_command_with_tokens():
     text = "hostname 10.0.0.1\nuser core\nproxycommand nc -X %% %h %p %r"
-    assert resolve(HOST, SshOptions(), ssh_g=from_g(text)).proxy_command == "nc -X % 10.0.0.1 22 core"
+    assert (
+        resolve_target(HOST, SshOptions(), settings_reader=from_g(text)).proxy_command
+        == "nc -X % 10.0.0.1 22 core"
+    )
     both = text + "\nproxyjump none"
-    assert resolve(HOST, SshOptions(), ssh_g=from_g(both)).proxy_command
+    assert resolve_target(HOST, SshOptions(), settings_reader=from_g(both)).proxy_command
 
 
 @pytest.mark.parametrize(
     ("host", "text", "words"),
     [
-        (Host("-oProxyCommand=x", "m1"), "", "no name of a host"),
-        (Host("m1", "-x"), "", "no name of a host"),
+        (ConfiguredHost("-oProxyCommand=x", "m1"), "", "no name of a host"),
+        (ConfiguredHost("m1", "-x"), "", "no name of a host"),
         (HOST, "port many", "port 'many'"),
         (HOST, "port 70000", "port '70000'"),
         (HOST, "proxyjump m1", "circle"),
@@ -141,7 +144,7 @@ def test_a_proxy_command_with_tokens():
 )
 def test_what_cannot_be_is_said(host, text, words):
     with pytest.raises(ConfigError, match=words):
-        resolve(host, SshOptions(), ssh_g=from_g(text))
+        resolve_target(host, SshOptions(), settings_reader=from_g(text))
 
 
 @pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
@@ -152,8 +155,8 @@ def test_ssh_itself_reads_the_file_with_include_and_match(tmp_path):
         f"Include {tmp_path}/more\nMatch user core\n  IdentityFile /for/core\n"
         "Match host 192.0.2.7\n  HostKeyAlias seven\n"
     )
-    read_settings.cache_clear()
-    target = resolve(Host("m1", "192.0.2.7", None, "core"), SshOptions(config=str(file)))
+    read_ssh_settings.cache_clear()
+    target = resolve_target(ConfiguredHost("m1", "192.0.2.7", None, "core"), SshOptions(config=str(file)))
     assert (target.port, target.address, target.host_key_alias) == (2022, "192.0.2.7", "seven")
     assert "/for/core" in target.identities
     assert target.notes == ()
@@ -163,9 +166,9 @@ def test_ssh_itself_reads_the_file_with_include_and_match(tmp_path):
 def test_a_broken_ssh_config_is_told(tmp_path):
     file = tmp_path / "config"
     file.write_text("Nonsense yes\n")
-    read_settings.cache_clear()
+    read_ssh_settings.cache_clear()
     with pytest.raises(ConfigError, match=r"ssh refuses its configuration for m1: .*[Nn]onsense"):
-        resolve(HOST, SshOptions(config=str(file)))
+        resolve_target(HOST, SshOptions(config=str(file)))
 
 
 def test_without_ssh_the_file_is_read_all_the_same(tmp_path, monkeypatch):
@@ -175,16 +178,16 @@ def test_without_ssh_the_file_is_read_all_the_same(tmp_path, monkeypatch):
         "  ProxyJump none\n  UserKnownHostsFile /x /y\n"
     )
     monkeypatch.setenv("PATH", str(tmp_path))
-    read_settings.cache_clear()
-    target = resolve(HOST, SshOptions(config=str(file)))
+    read_ssh_settings.cache_clear()
+    target = resolve_target(HOST, SshOptions(config=str(file)))
     assert (target.address, target.user) == ("10.0.0.9", "anna")
     assert target.identities == ("/a", "/b")
     assert target.known_hosts[:2] == ("/x", "/y")
     assert "Include" in target.notes[0]
-    read_settings.cache_clear()
+    read_ssh_settings.cache_clear()
     with pytest.raises(ConfigError, match="no ssh_config"):
-        resolve(HOST, SshOptions(config=str(tmp_path / "none")))
-    read_settings.cache_clear()
+        resolve_target(HOST, SshOptions(config=str(tmp_path / "none")))
+    read_ssh_settings.cache_clear()
     assert os.environ["PATH"] == str(tmp_path)
 
 
@@ -192,17 +195,17 @@ def test_without_ssh_match_exec_is_evaluated(tmp_path, monkeypatch):
     file = tmp_path / "config"
     file.write_text('Match exec "true"\n  User anna\nMatch exec "false"\n  Port 23\n')
     monkeypatch.setenv("PATH", str(tmp_path))
-    read_settings.cache_clear()
-    target = resolve(HOST, SshOptions(config=str(file)))
+    read_ssh_settings.cache_clear()
+    target = resolve_target(HOST, SshOptions(config=str(file)))
     assert (target.user, target.port) == ("anna", 22)
-    read_settings.cache_clear()
+    read_ssh_settings.cache_clear()
 
 
 @pytest.mark.skipif(not shutil.which("ssh"), reason="no ssh on this machine")
 def test_the_zone_of_an_address_is_no_token(tmp_path):
     (tmp_path / "config").write_text("Host *\n  ProxyCommand nc %h %p\n")
     options = SshOptions(user="core", config=str(tmp_path / "config"))
-    target = resolve(Host("m1", "fe80::1%eth0"), options)
+    target = resolve_target(ConfiguredHost("m1", "fe80::1%eth0"), options)
     assert (target.address, target.proxy_command) == ("fe80::1%eth0", "nc fe80::1%eth0 22")
 
 
@@ -212,7 +215,7 @@ def test_tokens_of_a_jump_are_those_of_the_host_behind_it():
     def ssh_g(name, *_):
         return parse_settings(text if name == "m1" else "user other")
 
-    (hop,) = resolve(HOST, SshOptions(), ssh_g=ssh_g).jumps
+    (hop,) = resolve_target(HOST, SshOptions(), settings_reader=ssh_g).jumps
     assert (hop.user, hop.address) == ("anna", "gw-22")
 
 
@@ -222,27 +225,33 @@ def test_tokens_that_ssh_computes_and_those_of_a_jump_host():
     def ssh_g(name, *_):
         return parse_settings(text if name == "m1" else "user other")
 
-    assert resolve(HOST, SshOptions(), ssh_g=ssh_g).identities == ("/keys/1afc0d-one", "/keys/%C")
+    assert resolve_target(HOST, SshOptions(), settings_reader=ssh_g).identities == (
+        "/keys/1afc0d-one",
+        "/keys/%C",
+    )
 
 
 def test_a_proxy_command_keeps_its_quotes():
     text = """proxycommand sh -c "connect '%h'" """.strip()
-    assert resolve(HOST, SshOptions(), ssh_g=from_g(text)).proxy_command == """sh -c "connect 'm1'\""""
+    assert (
+        resolve_target(HOST, SshOptions(), settings_reader=from_g(text)).proxy_command
+        == """sh -c "connect 'm1'\""""
+    )
 
 
 def test_files_with_spaces_in_their_names():
     """ssh -G prints them without quotes."""
     text = "identityfile /a b/key\nuserknownhostsfile /with space/known ~/other"
-    target = resolve(HOST, SshOptions(), ssh_g=from_g(text))
+    target = resolve_target(HOST, SshOptions(), settings_reader=from_g(text))
     assert target.identities == ("/a b/key",)
     assert target.known_hosts[:2] == ("/with space/known", str(Path.home() / "other"))
 
 
 def test_what_cannot_be_followed_is_named():
     usual = "proxyusefdpass no\npkcs11provider none\nhostbasedauthentication no\nverifyhostkeydns false"
-    assert resolve(HOST, SshOptions(), ssh_g=from_g(usual)).notes == ()
+    assert resolve_target(HOST, SshOptions(), settings_reader=from_g(usual)).notes == ()
     text = "proxyusefdpass yes\nbindinterface eth1\npkcs11provider /x.so\nhostbasedauthentication yes"
-    target = resolve(HOST, SshOptions(), ssh_g=from_g(f"{text}\nverifyhostkeydns true"))
+    target = resolve_target(HOST, SshOptions(), settings_reader=from_g(f"{text}\nverifyhostkeydns true"))
     options = (
         "ProxyUseFdpass",
         "BindInterface",
@@ -256,7 +265,7 @@ def test_what_cannot_be_followed_is_named():
 def test_where_ssh_remembers_no_host_a_file_of_our_own_does(monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", "/state")
     text = "userknownhostsfile /dev/null\nglobalknownhostsfile /etc/ssh/ssh_known_hosts"
-    target = resolve(HOST, SshOptions(), ssh_g=from_g(text))
+    target = resolve_target(HOST, SshOptions(), settings_reader=from_g(text))
     assert target.known_hosts == ("/state/etcdtui/known_hosts", "/etc/ssh/ssh_known_hosts")
 
 
@@ -267,9 +276,9 @@ def test_lines_for_the_address_of_a_host_that_is_known_by_name(tmp_path):
         "Host m1\n  User named\nHost 10.0.*\n  User addressed\n  Port 2022\n  ProxyJump bastion\n"
         "Host *\n  IdentityFile /all\n"
     )
-    read_settings.cache_clear()
+    read_ssh_settings.cache_clear()
     options = SshOptions(config=str(file))
-    one, two = (resolve(Host(name, "10.0.0.1"), options) for name in ("m1", "m2"))
+    one, two = (resolve_target(ConfiguredHost(name, "10.0.0.1"), options) for name in ("m1", "m2"))
     assert (one.user, one.port, [hop.name for hop in one.jumps]) == ("named", 2022, ["bastion"])
     assert (two.user, two.port, two.address, two.identities) == ("addressed", 2022, "10.0.0.1", ("/all",))
 
@@ -279,9 +288,9 @@ def test_lines_for_the_address_of_a_host_that_is_known_by_name(tmp_path):
 def test_a_file_that_ssh_cannot_read_for_its_encoding(tmp_path, encoding):
     file = tmp_path / "config"
     file.write_bytes("Host m1\r\n  User anna\r\n".encode(encoding))
-    read_settings.cache_clear()
+    read_ssh_settings.cache_clear()
     with pytest.raises(ConfigError) as told:
-        resolve(HOST, SshOptions(config=str(file)))
+        resolve_target(HOST, SshOptions(config=str(file)))
     assert "byte-order mark" in told.value.hint
     file.write_bytes(b"Host m1\r\n  User anna\r\n")
-    assert resolve(HOST, SshOptions(config=str(file))).user == "anna"
+    assert resolve_target(HOST, SshOptions(config=str(file))).user == "anna"

@@ -10,18 +10,14 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.etcd.snapshot.contents import Contents
-from etcdtui.model.advice.risks import Acceptance
-from etcdtui.model.cluster.platform import OPERATORS, OperatorFacts, PodFacts
+from etcdtui.etcd.snapshot.contents import SnapshotReader
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts, PodFacts
 from etcdtui.model.cluster.quorum import CheckResult
-from etcdtui.model.readings import Reading
-from etcdtui.procedures.engine.procedure import NEXT_STEPS, Gate, LocalWork, Reporter, Step, StepContext
+from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, Gate, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.steps import check_etcd as restore_etcd
-from etcdtui.procedures.restore.steps import check_keys as restore_keys
-from etcdtui.procedures.restore.steps import final_checks as restore_end
-from etcdtui.procedures.restore.steps import report as restore_report
-from etcdtui.procedures.restore.steps import stale_watches as restore_past
+from etcdtui.procedures.restore.steps import check_etcd, check_keys, final_checks, report, stale_watches
 from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
 from tests.snapshotfiles import REAL
@@ -38,23 +34,23 @@ def asked(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> tuple[RestoreDecis
     (tmp_path / told.backup.snapshot.name).write_bytes(REAL["3.5.1"])
     told = replace(told, backup=replace(told.backup, host="", directory=str(tmp_path)))
     runner = FakeRunner(told.recovery.host)
-    for module in (restore_etcd, restore_keys, restore_end):
-        monkeypatch.setattr(module, "access_of", lambda decided, world: ClientAccess())
+    for module in (check_etcd, check_keys, final_checks):
+        monkeypatch.setattr(module, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
     return told, runner, FakeWorld(healthy(), runner)
 
 
-def work(step: Step, world: FakeWorld) -> tuple[CheckResult, list[str]]:
+def work(step: Step, context: FakeWorld) -> tuple[CheckResult, list[str]]:
     assert isinstance(step.action, LocalWork)
     quiet = Quiet()
-    return step.action.run(cast(StepContext, world), cast(Reporter, quiet)), quiet.said
+    return step.action.run(cast(StepContext, context), cast(Reporter, quiet)), quiet.said
 
 
 # -- sampled keys
 
 
 def entries(told: RestoreDecision) -> list[Any]:
-    with Contents(Path(told.backup.directory) / told.backup.snapshot.name) as contents:
-        return list(contents.live())
+    with SnapshotReader(Path(told.backup.directory) / told.backup.snapshot.name) as contents:
+        return list(contents.iter_live_keys())
 
 
 def answering(
@@ -72,12 +68,12 @@ def answering(
 def test_sampled_keys_of_the_snapshot_are_looked_up_without_their_values(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     living = entries(told)
     told = replace(told, backup=replace(told.backup, live_keys=len(living)))
     answering(runner, told)
-    found, _ = work(restore_keys.keys_step(told), world)
-    chosen = restore_keys.samples(living, total=len(living))
+    found, _ = work(check_keys.make_compare_keys_step(told), context)
+    chosen = check_keys.pick_sample_entries(living, total=len(living))
     assert found.allowed and f"{len(chosen)} keys of the backup" in found.reason
     assert len(runner.ran) == len(chosen) + 1 > 2
     assert all("--keys-only" in argv and "--rev=800" in argv for argv in runner.ran)
@@ -86,77 +82,77 @@ def test_sampled_keys_of_the_snapshot_are_looked_up_without_their_values(
 def test_a_key_that_is_not_there_or_another_one_is_not_the_backup(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     answering(runner, told, without=True)
-    found, _ = work(restore_keys.keys_step(told), world)
+    found, _ = work(check_keys.make_compare_keys_step(told), context)
     assert not found.allowed and "is in the backup, and not in etcd" in found.reason
     answering(runner, told, off=1)
-    found, _ = work(restore_keys.keys_step(told), world)
+    found, _ = work(check_keys.make_compare_keys_step(told), context)
     assert not found.allowed and "that is not the backup" in found.reason
 
 
 def test_where_the_revision_was_raised_they_are_looked_up_at_the_raised_one(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     living = len(entries(told))
     told = replace(told, backup=replace(told.backup, live_keys=living))
     answering(runner, told)
     raised(told, runner, living)
-    found, _ = work(restore_keys.keys_step(told), world)
+    found, _ = work(check_keys.make_compare_keys_step(told), context)
     looked_up = [argv for argv in runner.ran if "get" in argv and "--limit=1" not in argv]
     assert found.allowed and "as they were" in found.reason
     assert looked_up and all(f"--rev={RAISED}" in argv for argv in looked_up)
     answering(runner, told, off=1, many=1)
     raised(told, runner, living)
-    found, _ = work(restore_keys.keys_step(told), world)
+    found, _ = work(check_keys.make_compare_keys_step(told), context)
     assert not found.allowed and "that is not the backup" in found.reason
 
 
 def test_what_may_have_been_written_since_is_no_proof_against_the_backup_unless_it_is_all(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     living = len(entries(told))
     told = replace(told, bump=False, etcd_only=True, backup=replace(told.backup, live_keys=living))
     answering(runner, told, off=1, many=1)
     raised(told, runner, living, to=15_000)
-    found, _ = work(restore_keys.keys_step(told), world)
+    found, _ = work(check_keys.make_compare_keys_step(told), context)
     assert found.allowed and "1 of them may have been changed since" in found.reason
     answering(runner, told, without=True)
     raised(told, runner, living, to=15_000)
-    found, _ = work(restore_keys.keys_step(told), world)
+    found, _ = work(check_keys.make_compare_keys_step(told), context)
     assert not found.allowed and "Not one key of the backup is as it was" in found.reason
 
 
 def test_samples_are_spread_over_the_whole_snapshot() -> None:
-    from etcdtui.etcd.snapshot.contents import Entry
+    from etcdtui.etcd.snapshot.contents import LiveKey
 
-    many = [Entry(f"/k/{n:04}".encode(), (n, 0), 1) for n in range(1000)]
-    chosen = restore_keys.samples(many, total=1000)
-    assert len(chosen) == restore_keys.SAMPLES
+    many = [LiveKey(f"/k/{n:04}".encode(), (n, 0), 1) for n in range(1000)]
+    chosen = check_keys.pick_sample_entries(many, total=1000)
+    assert len(chosen) == check_keys.SAMPLE_KEY_COUNT
     assert chosen[0] is many[0] and chosen[-1] is many[-1] and many[400] < chosen[4] < many[700]
-    assert restore_keys.samples(many[:3], total=3) == many[:3]
-    assert restore_keys.samples([Entry(b"\xff\x00", (1, 0), 1)], total=1) == []
+    assert check_keys.pick_sample_entries(many[:3], total=3) == many[:3]
+    assert check_keys.pick_sample_entries([LiveKey(b"\xff\x00", (1, 0), 1)], total=1) == []
 
 
 # -- a write
 
 
 def test_a_key_is_written_read_and_deleted(asked: tuple[RestoreDecision, FakeRunner, FakeWorld]) -> None:
-    told, runner, world = asked
-    (step,) = [s for s in restore_end.end_steps(told) if s.key == "write"]
+    told, runner, context = asked
+    (step,) = [s for s in final_checks.make_final_check_steps(told) if s.key == "write"]
     runner.on("put", out="{}")
     runner.on("get", out='{"count":1}')
     runner.on("del", out='{"deleted":1}')
-    found, said = work(step, world)
+    found, said = work(step, context)
     assert found.allowed and [line.split()[0] for line in said] == ["put", "get", "del"]
     runner.on("put", status=1, err="Error: etcdserver: mvcc: database space exceeded\n")
-    found, _ = work(step, world)
+    found, _ = work(step, context)
     assert not found.allowed and "does not put" in found.reason
     runner.on("put", out="{}")
     runner.on("get", out="{}")
-    found, _ = work(step, world)
+    found, _ = work(step, context)
     assert not found.allowed and "and is not found there" in found.reason
 
 
@@ -171,37 +167,39 @@ def test_pods_that_are_not_ready_and_operators_at_work_are_named() -> None:
         for n in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
     )
     well = healthy(api=api(pods=pods, operators=calm))
-    assert restore_end.unsettled(told, well) == ""
+    assert final_checks.describe_unready_pods_and_operators(told, well) == ""
     short = replace(pods[1], ready=3)
-    said = restore_end.unsettled(told, healthy(api=api(pods=(pods[0], short, pods[2]), operators=calm)))
+    said = final_checks.describe_unready_pods_and_operators(
+        told, healthy(api=api(pods=(pods[0], short, pods[2]), operators=calm))
+    )
     assert said == "etcd pods not ready: masternode2 3/4."
     busy = (replace(calm[0], progressing=True), *calm[1:3], replace(calm[3], available=False))
-    said = restore_end.unsettled(told, healthy(api=api(pods=pods, operators=busy)))
+    said = final_checks.describe_unready_pods_and_operators(told, healthy(api=api(pods=pods, operators=busy)))
     assert said == "Operators are not stable: etcd is progressing and kube-scheduler is not available."
 
 
 def test_a_cluster_of_one_voter_is_whole_as_far_as_it_goes_while_the_other_hosts_are_off(
     asked: tuple[RestoreDecision, FakeRunner, FakeWorld],
 ) -> None:
-    told, runner, world = asked
+    told, runner, context = asked
     told = replace(told, others=tuple(replace(one, reached=False) for one in told.others))
     members = healthy().members.value
     assert members is not None
     alone = tuple(m for m in members.members if m.name == told.recovery.node)
-    calm = tuple(OperatorFacts(n, True, False, False) for n in OPERATORS)
+    calm = tuple(OperatorFacts(n, True, False, False) for n in CONTROL_PLANE_OPERATORS)
     pods = (PodFacts("etcd-one", told.recovery.node, 4, 4, "Running"),)
-    world.shown = healthy(
+    context.shown = healthy(
         members=Reading(replace(members, members=alone), NOW - 1), api=api(pods=pods, operators=calm)
     )
     runner.on("alarm", out=json.dumps({"header": {}}))
-    (step,) = [s for s in restore_end.end_steps(told) if s.key == "whole"]
-    assert step.verify is not None
-    verdict = step.verify.check(cast(StepContext, world))
+    (step,) = [s for s in final_checks.make_final_check_steps(told) if s.key == "whole"]
+    assert step.goal is not None
+    verdict = step.goal.check(cast(StepContext, context))
     assert verdict.allowed, verdict.reason
     assert "the control plane has 3 nodes" in verdict.reason
     everybody = replace(told, others=tuple(replace(one, reached=True) for one in told.others))
-    (step,) = [s for s in restore_end.end_steps(everybody) if s.key == "whole"]
-    assert step.verify is not None and not step.verify.check(cast(StepContext, world)).allowed
+    (step,) = [s for s in final_checks.make_final_check_steps(everybody) if s.key == "whole"]
+    assert step.goal is not None and not step.goal.check(cast(StepContext, context)).allowed
 
 
 def test_an_operator_that_misses_a_host_that_is_off_holds_nothing_up() -> None:
@@ -209,9 +207,16 @@ def test_an_operator_that_misses_a_host_that_is_off_holds_nothing_up() -> None:
     told = replace(told, others=(replace(told.others[0], reached=False), *told.others[1:]))
     pods = tuple(PodFacts(f"etcd-{n}", n, 4, 4, "Running") for n in NAMES)
     at_work = OperatorFacts("etcd", True, True, True)
-    assert restore_end.unsettled(told, healthy(api=api(pods=pods, operators=(at_work,)))) == ""
+    assert (
+        final_checks.describe_unready_pods_and_operators(
+            told, healthy(api=api(pods=pods, operators=(at_work,)))
+        )
+        == ""
+    )
     away = replace(at_work, available=False)
-    said = restore_end.unsettled(told, healthy(api=api(pods=pods, operators=(away,))))
+    said = final_checks.describe_unready_pods_and_operators(
+        told, healthy(api=api(pods=pods, operators=(away,)))
+    )
     assert said == "Operators are not stable: etcd is not available."
 
 
@@ -227,42 +232,42 @@ class Found(FakeWorld):
         self.ended = {key: CheckResult(True, "", {"revision": one}) for key, one in revisions.items() if one}
 
 
-def watchers(told: RestoreTargets, world: FakeWorld) -> tuple[Gate, str]:
-    (step,) = [s for s in restore_end.end_steps(told) if s.key == "watchers"]
-    assert step.ask is not None
-    return step.ask(cast(StepContext, world)), step.prechecks[0](cast(StepContext, world)).reason
+def watchers(told: RestoreTargets, context: FakeWorld) -> tuple[Gate, str]:
+    (step,) = [s for s in final_checks.make_final_check_steps(told) if s.key == "watchers"]
+    assert step.make_gate is not None
+    return step.make_gate(cast(StepContext, context)), step.prechecks[0](cast(StepContext, context)).reason
 
 
 def test_without_a_bump_whoever_watches_has_to_be_restarted_whatever_was_written_since() -> None:
     told = replace(decided(), highest_revision=10_000)
-    world = Found(etcd=told.backup.revision + 3, safe=10_400)
-    assert max(e.status.value.revision for e in world.view().endpoints if e.status.value) < 10_000
+    context = Found(etcd=told.backup.revision + 3, safe=10_400)
+    assert max(e.status.value.revision for e in context.view().endpoints if e.status.value) < 10_000
     for planned in (10_000, 10):  # rollouts have written past what was seen when it was planned
-        gate, said = watchers(replace(told, highest_revision=planned), world)
+        gate, said = watchers(replace(told, highest_revision=planned), context)
         assert gate.kind is GateKind.CONFIRM and "10,400" in said
         assert "not raised" in said and said.startswith("etcd restarted at revision ")
         assert "Kubelets" in dict(gate.facts)
-    left = " ".join(restore_end.what_is_left(told, cast(StepContext, world)))
+    left = " ".join(final_checks.list_remaining_tasks(told, cast(StepContext, context)))
     assert "operators (delete" in left
 
 
 def test_a_quorum_restore_ends_with_how_it_ended_and_says_of_numbers_above_that_they_are_above() -> None:
     told = quorum(seen(900, 950, 900))
-    told = replace(told, accept=(Acceptance("unknown", "", "", "go on"),))
-    world = Found(etcd=1017, safe=950)
-    (step,) = [s for s in restore_end.end_steps(told, last=True) if s.key == "watchers"]
-    found = step.prechecks[0](cast(StepContext, world))
+    told = replace(told, accept=(AcceptableRisk("unknown", "", "", "go on"),))
+    context = Found(etcd=1017, safe=950)
+    (step,) = [s for s in final_checks.make_final_check_steps(told, ends_run=True) if s.key == "watchers"]
+    found = step.prechecks[0](cast(StepContext, context))
     assert found.reason.startswith(f"{told.cluster} continues with the data of {told.recovery.host}. 3/3")
-    assert told.safety_copy in found.facts[NEXT_STEPS][-1]
-    assert step.ask is not None
-    why = dict(step.ask(cast(StepContext, world)).facts)["Why"]
+    assert told.safety_copy in found.facts[NEXT_STEPS_FACT][-1]
+    assert step.make_gate is not None
+    why = dict(step.make_gate(cast(StepContext, context)).facts)["Why"]
     assert "new writes may reuse old revisions" in why and "not raised" not in why
 
 
 def test_a_bump_right_after_the_restore_makes_watchers_list_anew() -> None:
     told = replace(decided(), highest_revision=10_000)
     gate, said = watchers(told, Found(etcd=told.backup.revision + 1_000_000, safe=10_400))
-    assert gate.kind is GateKind.NONE and restore_past.RELIST in said
+    assert gate.kind is GateKind.NONE and stale_watches.CLIENTS_UP_TO_DATE_NOTE in said
 
 
 def test_a_revision_that_nobody_saw_right_after_the_restore_is_no_relist() -> None:
@@ -284,21 +289,23 @@ def test_the_newest_survivor_goes_on_where_everybody_was() -> None:
 def test_the_report_is_kept_for_its_owner_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     told = replace(decided(), highest_revision=10_000)
-    step = restore_report.report_steps("restore-1", told)[-1]
+    step = report.make_backup_and_report_steps("restore-1", told)[-1]
     found, _ = work(step, Found())
     (path,) = tmp_path.rglob("restore-prod-*.md")
-    owners, old_data = found.facts[NEXT_STEPS]
+    owners, old_data = found.facts[NEXT_STEPS_FACT]
     assert found.allowed and str(path) in owners and "check what was written" in owners
     assert told.safety_copy in old_data
     assert path.stat().st_mode & 0o077 == 0 and path.parent.stat().st_mode & 0o077 == 0
     text = path.read_text()
-    assert told.safety_copy in text and all(told.data_aside(m) in text for m in told.reached)
-    assert text.count("- [ ] ") == len(restore_report.OWNERS)
+    assert told.safety_copy in text and all(
+        told.get_moved_data_path(m) in text for m in told.reachable_others
+    )
+    assert text.count("- [ ] ") == len(report.APPLICATION_OWNER_CHECKLIST)
 
 
 def test_a_new_backup_is_offered_on_the_recovery_host_and_goes_into_every_store() -> None:
     told = replace(decided(), stores=("nexus",), newest="2026-09-21_020000")
-    steps = restore_report.report_steps("restore-1", told)
+    steps = report.make_backup_and_report_steps("restore-1", told)
     assert [s.key for s in steps] == [
         *("take", "verify", "bring", "prove anew", "store nexus", "manifest"),
         "report",
@@ -309,10 +316,10 @@ def test_a_new_backup_is_offered_on_the_recovery_host_and_goes_into_every_store(
 def test_no_backup_is_offered_that_would_be_refused_while_a_host_is_off() -> None:
     told = decided()
     told = replace(told, others=(replace(told.others[0], reached=False), *told.others[1:]), guard=True)
-    assert [s.key for s in restore_report.report_steps("restore-1", told)] == ["report"]
+    assert [s.key for s in report.make_backup_and_report_steps("restore-1", told)] == ["report"]
     context = cast(StepContext, Found())
     context.shown = healthy(endpoints=(endpoint(1), gone(2), endpoint(3)), api=Reading())
-    steps = restore_end.report_remaining(told, context.view())["next"]
+    steps = final_checks.report_remaining_tasks(told, context.view())["next"]
     assert steps[:5] == [
         "Before its rebuild, delete masternode2, or the operator waits for it: oc delete node masternode2",
         "Rebuild masternode2 with empty disks. Keep it off until then.",
@@ -320,4 +327,4 @@ def test_no_backup_is_offered_that_would_be_refused_while_a_host_is_off() -> Non
         "When all members vote, turn the quorum guard on: :guard",
         "Take a backup: b",
     ]
-    assert restore_end.what_is_left(told, context)[:5] == steps[:5]
+    assert final_checks.list_remaining_tasks(told, context)[:5] == steps[:5]

@@ -10,9 +10,9 @@ import pytest
 from etcdtui.errors import Unreachable
 from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Failure, StepContext
-from etcdtui.procedures.restore.steps import run_script as restore_run
-from etcdtui.procedures.restore.steps.failed_script import examine
-from etcdtui.procedures.states import Choice, Ending, StepState
+from etcdtui.procedures.restore.steps import run_script
+from etcdtui.procedures.restore.steps.failed_script import make_failure_diagnoser
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import Human
 from tests.restoring import OLD, RESTORED, Restoring, Typist, decided
 from tests.unit.procedures.restore.test_restore_words import MOVED, STARTED
@@ -23,13 +23,13 @@ ETCD = "/etc/kubernetes/manifests/etcd-pod.yaml"
 
 @pytest.fixture
 def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Restoring:
-    sums = {f"{decided().folder}/{f.name}": f.sha256 for f in decided().backup.files}
-    monkeypatch.setattr(restore_run, "host_digest", lambda runner, sudo, path: sums[path])
+    sums = {f"{decided().restore_directory}/{f.name}": f.sha256 for f in decided().backup.files}
+    monkeypatch.setattr(run_script, "compute_digest_on_host", lambda runner, sudo, path: sums[path])
     return Restoring(tmp_path)
 
 
 def found(hosts: Restoring, said: str, status: int = 1) -> Failure:
-    return examine(hosts.decided)(cast(StepContext, hosts.world), status, said)
+    return make_failure_diagnoser(hosts.decided)(cast(StepContext, hosts.context), status, said)
 
 
 @pytest.mark.parametrize(
@@ -45,16 +45,16 @@ def found(hosts: Restoring, said: str, status: int = 1) -> Failure:
 )
 def test_a_failure_before_anything_changed_says_so(hosts: Restoring, said: str, reason: str) -> None:
     told = found(hosts, said)
-    assert reason in told.sentence and "It has changed nothing." in told.sentence
-    assert "exit code 1" in told.sentence and told.retry and not told.onward
+    assert reason in told.message and "It has changed nothing." in told.message
+    assert "exit code 1" in told.message and told.can_retry and not told.continue_message
 
 
 def test_a_failure_half_way_says_what_is_where_and_the_way_back(hosts: Restoring) -> None:
     hosts.one.paths.clear()
     told = found(hosts, MOVED)
-    assert "It has moved the old data away. Nothing runs on masternode1 now." in told.sentence
-    assert ":undo" in told.sentence
-    assert told.retry and not told.onward
+    assert "It has moved the old data away. Nothing runs on masternode1 now." in told.message
+    assert ":undo" in told.message
+    assert told.can_retry and not told.continue_message
 
 
 @pytest.mark.parametrize(
@@ -71,41 +71,41 @@ def test_a_failure_half_way_says_what_is_where_and_the_way_back(hosts: Restoring
 )
 def test_what_is_not_known_here_is_told_in_its_last_words(hosts: Restoring, said: str, why: str) -> None:
     hosts.one.paths.clear()
-    assert f"ended with exit code 1{why}" in found(hosts, said).sentence
+    assert f"ended with exit code 1{why}" in found(hosts, said).message
 
 
 def test_nothing_is_called_stopped_that_runs(hosts: Restoring) -> None:
     del hosts.one.paths[ETCD]
     told = found(hosts, MOVED)
     assert (
-        "On masternode1 kube-apiserver, kube-controller-manager and kube-scheduler still run" in told.sentence
+        "On masternode1 kube-apiserver, kube-controller-manager and kube-scheduler still run" in told.message
     )
-    assert "Nothing runs" not in told.sentence
+    assert "Nothing runs" not in told.message
 
 
 def test_a_restored_etcd_that_was_started_is_gone_on_with_or_put_back_never_restored_over(
     hosts: Restoring,
 ) -> None:
     told = found(hosts, LATE)
-    assert told.sentence.startswith("The restored etcd was started on masternode1, though the script failed.")
-    assert "kube-apiserver-pod.yaml does not exist in /b/x.tar.gz" in told.sentence
-    assert "Continue: etcd is checked next" in told.sentence and ":undo" in told.sentence
-    assert not told.retry and told.onward
+    assert told.message.startswith("The restored etcd was started on masternode1, though the script failed.")
+    assert "kube-apiserver-pod.yaml does not exist in /b/x.tar.gz" in told.message
+    assert "Continue: etcd is checked next" in told.message and ":undo" in told.message
+    assert not told.can_retry and told.continue_message
 
 
 def test_a_script_that_was_killed_is_looked_at_too(hosts: Restoring) -> None:
     """Its host was restarted: nothing tells how far it came but its words, and what lies there."""
     told = found(hosts, STARTED, status=-1)
-    assert "is gone without an exit code" in told.sentence and told.onward and not told.retry
+    assert "is gone without an exit code" in told.message and told.continue_message and not told.can_retry
     hosts.one.paths.clear()
     told = found(hosts, "", status=-1)
-    assert "Nothing runs on masternode1 now." in told.sentence and told.retry
+    assert "Nothing runs on masternode1 now." in told.message and told.can_retry
 
 
 def test_a_host_that_cannot_be_looked_at_is_not_called_stopped(hosts: Restoring) -> None:
     hosts.one.silent = 1
     told = found(hosts, LATE)
-    assert "The state of the host is unknown" in told.sentence and told.retry
+    assert "The state of the host is unknown" in told.message and told.can_retry
     with pytest.raises(Unreachable):
         hosts.one.silent = 1
         hosts.one.run(("true",), timeout=1)
@@ -114,8 +114,8 @@ def test_a_host_that_cannot_be_looked_at_is_not_called_stopped(hosts: Restoring)
 class Choosing(Typist):
     """Takes ``choice`` where the script has failed, and notes what there was to choose from."""
 
-    choice = Choice.GO
-    offered: tuple[Choice, ...] = ()
+    choice = UserChoice.PROCEED
+    offered: tuple[UserChoice, ...] = ()
 
     def __call__(self, event: Event) -> None:
         if isinstance(event, StepChanged) and event.state is StepState.FAILED and event.choices:
@@ -131,7 +131,7 @@ def test_gone_on_with_the_run_comes_to_its_end_with_the_restored_etcd(hosts: Res
     hosts.jobs.fail = "late"
     human = Choosing(hosts.procedure)
     finished, _ = hosts.run(human=human)
-    assert human.offered == (Choice.GO, Choice.STOP)
+    assert human.offered == (UserChoice.PROCEED, UserChoice.STOP)
     assert finished.ending is Ending.DONE and hosts.one.paths[ETCD] == RESTORED
     assert hosts.one.did.count(("cluster-restore.sh",)) == 1
 
@@ -139,13 +139,13 @@ def test_gone_on_with_the_run_comes_to_its_end_with_the_restored_etcd(hosts: Res
 def test_stopped_there_it_can_be_gone_on_with_later(hosts: Restoring) -> None:
     hosts.jobs.fail = "late"
     human = Choosing(hosts.procedure)
-    human.choice = Choice.STOP
+    human.choice = UserChoice.STOP
     finished, _ = hosts.run(human=human)
-    assert finished.ending is Ending.FAILED and ":undo" in finished.sentence
+    assert finished.ending is Ending.FAILED and ":undo" in finished.message
     assert hosts.one.paths[f"{hosts.decided.moved_data}/member"] == OLD
     human = Choosing(hosts.procedure)
     finished, _ = hosts.run(human=human)
-    assert human.offered == (Choice.GO, Choice.STOP) and finished.ending is Ending.DONE
+    assert human.offered == (UserChoice.PROCEED, UserChoice.STOP) and finished.ending is Ending.DONE
     assert hosts.one.did.count(("cluster-restore.sh",)) == 1
 
 
@@ -153,9 +153,9 @@ def test_a_second_try_of_an_earlier_version_finds_what_the_first_has_started(hos
     """It offered one where the script had failed late: that would have moved the restored data away."""
     hosts.jobs.fail = "late"
     human = Choosing(hosts.procedure)
-    human.choice = Choice.STOP
+    human.choice = UserChoice.STOP
     hosts.run(human=human)
-    record, _ = hosts.journal.begin(hosts.procedure, 1.0)
+    record, _ = hosts.journal.open_run(hosts.procedure, 1.0)
     record.write(1.0, "attempt", "restore", number=2)
     record.close()
     finished, _ = hosts.run()

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.procedures.engine.procedure import HostJob, Step
-from etcdtui.procedures.restore.steps.move_back import part_of, put_back
+from etcdtui.procedures.restore.steps.move_back import get_partial_copy_path, make_move_back_step
 from tests.unit.procedures.restore.test_restore_steps import Place, place
 from tests.unit.procedures.restore.test_restore_undo import mark, undo
 
@@ -40,7 +40,9 @@ def kept_in(folder: Path) -> Path:
 
 def data_step(place: Place, kept: Path) -> Step:
     master = place.one.master
-    return put_back("data", "Put it back", "It was.", master, master.data, (str(kept),), (), large=True)
+    return make_move_back_step(
+        "data", "Put it back", "It was.", master, master.member_directory, (str(kept),), (), large=True
+    )
 
 
 def run(step: Step) -> subprocess.CompletedProcess[str]:
@@ -48,7 +50,7 @@ def run(step: Step) -> subprocess.CompletedProcess[str]:
 
 
 def verdict(place: Place, step: Step) -> tuple[bool, str]:
-    assert step.already_done is not None and step.already_done is step.verify.check
+    assert step.already_done is not None and step.already_done is step.goal.check
     told = step.already_done(place.context)
     return told.allowed, told.reason
 
@@ -56,7 +58,7 @@ def verdict(place: Place, step: Step) -> tuple[bool, str]:
 @pytest.fixture
 def empty(place: Place) -> Path:
     """Where the data belongs; nothing is there."""
-    target = Path(place.one.master.data)
+    target = Path(place.one.master.member_directory)
     target.rename(target.with_name("as-it-was"))
     return target
 
@@ -86,14 +88,14 @@ def test_a_copy_that_was_killed_in_the_middle_never_passes_for_the_data(
     )
     killed.chmod(0o755)
     assert run(step).returncode != 0
-    assert not empty.exists() and Path(part_of(str(empty)), "snap", "db").exists()
+    assert not empty.exists() and Path(get_partial_copy_path(str(empty)), "snap", "db").exists()
     allowed, said = verdict(place, step)
     assert not allowed and "is not whole yet" in said
     assert (kept / "snap" / "db").read_bytes() == DB, "what it is copied from stays until it is whole"
     killed.unlink()
     assert run(step).returncode == 0
     assert verdict(place, step)[0] and (empty / "snap" / "db").read_bytes() == DB
-    assert not Path(part_of(str(empty))).exists()
+    assert not Path(get_partial_copy_path(str(empty))).exists()
 
 
 def test_within_a_filesystem_it_is_a_rename(place: Place, empty: Path, tmp_path: Path) -> None:
@@ -105,18 +107,18 @@ def test_within_a_filesystem_it_is_a_rename(place: Place, empty: Path, tmp_path:
 
 
 def test_nothing_is_written_over(place: Place, tmp_path: Path) -> None:
-    kept, target = kept_in(tmp_path / "kept"), Path(place.one.master.data)
+    kept, target = kept_in(tmp_path / "kept"), Path(place.one.master.member_directory)
     before = (target / "snap" / "db").read_bytes()
     step = data_step(place, kept)
     assert run(step).returncode == 0 and (target / "snap" / "db").read_bytes() == before and kept.exists()
-    Path(part_of(str(target))).mkdir()
+    Path(get_partial_copy_path(str(target))).mkdir()
     done = run(step)
     assert done.returncode == 1 and "which was never whole" in done.stderr
     assert not verdict(place, step)[0]
 
 
 def test_the_part_is_hidden_from_the_kubelet() -> None:
-    assert part_of("/etc/kubernetes/manifests/etcd-pod.yaml") == (
+    assert get_partial_copy_path("/etc/kubernetes/manifests/etcd-pod.yaml") == (
         "/etc/kubernetes/manifests/.etcd-pod.yaml.etcdtui-part"
     )
 
@@ -128,9 +130,9 @@ def test_no_manifest_goes_back_while_the_data_is_not_whole(place: Place, elsewhe
     place.do("stop etcd masternode1")
     place.do("safe")
     Path(place.decided.moved_data).mkdir()
-    subprocess.run(["mv", place.one.master.data, place.decided.previous_data], check=True)
+    subprocess.run(["mv", place.one.master.member_directory, place.decided.previous_data], check=True)
     made = undo(place, ["stop etcd masternode2", "safe", "restore"])
-    step = made.step("manifest etcd masternode1")
-    Path(part_of(place.one.master.data)).mkdir()
+    step = made.get_step("manifest etcd masternode1")
+    Path(get_partial_copy_path(place.one.master.member_directory)).mkdir()
     told = [check(place.context).reason for check in step.prechecks]
     assert "is not whole yet" in told[0]

@@ -1,0 +1,200 @@
+"""Backup and rehearsal metrics in the Prometheus text format, for node_exporter's textfile collector."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from etcdtui.local_files import PART_SUFFIX, LocalFileError, translate_os_errors
+from etcdtui.model.backups.locations import Backup, Location, LocationKind
+from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.terminal_output import print_line
+from etcdtui.text import sanitize
+
+if TYPE_CHECKING:
+    from typing import Self
+
+    from etcdtui.procedures.backup.rehearsal import RehearsalResult
+
+_BACKUP_METRIC_HELP = {
+    "etcdtui_backup_last_proven_timestamp_seconds": "When this location's last verified backup was taken.",
+    "etcdtui_backup_last_proven_size_bytes": "Size of both files of that backup.",
+    "etcdtui_backup_last_proven_revision": "The etcd revision in that backup.",
+    "etcdtui_backup_place_listed": "Whether this location could be listed (1) or not (0).",
+    "etcdtui_backup_last_run_timestamp_seconds": "Time of the backup run that wrote this file.",
+    "etcdtui_backup_last_run_success": "Whether that run stored a verified backup in every location (1) or "
+    "not (0).",
+}
+
+_REHEARSAL_METRICS: dict[str, tuple[str, Callable[[RehearsalResult], float]]] = {
+    "etcdtui_rehearsal_timestamp_seconds": (
+        "When this snapshot was rehearsed.",
+        lambda result: result.started_at,
+    ),
+    "etcdtui_rehearsal_success": (
+        "Whether the restored data matched the snapshot (1), or the rehearsal failed or could not run (0).",
+        lambda result: float(result.outcome.value == "ok"),
+    ),
+    "etcdtui_rehearsal_duration_seconds": ("How long the rehearsal took.", lambda result: result.seconds),
+}
+
+
+def format_backup_metrics(view: ClusterView, *, success: bool | None = None) -> str:
+    """Format one sample for each location and metric.
+
+    ``success`` is the result of the backup run, or None if no backup was taken.
+    """
+    samples: dict[str, list[str]] = {}
+
+    def add_sample(metric: str, value: float, **labels: str) -> None:
+        samples.setdefault(metric, []).append(_format_sample(metric, value, **labels))
+
+    for location, is_listed in _list_locations(view):
+        labels = {"cluster": view.name, "place": location.label, "kind": location.kind.value}
+        add_sample("etcdtui_backup_place_listed", int(is_listed), **labels)
+        last_verified = _find_last_verified(view, location)
+        if last_verified is not None and last_verified.taken_at is not None:
+            add_sample("etcdtui_backup_last_proven_timestamp_seconds", last_verified.taken_at, **labels)
+            add_sample("etcdtui_backup_last_proven_size_bytes", last_verified.size, **labels)
+            add_sample("etcdtui_backup_last_proven_revision", last_verified.revision or 0, **labels)
+    if success is not None:
+        samples |= _make_run_samples(view.name, view.now, success)
+    return _format_metrics(
+        {metric: (_BACKUP_METRIC_HELP[metric], values) for metric, values in samples.items()}
+    )
+
+
+def format_failed_backup_metrics(cluster: str, now: float) -> str:
+    """Format the metrics of a backup that failed before anything was read. ``cluster`` may be empty."""
+    run_samples = _make_run_samples(cluster, now, success=False)
+    return _format_metrics(
+        {metric: (_BACKUP_METRIC_HELP[metric], samples) for metric, samples in run_samples.items()}
+    )
+
+
+def format_rehearsal_metrics(results: Sequence[RehearsalResult]) -> str:
+    """Format the results of rehearsals. A rehearsal that could not run counts as failed."""
+    # A series must not appear twice. If several files have the same name, a failure takes precedence.
+    failed_last = sorted(results, key=lambda result: result.outcome.value != "ok")
+    results = list({(result.cluster, result.snapshot.name): result for result in failed_last}.values())
+    return _format_metrics(
+        {
+            metric: (
+                help_text,
+                [
+                    _format_sample(
+                        metric,
+                        get_value(rehearsal),
+                        cluster=rehearsal.cluster,
+                        snapshot=rehearsal.snapshot.name,
+                    )
+                    for rehearsal in results
+                ],
+            )
+            for metric, (help_text, get_value) in _REHEARSAL_METRICS.items()
+        }
+    )
+
+
+def format_failed_rehearsal_metrics(cluster: str) -> str:
+    """Format the metrics of a rehearsal that ended early. ``cluster`` is empty if unknown."""
+    metric = "etcdtui_rehearsal_success"
+    return _format_metrics(
+        {metric: (_REHEARSAL_METRICS[metric][0], [_format_sample(metric, 0, cluster=cluster, snapshot="")])}
+    )
+
+
+def _make_run_samples(cluster: str, now: float, success: bool) -> dict[str, list[str]]:
+    values = {"timestamp_seconds": now, "success": float(success)}
+    metrics = {f"etcdtui_backup_last_run_{name}": value for name, value in values.items()}
+    return {metric: [_format_sample(metric, value, cluster=cluster)] for metric, value in metrics.items()}
+
+
+def _format_sample(metric: str, value: float, **labels: str) -> str:
+    label_text = ",".join(
+        f'{name}="{_escape_label_value(label_value)}"' for name, label_value in labels.items()
+    )
+    return f"{metric}{{{label_text}}} {value:.17g}"
+
+
+def _format_metrics(samples: Mapping[str, tuple[str, Sequence[str]]]) -> str:
+    """Format a metrics file from the help text and the samples of each metric."""
+    lines: list[str] = []
+    for metric, (help_text, sample_lines) in samples.items():
+        lines += [f"# HELP {metric} {help_text}", f"# TYPE {metric} gauge", *sample_lines]
+    return "\n".join(lines) + "\n"
+
+
+def write_metrics_file(path: Path, content: str) -> None:
+    """Write the file atomically. It holds no secrets, so it is world-readable. Raises LocalFileError."""
+    with translate_os_errors(f"{path} cannot be written"):
+        if path.is_dir():
+            raise LocalFileError(
+                f"{path} cannot be written: it is a directory.", "Pass a file name to --metrics-file."
+            )
+        partial_path = path.with_name(f".{path.name}{PART_SUFFIX}")
+        partial_path.unlink(missing_ok=True)
+        fd = os.open(partial_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC, 0o644)
+        with os.fdopen(fd, "w", encoding="utf-8") as file:
+            os.fchmod(fd, 0o644)  # regardless of the umask: the collector runs as another user
+            file.write(content)
+        os.replace(partial_path, path)
+
+
+class MetricsFile:
+    """Writer for an optional metrics file.
+
+    ``failure_content`` is written if the command ends without a result, so that the file does not keep the
+    result of an earlier run.
+    """
+
+    def __init__(self, path: Path | None, failure_content: str) -> None:
+        self.path = path
+        self._failure_content = failure_content
+        self._written = False
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if not self._written:
+            self.write(self._failure_content)
+
+    def write(self, content: str) -> None:
+        """Write the file. A failure is printed, but does not affect the exit code."""
+        self._written = True
+        if self.path is None:
+            return
+        try:
+            write_metrics_file(self.path, content)
+        except LocalFileError as fault:
+            print_line(f"etcdtui: {sanitize(str(fault), 4000)}", sys.stderr)
+
+
+def _list_locations(view: ClusterView) -> Iterator[tuple[Location, bool]]:
+    for host in view.hosts:
+        yield (
+            Location(LocationKind.HOST, host.name),
+            host.facts.problem is None and host.facts.value is not None,
+        )
+    for location_view in view.locations:
+        if location_view.location.kind is not LocationKind.HOST:  # a host's entry lists only manifests
+            yield location_view.location, location_view.is_listed
+
+
+def _find_last_verified(view: ClusterView, location: Location) -> Backup | None:
+    for backup in view.known_backups:
+        copy = backup.find_copy(location)
+        if copy is None or not copy.is_verified or backup.dirty or backup.age(view.now) is None:
+            continue  # an unreliable backup must not suppress the alert
+        if is_from_other_cluster(view, backup) is False:
+            return backup
+    return None
+
+
+def _escape_label_value(label_value: str) -> str:
+    return label_value.replace("\\", r"\\").replace('"', r"\"").replace("\n", r"\n")

@@ -1,0 +1,55 @@
+"""Decides, without connecting, which backups in a cluster's former directories belong to that cluster."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+from etcdtui.config.clusters import ClusterConfig
+from etcdtui.config.user import get_backups_directory
+from etcdtui.errors import EtcdTuiError
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX, Manifest
+from etcdtui.model.backups.origin import RunningCluster, identify_origin
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.monitoring.saved_inventory import Inventory
+from etcdtui.procedures.backup import manifests
+from etcdtui.stores.search import SharedDirectory
+from etcdtui.terminal_output import print_wrapped
+from etcdtui.text import sanitize
+
+
+def list_shared_directories(config: ClusterConfig, inventory: Inventory) -> list[SharedDirectory]:
+    """Return the directories that hold backups under the cluster's other names.
+
+    A backup in them is accepted by comparing it with the last known members.
+    """
+    members = inventory.members.members if inventory.members else ()
+    cluster = RunningCluster(config.name, members, ClusterVersion(inventory.openshift_id))
+    released_directory = get_backups_directory(config.released_name) if config.released_name else None
+
+    def belongs_to_cluster(backup: Path) -> bool:
+        manifest = _read_manifest(backup)
+        foreign = identify_origin(manifest, cluster).is_foreign
+        if foreign is not None:
+            return not foreign
+        if backup.parent == config.backups.directory or (manifest and manifest.cluster == config.name):
+            return True
+        if backup.parent != released_directory:
+            return False
+        # These flags have always read this directory. Accept the backup so that existing timers keep working.
+        warning = f"{backup} is stored under a former name and may not be a backup of {config.name}."
+        print_wrapped(f"etcdtui: {sanitize(warning, 4000)}", sys.stderr)
+        return True
+
+    directories = list(config.former_directories)
+    if config.flags_name:  # its earlier manifests carry that name
+        directories.append(config.backups.directory)
+    return [SharedDirectory(directory, belongs_to_cluster) for directory in directories]
+
+
+def _read_manifest(backup: Path) -> Manifest | None:
+    for path in sorted(backup.glob(f"*{MANIFEST_SUFFIX}")):
+        with suppress(EtcdTuiError):
+            return manifests.read_manifest(path)
+    return None

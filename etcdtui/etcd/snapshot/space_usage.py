@@ -1,0 +1,139 @@
+"""Measures what fills a snapshot, in one pass from its newest revision to its oldest.
+
+In that order the first entry of a key is its present value, and all others are history. A snapshot with more
+entries than ``MAX_ENTRIES_PER_PASS`` is measured in shards of its keys, with one pass for each shard, so that
+memory stays bounded.
+"""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from etcdtui.etcd.snapshot.contents import SnapshotReader
+from etcdtui.etcd.snapshot.revisions import REVISION_BYTES, parse_user_keys
+from etcdtui.model.backups.contents import KEY_ROOTS, parse_object_name
+from etcdtui.model.cluster.database_usage import KeyGroup, KeySize, SpaceUsage
+
+MAX_ENTRIES_PER_PASS: Final = 1 << 19  # about 100 MB at worst
+MAX_PREFIXES: Final = 100_000  # further prefixes count as "other keys"
+MAX_TOP_KEYS: Final = 20  # length of each list of single keys
+OTHER_KEYS_LABEL: Final = "other keys"
+
+
+def measure_space(
+    path: Path,
+    progress: Callable[[int, int], None],
+    cancelled: Callable[[], bool],
+    limit: int = MAX_ENTRIES_PER_PASS,
+) -> SpaceUsage:
+    """Measure what takes up the space in a snapshot.
+
+    ``progress`` receives the number of pages read and the total. Raises ``DamagedDatabase``,
+    ``UnreadableDatabase`` and ``Cancelled``.
+    """
+    tally = _PrefixTally()
+    with SnapshotReader(path, cancelled=cancelled) as contents:
+        shard_count = contents.count_entries() // limit + 1
+
+        def read_entries() -> Iterator[tuple[bytes, int, int]]:
+            for page in contents.iter_leaves_backwards():
+                progress(contents.page_reads, shard_count * contents.page_count)
+                yield from zip(
+                    parse_user_keys(page)[::-1], page.key_sizes[::-1], page.value_sizes[::-1], strict=True
+                )
+
+        for shard in range(shard_count):
+            entries = read_entries()
+            tally.add(
+                entries
+                if shard_count == 1
+                else (entry for entry in entries if hash(entry[0]) % shard_count == shard)
+            )
+        file_bytes, used_bytes = contents.measure_pages()
+    return SpaceUsage(
+        file_bytes,
+        used_bytes,
+        _group_by_kind(tally.prefixes),
+        tuple(KeySize(_decode_key(key), size) for size, key in sorted(tally.largest, reverse=True)),
+        tuple(KeySize(_decode_key(key), size, count) for count, size, key in tally.rewritten),
+    )
+
+
+class _PrefixTally:
+    """Counts by prefix (a key up to its last slash), because parsing each key would take most of the time."""
+
+    def __init__(self) -> None:
+        self.prefixes: dict[bytes, list[int]] = {}  # live keys, their bytes, bytes of history
+        self.largest: list[tuple[int, bytes]] = []  # a heap
+        self.rewritten: list[tuple[int, int, bytes]] = []
+
+    def add(self, entries: Iterable[tuple[bytes, int, int]]) -> None:
+        """Add all entries of some keys, newest first. An entry is (key, size of revision, size of value)."""
+        prefixes, largest = self.prefixes, self.largest
+        visited_hashes: set[int] = set()
+        history: dict[bytes, tuple[int, int]] = {}
+        for key, revision_size, size in entries:
+            if not key:  # the marker of a raised revision
+                continue
+            prefix = key[: key.rfind(b"/") + 1]
+            counts = prefixes.get(prefix) or prefixes.setdefault(
+                prefix if len(prefixes) < MAX_PREFIXES else b"", [0, 0, 0]
+            )
+            key_hash = hash(key)
+            if key_hash in visited_hashes:
+                counts[2] += size
+                count, total = history.get(key, (0, 0))
+                history[key] = count + 1, total + size
+                continue
+            visited_hashes.add(key_hash)
+            if revision_size != REVISION_BYTES:  # deleted
+                counts[2] += size
+                continue
+            counts[0] += 1
+            counts[1] += size
+            if len(largest) < MAX_TOP_KEYS:
+                heapq.heappush(largest, (size, key))
+            elif size > largest[0][0]:
+                heapq.heapreplace(largest, (size, key))
+        most_rewritten = heapq.nlargest(
+            MAX_TOP_KEYS, ((count, size, key) for key, (count, size) in history.items())
+        )
+        self.rewritten = heapq.nlargest(MAX_TOP_KEYS, self.rewritten + most_rewritten)
+
+
+def _group_by_kind(prefixes: dict[bytes, list[int]]) -> tuple[KeyGroup, ...]:
+    parents = {prefix for prefix, following in pairwise(sorted(prefixes)) if following.startswith(prefix)}
+    groups: dict[tuple[str, str], KeyGroup] = {}
+    for prefix, counts in prefixes.items():
+        group = _parse_prefix(_decode_key(prefix), *counts)
+        if prefix in parents or len(prefixes) >= MAX_PREFIXES or group.prefix.encode() != prefix:
+            group = replace(group, prefix="")
+        if existing := groups.get((group.kind, group.namespace)):
+            keys, live, history = (
+                existing.keys + group.keys,
+                existing.live + group.live,
+                existing.history + group.history,
+            )
+            group = replace(existing, keys=keys, live=live, history=history, prefix="")
+        groups[group.kind, group.namespace] = group
+    return tuple(sorted(groups.values(), key=lambda group: (-group.live - group.history, group.name)))
+
+
+def _parse_prefix(prefix: str, keys: int, live: int, history: int) -> KeyGroup:
+    root, _, below = prefix.strip("/").partition("/")
+    if not root or (root in KEY_ROOTS and not below):
+        return KeyGroup(OTHER_KEYS_LABEL, "", keys, live, history, kubernetes=False)
+    if root not in KEY_ROOTS:
+        return KeyGroup(prefix, "", keys, live, history, prefix, kubernetes=False)
+    name = parse_object_name(f"{prefix}name")
+    kind = f"{name.kind}.{name.group}" if name.group else name.kind
+    return KeyGroup(kind, "" if name.kind == "namespaces" else name.namespace, keys, live, history, prefix)
+
+
+def _decode_key(key: bytes) -> str:
+    return key.decode("utf-8", "backslashreplace")

@@ -1,0 +1,1 @@
+"""Tells the user why something is refused and what to do next."""

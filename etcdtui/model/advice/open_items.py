@@ -1,0 +1,154 @@
+"""Lists what is still unsettled after a restore or a replacement, and how to resolve it. Pure.
+
+A control plane is settled when no rollout is running or pending, no member runs a restore pod, and the quorum
+guard is on. The findings, the maintenance check and the last page of a procedure all rely on this module.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import ClusterHealth, assess_cluster_health
+from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, ApiFacts
+from etcdtui.model.cluster.restore_pod import RestorePod
+from etcdtui.model.cluster.view import (
+    API_MAX_AGE_SECONDS,
+    ETCDCTL_MAX_AGE_SECONDS,
+    HOST_MAX_AGE_SECONDS,
+    ClusterView,
+)
+from etcdtui.text import join_with_and, sanitize
+
+_GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {QUORUM_GUARD_OVERRIDE: True}}})
+GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
+# This is the documented command. It removes all overrides, because even an empty set blocks OpenShift
+# updates.
+GUARD_ON_COMMAND = (
+    """oc patch etcd/cluster --type=merge -p '{"spec": {"unsupportedConfigOverrides": null}}'"""
+)
+
+
+@dataclass(frozen=True, slots=True)
+class OpenItem:
+    """Something that is not settled yet. ``state`` is a clause that describes it, and ``next_step`` resolves
+    it.
+    """
+
+    state: str
+    next_step: str
+
+
+def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
+    """Return the restore pods by node.
+
+    A host's manifest takes precedence over the API, whose pods may still be those from the backup.
+    """
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    kinds = {pod.node: pod.restore_pod for pod in facts.pods} if facts else {}
+    for host in view.hosts:
+        host_facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
+        if host_facts is not None and host_facts.has_host_access:
+            kinds[host.node or host.name] = host_facts.restore_pod
+    return {node: kind for node, kind in kinds.items() if kind is not None}
+
+
+def describe_restore_pod(node: str, kind: RestorePod) -> OpenItem:
+    name = sanitize(node, 100)
+    return OpenItem(
+        f"{name} is still running the restore pod",
+        f"Do not restart {name} or its etcd until the operator has replaced the restore pod: "
+        f"{kind.restart_effect}.",
+    )
+
+
+def is_revision_pending(view: ClusterView, revision_voters: frozenset[int] | None) -> bool:
+    """Return whether the voters changed after the operator's latest revision, so that another is due."""
+    member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
+    if member_list is None or revision_voters is None:
+        return False
+    return revision_voters != {member.id for member in member_list.members if not member.learner}
+
+
+def is_guard_blocking(facts: ApiFacts, health: ClusterHealth) -> bool:
+    """Return whether the operator refuses a revision while the quorum guard is on and no failure is
+    tolerated.
+    """
+    condition = facts.find_condition("RevisionControllerDegraded")
+    refuses = condition is not None and condition.status == "True"
+    return refuses and not facts.quorum_guard_off and not health.quorum.fault_tolerance
+
+
+def format_node_deletion_command(facts: ApiFacts | None, name: str) -> str:
+    """Return the command that deletes a node. If it has a Machine, deleting that also deletes the Node."""
+    node = facts.find_node(name) if facts else None
+    if node is not None and node.machine:
+        return f"oc delete machine -n openshift-machine-api {sanitize(node.machine, 253)}"
+    return f"oc delete node {sanitize(name, 253)}"
+
+
+def advise_on_unready_node(view: ClusterView, name: str) -> str:
+    """Return how to get a rollout past a node that is not Ready.
+
+    Deleting the Node of a voter would let the rollout restart the others without a quorum. A node without a
+    member may hold data from before a restore, which must not be started again.
+    """
+    member_list, node_name = view.members.value, sanitize(name, 100)
+    if member_list is None:
+        return f"Find out why {node_name} is down."
+    if any(member.name == name for member in member_list.members):
+        replace_key = WriteKey.REPLACE.format_hint(view.read_only)
+        return (
+            f"Bring {node_name} back, or replace its member ({replace_key}): it still counts toward quorum."
+        )
+    command = format_node_deletion_command(view.api.value, name)
+    return f"If you are rebuilding {node_name}, keep it off and delete it: {command}"
+
+
+def describe_blocked_rollout(view: ClusterView, facts: ApiFacts) -> OpenItem | None:
+    """Return an open item if the rollout is waiting for a node that is not Ready.
+
+    The operator's installer prefers a node that is down, and waits for it indefinitely.
+    """
+    node = facts.find_node(facts.installing_node)
+    if node is None or node.ready:
+        return None
+    state = f"the rollout is waiting for {sanitize(node.name, 100)}, which is not Ready"
+    return OpenItem(state, advise_on_unready_node(view, node.name))
+
+
+def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
+    """Return everything that is known to be unsettled, in the order in which to deal with it."""
+    pods = (describe_restore_pod(node, kind) for node, kind in find_restore_pods(view).items())
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    return (*pods, *(_list_operator_items(view, facts) if facts else ()))
+
+
+def _list_operator_items(view: ClusterView, facts: ApiFacts) -> Iterator[OpenItem]:
+    wait_advice = "Do not reboot any node until the etcd operator has finished its rollout."
+    if blocked_rollout := describe_blocked_rollout(view, facts):
+        yield blocked_rollout
+    elif facts.nodes_behind:
+        yield OpenItem(
+            f"etcd has yet to be restarted on {join_with_and(list(map(sanitize, facts.nodes_behind)))}",
+            wait_advice,
+        )
+    elif is_revision_pending(view, facts.revision_voters):
+        yield OpenItem("a rollout is pending", wait_advice)
+    if facts.quorum_guard_off:
+        yield OpenItem(
+            "the quorum guard is off",
+            advise_enabling_quorum_guard(assess_cluster_health(view), view.read_only),
+        )
+
+
+def advise_enabling_quorum_guard(health: ClusterHealth, read_only: bool) -> str:
+    instruction = WriteKey.QUORUM_GUARD.format_instruction("turn the quorum guard on", read_only)
+    if health.expected_members:
+        return (
+            f"When all {health.expected_members} members are voting, "
+            f"{instruction[:1].lower()}{instruction[1:]}"
+        )
+    return instruction

@@ -1,0 +1,176 @@
+"""Works out from each member's diagnosis how a lost quorum can be regained. Pure.
+
+The findings, the repairs and the restore all rely on this module.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+
+from etcdtui.guidance.hints import ReadKey, choose_wording, format_diagnosis_hint
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.write_keys import WriteKey, advise_repair, format_repair_hint
+from etcdtui.model.advice.surviving_data import Survivor
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
+from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause
+from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.text import join_with_and
+
+
+class Prospect(IntEnum):
+    """How likely a member is to vote again, best first."""
+
+    RESPONDING = 0
+    WAITING_FOR_PEERS = 1  # when started without quorum, etcd is silent until its peers join
+    STOPPED = 2  # with its data intact
+    DATA_UNCERTAIN = 3  # its data may be intact
+    HOST_DOWN = 4  # its host may come back
+    LOST = 5
+
+
+_PROSPECT_BY_CAUSE = {
+    **dict.fromkeys(FATAL_DATA_CAUSES, Prospect.LOST),
+    **dict.fromkeys(
+        (Cause.REMOVED, Cause.FORMER_MEMBER, Cause.OTHER_CLUSTER, Cause.MACHINE_GONE), Prospect.LOST
+    ),
+    **dict.fromkeys((Cause.NODE_DOWN, Cause.ADDRESS_REUSED), Prospect.HOST_DOWN),
+    **dict.fromkeys((Cause.CRASH_LOOP, Cause.FILESYSTEM_ERROR), Prospect.DATA_UNCERTAIN),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class QuorumOutlook:
+    """The prospect of each voter, best first, and the number of votes that a quorum needs."""
+
+    voters: tuple[tuple[Prospect, MemberHealth], ...]
+    needed: int
+
+    @property
+    def prospect(self) -> Prospect:
+        """The prospect of the last member that a quorum needs."""
+        return self.voters[self.needed - 1][0]
+
+    def select_members(self, *prospects: Prospect) -> list[MemberHealth]:
+        return [row for prospect, row in self.voters if prospect in prospects]
+
+    def count_missing_votes(self, prospect: Prospect) -> int:
+        """Return how many votes are still missing if all members with a better prospect come back."""
+        return self.needed - sum(voter_prospect < prospect for voter_prospect, _ in self.voters)
+
+
+def assess_quorum_outlook(
+    view: ClusterView, health: ClusterHealth, ranked: Sequence[Survivor] | None = None
+) -> QuorumOutlook:
+    """Assess the prospect of each voter.
+
+    ``ranked`` is the data that was found on the hosts, newest first. Without it, a member's data counts as
+    intact unless a diagnosis says otherwise.
+    """
+    survivors_by_name = {survivor.name: survivor for survivor in ranked or ()}
+    rank_by_name = {name: index for index, name in enumerate(survivors_by_name)}
+    voters = [
+        (_assess_voter(view, row, survivors_by_name.get(row.member.label), surveyed=ranked is not None), row)
+        for row in health.members
+        if not row.member.learner
+    ]
+    voters.sort(
+        key=lambda voter: (
+            voter[0],
+            not is_startable(view, voter[1]),
+            rank_by_name.get(voter[1].member.label, 0),
+        )
+    )
+    return QuorumOutlook(tuple(voters), health.quorum.needed)
+
+
+def _assess_voter(
+    view: ClusterView, row: MemberHealth, survivor: Survivor | None, *, surveyed: bool
+) -> Prospect:
+    intact = survivor is not None and survivor.is_usable
+    # A member that is down now has stopped since its data was read.
+    if row.is_running or (
+        intact and survivor is not None and survivor.running and row.state is not MemberState.DOWN
+    ):
+        return Prospect.RESPONDING
+    diagnosis = get_diagnosis(view, row.member.id)
+    by_cause = _PROSPECT_BY_CAUSE.get(diagnosis.cause) if diagnosis else None
+    link = row.host.link if row.host else None
+    # A host that has not responded yet may be off, unless it refused a connection.
+    is_reachable = (
+        link is not None and not link.problem and (link.read_at is not None or row.state is MemberState.DOWN)
+    )
+    if by_cause is Prospect.LOST or (by_cause is Prospect.HOST_DOWN and not intact):
+        return by_cause
+    if by_cause is None and row.state is MemberState.UNRESPONSIVE and (intact or is_reachable):
+        return (
+            Prospect.STOPPED if diagnosis and diagnosis.cause is Cause.FROZEN else Prospect.WAITING_FOR_PEERS
+        )
+    if intact or (is_reachable and not surveyed):
+        return by_cause or Prospect.STOPPED
+    if not is_reachable:
+        return Prospect.HOST_DOWN
+    return Prospect.DATA_UNCERTAIN if survivor is not None and survivor.unreadable else Prospect.LOST
+
+
+def is_startable(view: ClusterView, row: MemberHealth) -> bool:
+    """Return whether etcdtui can start this member, as far as is known."""
+    diagnosis = get_diagnosis(view, row.member.id)
+    return diagnosis.is_repairable if diagnosis else row.state is MemberState.DOWN
+
+
+def advise_quorum_recovery(view: ClusterView, health: ClusterHealth) -> NextStep:
+    """Return how to regain quorum. A restore is the last resort, because it loses all writes since the
+    backup.
+    """
+    manager = find_external_manager(view)
+    if manager is not None and manager.recovery_hint:
+        return NextStep(NextStepKind.MANUAL, manager.recovery_hint)
+    outlook = assess_quorum_outlook(view, health)
+    restore_step = WriteKey.RESTORE.format_instruction("restore", view.read_only)
+    if outlook.prospect is Prospect.LOST:
+        return NextStep(NextStepKind.RESTORE, f"Too few members can come back. {restore_step}")
+    fallback = choose_wording(
+        f"Otherwise, {restore_step[:1].lower()}{restore_step[1:]}",
+        f"Otherwise, restore from a backup: {WriteKey.RESTORE.format_hint(view.read_only)}",
+    )
+    if outlook.prospect <= Prospect.WAITING_FOR_PEERS:
+        running = outlook.select_members(Prospect.WAITING_FOR_PEERS) or outlook.select_members(
+            Prospect.RESPONDING
+        )
+        message = choose_wording(
+            "Press Enter on each member to diagnose it.", f"Find the cause with {ReadKey.DIAGNOSE}."
+        )
+        return NextStep(NextStepKind.DIAGNOSE, f"{message} {fallback}", running[0].member.id)
+    rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]
+    missing = outlook.count_missing_votes(Prospect.STOPPED)
+    startable = [row for row in rows if is_startable(view, row)]
+    row_hint = "its row" if missing == 1 else "each row"
+    if outlook.prospect is Prospect.HOST_DOWN:
+        kind, message = (
+            NextStepKind.MANUAL,
+            f"Bring back {format_choice_of_members(rows, missing)} (no data loss).",
+        )
+    elif outlook.prospect is Prospect.STOPPED and len(startable) >= missing:
+        kind, names = NextStepKind.REPAIR, format_choice_of_members(startable, missing)
+        message = choose_wording(
+            advise_repair("start etcd (no data loss)", view.read_only, "NODE", row=names),
+            f"Start etcd on {names}: {format_repair_hint(row_hint, view.read_only)} (no data loss).",
+        )
+    else:
+        kind, message = (
+            NextStepKind.DIAGNOSE,
+            f"Repair etcd on {format_choice_of_members(rows, missing)} ({format_diagnosis_hint(row_hint)}).",
+        )
+    return NextStep(kind, f"{message} {fallback}", rows[0].member.id)
+
+
+def format_choice_of_members(rows: Sequence[MemberHealth], count: int) -> str:
+    """Format a choice of ``count`` members, such as "a or b" or "2 of a, b and c"."""
+    names = [row.member.label for row in rows]
+    if len(names) <= count:
+        return join_with_and(names)
+    return f"{', '.join(names[:-1])} or {names[-1]}" if count == 1 else f"{count} of {join_with_and(names)}"

@@ -1,0 +1,349 @@
+"""Decides whether a restore is needed, what the alternatives are, and what each backup would lose. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.write_keys import advise_repair
+from etcdtui.model.advice.defragmentation import NOSPACE, has_only_nospace_alarm
+from etcdtui.model.advice.next_step import choose_next_step
+from etcdtui.model.advice.quorum_recovery import (
+    Prospect,
+    QuorumOutlook,
+    assess_quorum_outlook,
+    format_choice_of_members,
+    is_startable,
+)
+from etcdtui.model.advice.surviving_data import (
+    BackupGap,
+    Survivor,
+    describe_survivor,
+    find_newest_survivor,
+    measure_backup_gap,
+    rank_survivors,
+)
+from etcdtui.model.backups.locations import Backup
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.backup_inventory import describe_searched_directories, is_from_other_cluster
+from etcdtui.model.cluster.health import (
+    ClusterHealth,
+    HealthLevel,
+    MemberHealth,
+    assess_cluster_health,
+    describe_member_state,
+)
+from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.diagnosis.report import get_diagnosis
+from etcdtui.text import join_with_and
+
+LEVELS_WITH_QUORUM: Final = (HealthLevel.HEALTHY, HealthLevel.DEGRADED)
+
+
+class RestoreNeed(StrEnum):
+    """Whether a restore is needed."""
+
+    NO = "NO"
+    YES = "YES"
+    # It depends on unreachable hosts, and only the user knows whether they will come back
+    ONLY_IF = "ONLY IF"
+    UNKNOWN = "NOT KNOWN"
+
+
+class AlternativeKind(StrEnum):
+    """Alternatives to restoring a backup."""
+
+    RECOVER = "recover"  # create deleted objects again, through the API
+    REPLACE = "replace"  # replace one member
+    START = "start"  # open the diagnosis of a member that still has its data
+    QUORUM = "quorum restore"
+
+
+@dataclass(frozen=True, slots=True)
+class Alternative:
+    """An alternative to a restore: an instruction and its reason.
+
+    ``kind`` is None if etcdtui has no action for it. ``member_id`` is the affected member.
+    """
+
+    title: str
+    reason: str = ""
+    kind: AlternativeKind | None = None
+    member_id: int | None = None
+
+    @property
+    def description(self) -> str:
+        return f"{self.title}. {self.reason}".rstrip()
+
+
+def make_recover_alternative() -> Alternative:
+    reason = f"It changes nothing else. Run: {format_cli_command('recover BACKUP -n NAMESPACE')}"
+    return Alternative("If something was deleted, recover only that", reason, AlternativeKind.RECOVER)
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreAdvice:
+    """Whether a restore is needed, with the evidence and the alternatives.
+
+    ``reason`` explains ``need``. ``facts`` are labelled lines about etcd, the API and SSH.
+    ``survivor_descriptions`` and ``backup_descriptions`` correspond to ``ranked_survivors`` and ``gaps``.
+    """
+
+    need: RestoreNeed
+    reason: str
+    facts: tuple[tuple[str, str], ...]
+    alternatives: tuple[Alternative, ...]
+    survivor_descriptions: tuple[str, ...]
+    backup_descriptions: tuple[str, ...]
+    ranked_survivors: tuple[Survivor, ...] = ()
+    gaps: tuple[BackupGap, ...] = ()
+
+    @property
+    def answer(self) -> str:
+        separator = " " if self.need is RestoreNeed.ONLY_IF else ". "  # its reason completes the sentence
+        return f"{self.need.value}{separator}{self.reason}"
+
+    @property
+    def recommends_restore(self) -> bool:
+        """Whether to recommend a restore.
+
+        This includes hosts that may come back, because the plan has the user confirm that each of them stays
+        off.
+        """
+        return self.need in (RestoreNeed.YES, RestoreNeed.ONLY_IF)
+
+    @property
+    def newest_survivor(self) -> Survivor | None:
+        return find_newest_survivor(self.ranked_survivors)
+
+
+def advise_restore(
+    view: ClusterView,
+    survivors: Sequence[Survivor],
+    backups: Sequence[Backup],
+    quorum_hosts: frozenset[str] | None = None,
+) -> RestoreAdvice:
+    """Derive the advice from the cluster state, the data found on the hosts, and the backups in all
+    locations.
+
+    ``quorum_hosts`` are the hosts that have quorum-restore.sh, or None if that is unknown.
+    """
+    health = assess_cluster_health(view)
+    ranked = rank_survivors(survivors)
+    newest = find_newest_survivor(ranked)
+    gaps = tuple(
+        measure_backup_gap(backup, newest, foreign=is_from_other_cluster(view, backup), now=view.now)
+        for backup in backups
+    )
+    need, reason, alternatives = _assess_need(view, health, ranked, gaps)
+    quorum_lost = health.level is HealthLevel.NO_QUORUM and not find_external_manager(view)
+    best_startable = find_newest_survivor(candidate for candidate in ranked if not candidate.cannot_start)
+    if quorum_lost and best_startable is not None and (quorum_hosts is None or quorum_hosts):
+        alternatives = (*alternatives, _make_quorum_restore_alternative(best_startable, quorum_hosts))
+    has_quorum = health.level in LEVELS_WITH_QUORUM
+    return RestoreAdvice(
+        need,
+        reason,
+        _list_status_facts(view, health),
+        alternatives,
+        # Members of a working cluster only differ because they were queried at different times.
+        survivor_descriptions=tuple(
+            describe_survivor(survivor, None if has_quorum and survivor.running else newest, view.now)
+            for survivor in ranked
+        ),
+        backup_descriptions=tuple(backup_gap.description for backup_gap in gaps) or ("No backup is known.",),
+        ranked_survivors=ranked,
+        gaps=gaps,
+    )
+
+
+_Assessment = tuple[RestoreNeed, str, tuple[Alternative, ...]]
+
+
+def _assess_need(
+    view: ClusterView, health: ClusterHealth, ranked: Sequence[Survivor], gaps: Sequence[BackupGap]
+) -> _Assessment:
+    if manager := find_external_manager(view):
+        return (
+            RestoreNeed.UNKNOWN,
+            f"{manager.reason[:1].upper()}{manager.reason[1:]}.",
+            (Alternative(manager.hint.rstrip(".")),),
+        )
+    if health.level is HealthLevel.UNKNOWN:
+        title = "Check the hosts and the network"
+        return RestoreNeed.UNKNOWN, "Quorum cannot be checked.", (Alternative(title, health.summary),)
+    if health.level is HealthLevel.NO_QUORUM:
+        return _assess_need_without_quorum(view, assess_quorum_outlook(view, health, ranked))
+    state = "etcd is healthy" if health.level is HealthLevel.HEALTHY else "etcd has quorum"
+    unhealthy = [row for row in health.members if not row.is_healthy and not row.member.learner]
+    alternatives = [
+        _make_repair_alternative(view, health, row) for row in unhealthy if not has_only_nospace_alarm(row)
+    ]
+    if nospace_rows := [row for row in unhealthy if has_only_nospace_alarm(row)]:
+        instruction = advise_repair(
+            f"clear the {NOSPACE} alarm", view.read_only, nospace_rows[0].member.label
+        )
+        alternatives.append(Alternative("Free space in the database", instruction))
+    if any(backup_gap.comparable for backup_gap in gaps):
+        alternatives.append(make_recover_alternative())
+    return RestoreNeed.NO, f"{state}. {_describe_smallest_loss(view, gaps)}", tuple(alternatives)
+
+
+def _describe_smallest_loss(view: ClusterView, gaps: Sequence[BackupGap]) -> str:
+    """Describe what restoring the most recent usable backup would lose."""
+    usable_gaps = [backup_gap for backup_gap in gaps if backup_gap.comparable]
+    if not usable_gaps:
+        return f"No backup of this cluster is known. {describe_searched_directories(view)}".strip()
+    smallest = min(
+        usable_gaps,
+        key=lambda candidate: (
+            candidate.revisions is None,
+            candidate.revisions or 0,
+            candidate.seconds or 0.0,
+        ),
+    )
+    return f"A restore would lose {smallest.loss}."
+
+
+def _make_repair_alternative(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> Alternative:
+    name, diagnosis = row.member.label, get_diagnosis(view, row.member.id)
+    kind = choose_next_step(view, health, row).kind
+    reason = f"{diagnosis.headline}." if diagnosis else f"It {describe_member_state(row.state)}."
+    if diagnosis is None or kind is NextStepKind.REPLACE:
+        verb = "Replace" if diagnosis else "Repair or replace"
+        if is_surplus_member(view, row.member):
+            verb = "Remove"
+        return Alternative(f"{verb} {name}", reason, AlternativeKind.REPLACE, row.member.id)
+    verb = "Wait for" if kind is NextStepKind.WAIT else "Repair"
+    return Alternative(f"{verb} {name}", reason, *_get_diagnosis_action([row]))
+
+
+# -- without a quorum
+
+
+def _assess_need_without_quorum(view: ClusterView, outlook: QuorumOutlook) -> _Assessment:
+    no_restore_needed = "Quorum can be regained without a restore or data loss."
+    if outlook.prospect is Prospect.LOST:
+        return RestoreNeed.YES, "Too few members still have their data to form a quorum.", ()
+    if outlook.prospect <= Prospect.WAITING_FOR_PEERS:
+        return RestoreNeed.NO, no_restore_needed, (_make_diagnose_alternative(outlook),)
+    stopped = outlook.select_members(Prospect.STOPPED)[: outlook.count_missing_votes(Prospect.STOPPED)]
+    start_alternatives = (_make_start_alternative(view, outlook, stopped),) if stopped else ()
+    if outlook.prospect is Prospect.STOPPED:
+        return RestoreNeed.NO, no_restore_needed, start_alternatives
+    rows = outlook.select_members(outlook.prospect, Prospect.DATA_UNCERTAIN)
+    missing_votes = outlook.count_missing_votes(Prospect.DATA_UNCERTAIN)
+    names = format_choice_of_members(rows, missing_votes)
+    if outlook.prospect is Prospect.HOST_DOWN:
+        bring_back = Alternative(f"Bring back {names}, if you can", "That regains quorum without data loss.")
+        fatal_losses = len(rows) - missing_votes + 1
+        condition = (
+            f"{format_choice_of_members(rows, fatal_losses)} "
+            f"{'is' if fatal_losses == 1 else 'are'} gone for good."
+        )
+        return RestoreNeed.ONLY_IF, condition, (bring_back, *start_alternatives)
+    check_etcd = Alternative(
+        f"Check etcd on {names}", "Quorum may return without a restore.", *_get_diagnosis_action(rows)
+    )
+    diagnosis = get_diagnosis(view, rows[0].member.id)
+    if diagnosis is not None and not diagnosis.is_repairable:
+        return (
+            RestoreNeed.UNKNOWN,
+            f"{diagnosis.headline}. Its data may be intact.",
+            (check_etcd, *start_alternatives),
+        )
+    return (
+        RestoreNeed.UNKNOWN,
+        f"The data of {names} could not be read, but may be intact.",
+        (check_etcd, *start_alternatives),
+    )
+
+
+def _make_diagnose_alternative(outlook: QuorumOutlook) -> Alternative:
+    """Return the advice for when enough members are running but they still have no quorum."""
+    waiting = outlook.select_members(Prospect.WAITING_FOR_PEERS)
+    rows = waiting or outlook.select_members(Prospect.RESPONDING)
+    is_single = len(rows) == 1
+    subject = "It is" if is_single else "They are"
+    if waiting:
+        reason = f"{subject} running but not responding."
+    else:
+        reason = f"{subject} running without a leader. Check the network between the members."
+    return Alternative(f"Find the cause on {_join_labels(rows)}", reason, *_get_diagnosis_action(rows))
+
+
+def _make_start_alternative(
+    view: ClusterView, outlook: QuorumOutlook, rows: Sequence[MemberHealth]
+) -> Alternative:
+    """Return the advice to start members, but no more than the quorum needs."""
+    can_start = all(row.state is MemberState.DOWN and is_startable(view, row) for row in rows)
+    others = outlook.select_members(Prospect.RESPONDING, Prospect.WAITING_FOR_PEERS)
+    waiting_members = f"{_join_labels(others)} {'is' if len(others) == 1 else 'are'} waiting"
+    pronoun = "it" if len(rows) == 1 else "them"
+    is_sufficient = outlook.prospect is Prospect.STOPPED
+    outcome = f" {waiting_members} for {pronoun} to regain quorum." if others and is_sufficient else ""
+    title = f"{'Start' if can_start else 'Repair'} etcd on {_join_labels(rows)}"
+    return Alternative(title, f"The data is intact.{outcome}", *_get_diagnosis_action(rows))
+
+
+def _get_diagnosis_action(rows: Sequence[MemberHealth]) -> tuple[AlternativeKind, int]:
+    """Return the kind and member ID of an alternative that opens the first member's diagnosis."""
+    return AlternativeKind.START, rows[0].member.id
+
+
+def _join_labels(rows: Sequence[MemberHealth]) -> str:
+    return join_with_and([row.member.label for row in rows])
+
+
+def _make_quorum_restore_alternative(newest: Survivor, hosts: frozenset[str] | None) -> Alternative:
+    """Return the alternative that needs no backup. ``hosts`` must not be empty."""
+    if hosts is None or newest.host in hosts:
+        reason = f"It keeps all data of {newest.name}."
+    else:
+        reason = f"quorum-restore.sh is on {join_with_and(sorted(hosts))}, but not on {newest.host}."
+    return Alternative(f"Quorum restore from {newest.name}", reason, AlternativeKind.QUORUM)
+
+
+# -- known facts
+
+
+def describe_missing_ssh(view: ClusterView) -> str:
+    """Return an instruction to set up SSH on hosts that respond only through the API, or "" if there are
+    none.
+
+    For a host that does not respond at all, the user confirms that it is off instead.
+    """
+    hosts = [
+        host.name
+        for host in view.hosts
+        if host.access_method is not AccessMethod.SSH and host.link.problem is None and host.link.read_at
+    ]
+    if not hosts:
+        return ""
+    return f"A restore needs SSH because it takes the API down. Set up SSH for {join_with_and(hosts)}."
+
+
+def _list_status_facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[str, str], ...]:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if not view.api_configured:
+        api_state = "not configured"
+    elif facts is not None and view.api.problem is None:
+        api_state = "responding"
+    elif health.level is HealthLevel.NO_QUORUM:
+        api_state = "not responding, because it needs etcd"
+    else:
+        api_state = f"not responding: {view.api.problem.message}" if view.api.problem else "not responding"
+    lines = [("etcd", health.summary), ("API", api_state)]
+    unreachable = [host.name for host in view.hosts if host.link.problem is not None]
+    if unreachable:
+        lines.append(("SSH", f"{join_with_and(unreachable)} unreachable"))
+    if describe_missing_ssh(view):
+        lines.append(("SSH", describe_missing_ssh(view)))
+    return tuple(lines)

@@ -1,0 +1,36 @@
+"""Findings for the alerts that are firing in OpenShift's Prometheus."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.alerts import Alert
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.text import format_duration, join_with_and, sanitize
+
+# Keyed by Prometheus's alert name. Up to OpenShift 4.21, one alert covers both reads and writes.
+_ALERTS_BY_NAME: dict[str, tuple[Alert, ...]] = {alert.value: (alert,) for alert in Alert}
+_ALERTS_BY_NAME["etcdGRPCRequestsSlow"] = (Alert.READS_SLOW, Alert.WRITES_SLOW)
+_ALERTS_BY_NAME["etcdBackendQuotaLowSpace"] = (Alert.QUOTA,)  # up to OpenShift 4.9
+
+
+def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield a finding for each firing alert, as an effect of the ``rule_findings`` about the same problem.
+
+    These findings are never critical: an alert keeps firing for minutes after the problem is fixed, and etcd
+    itself reports the current state.
+    """
+    for alert in view.prometheus.list_firing_alerts(view.now):
+        name, known_alerts = sanitize(alert.name, 60), _ALERTS_BY_NAME.get(alert.name, ())
+        for_members = f" for {sanitize(join_with_and(alert.members), 120)}" if alert.members else ""
+        yield Finding(
+            FindingCode.ALERT_FIRING,
+            f"alert-{name}",
+            Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
+            f"{name} is firing{for_members} (started {format_duration(view.now - alert.since)} ago).",
+            f"Its severity in Prometheus: {sanitize(alert.severity, 20) or 'none'}.",
+            f"Press 5 for graphs. What to do: etcdtui help {name if known_alerts else 'alerts'}",
+            effect_of=tuple(finding.key for finding in rule_findings if finding.alert in known_alerts),
+        )

@@ -1,0 +1,1 @@
+"""What identifies a cluster, in a live view and in a backup alike: its members and its ClusterVersion."""

@@ -1,0 +1,50 @@
+"""A value with its age and the current problem of its source."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+from etcdtui.model.sources.problems import Problem
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)  # with slots, Reading[int]() is a TypeError in Python 3.11
+class Reading(Generic[T]):
+    """The last good value of a source. Times are in epoch seconds.
+
+    ``problem`` is set while the source is failing. The last ``value`` is kept with its age, so a failing
+    source never empties the screen.
+    """
+
+    value: T | None = None
+    read_at: float | None = None
+    problem: Problem | None = None
+    failing_since: float | None = None
+
+    def with_value(self, value: T, now: float) -> Reading[T]:
+        """Return the reading after a successful response."""
+        return Reading(value, now)
+
+    def with_problem(self, problem: Problem, now: float) -> Reading[T]:
+        """Return the reading after a failure, keeping the last value and the time at which the problem
+        started.
+        """
+        failing_since = (
+            self.failing_since if self.problem is not None and self.failing_since is not None else now
+        )
+        return Reading(self.value, self.read_at, problem, failing_since)
+
+    def age(self, now: float) -> float | None:
+        """Return the seconds since the last good value, or None if there has been none."""
+        return None if self.read_at is None else max(0.0, now - self.read_at)
+
+    def get_if_fresh(self, now: float, max_age: float) -> T | None:
+        """Return the value if the source works and the value is at most ``max_age`` seconds old, otherwise
+        None.
+        """
+        age = self.age(now)
+        if self.problem is not None or age is None or age > max_age:
+            return None
+        return self.value

@@ -1,0 +1,344 @@
+"""The transport to one host. It uses SSH if possible and the Kubernetes API otherwise, and fails over between
+them.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Protocol
+
+from etcdtui.errors import (
+    ConnectionDropped,
+    ConnectionRefused,
+    EtcdTuiError,
+    HostKeyUnknown,
+    NameNotResolved,
+    NotFound,
+    RequestTimedOut,
+    TimedOut,
+)
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.openshift import etcd_pod
+from etcdtui.openshift.paths import Layout
+from etcdtui.remote.ping import RESTART_TIMEOUT, Ping
+from etcdtui.remote.runner import CommandResult, Runner, Stream
+
+SSH_HEAD_START_SECONDS = 0.8  # after this, the API is tried too
+SSH_RETRY_INTERVAL = 30.0  # seconds, while the API is in use
+# Seconds, while neither works. Single API requests fail when etcd is unhealthy.
+API_RETRY_INTERVAL = 2.0
+DEBUG_POD_START_TIMEOUT = 90.0  # seconds to start and run a first command
+CONNECT_TIMEOUT = 8.0  # seconds
+
+log = logging.getLogger(__name__)
+
+
+class ApiHostRunner(Runner, Protocol):
+    """A runner for a host that is reached through the API, as in ``remote.kubernetes.node_runner``."""
+
+    def allow_debug_pod(self) -> None: ...
+    def remove_debug_pod(self) -> None: ...
+
+
+class HostTransport:
+    """A Runner that uses SSH or the API. ``ssh`` or ``api`` is None if that method must not be used.
+
+    Commands for the etcd pod (``oc exec``) always go through the API. Only one thread may call ``ping``.
+    """
+
+    def __init__(
+        self, layout: Layout, get_pod_name: Callable[[], str], ssh: Runner | None, api: ApiHostRunner | None
+    ) -> None:
+        """Set up the transport. ``get_pod_name`` returns the name of the etcd pod on the host."""
+        any_runner = ssh or api
+        assert any_runner is not None
+        self.host = any_runner.host
+        self._active_method = AccessMethod.API if ssh is None else AccessMethod.SSH
+        self._has_debug_pod = False
+        self._etcd_pod_missing = False
+        self._etcd_pod_recheck_at = 0.0  # monotonic
+        self.layout, self._get_pod_name = layout, get_pod_name
+        self._ssh, self._api = ssh, api
+        self._attempt_finished = threading.Event()
+        self._attempts: dict[AccessMethod, _ConnectAttempt] = {}
+        self._pinger: Ping | None = None
+        self._ssh_has_worked = False
+        self._reconnect_requested = False
+        self._needs_new_pinger = False
+        # Set once it is known which access method commands should use.
+        self.method_selected = threading.Event()
+        if ssh is None or api is None:
+            self.method_selected.set()
+
+    @property
+    def access_method(self) -> AccessMethod:
+        return (
+            AccessMethod.DEBUG_POD
+            if self._has_debug_pod and self._active_method is AccessMethod.API
+            else self._active_method
+        )
+
+    @property
+    def ssh(self) -> Runner | None:
+        """The SSH runner, whichever access method is in use."""
+        return self._ssh
+
+    @property
+    def awaits_ssh(self) -> bool:
+        """Whether SSH may soon take over from the API, because its attempt has not failed so far."""
+        attempt = self._attempts.get(AccessMethod.SSH)
+        return self._active_method is AccessMethod.API and attempt is not None and attempt.error is None
+
+    @property
+    def etcd_query_layout(self) -> Layout:
+        """The layout for commands that query etcd."""
+        runs_on_host = self._active_method is AccessMethod.SSH or self._etcd_pod_missing
+        return self.layout if runs_on_host else etcd_pod.build_pod_layout(self._get_pod_name())
+
+    @property
+    def host_read_layout(self) -> Layout:
+        """The layout for commands that read the host, or as much of it as is visible from the etcd pod."""
+        return self.layout if self.access_method.has_host_access else self.etcd_query_layout
+
+    def open_host_access(self) -> None:
+        """Give commands access to the host itself, using a debug pod if SSH cannot reach it. Blocks."""
+        if self._active_method is AccessMethod.API and self._api is not None:
+            self._api.allow_debug_pod()
+            try:
+                self._api.run(("true",), timeout=DEBUG_POD_START_TIMEOUT)
+            except EtcdTuiError:
+                with suppress(EtcdTuiError):
+                    self._api.remove_debug_pod()
+                raise
+            self._has_debug_pod = True
+
+    def delete_debug_pod(self) -> None:
+        """Delete the debug pod that ``open_host_access`` created. Raises the API's errors."""
+        if self._api is not None and self._has_debug_pod:
+            self._has_debug_pod = self._etcd_pod_missing = False
+            self._needs_new_pinger = True
+            self._api.remove_debug_pod()
+
+    @property
+    def unknown_host_key(self) -> HostKeyUnknown | None:
+        """An unknown key that SSH presented while the host is reached through the API."""
+        attempt = self._attempts.get(AccessMethod.SSH)
+        return attempt.error if attempt is not None and isinstance(attempt.error, HostKeyUnknown) else None
+
+    def ping(self, timeout: float) -> float:
+        """Time one round trip in seconds, and switch to the other access method if the active one fails.
+
+        Raises the errors of ``Ping.ping``. If both methods fail, it raises the error that says more about the
+        host.
+        """
+        if self._ssh is None or self._api is None:
+            return self._ping_active_method(timeout)
+        if self._reconnect_requested:
+            self._reconnect_requested = False
+            self._drop_finished_attempts()
+        if (
+            self.access_method is AccessMethod.API
+            and self._pinger is not None
+            and self._get_or_start_attempt(AccessMethod.SSH).succeeded
+        ):
+            self._switch_to(AccessMethod.SSH)
+        if self._pinger is not None or self.access_method is AccessMethod.DEBUG_POD:
+            try:
+                return self._ping_active_method(timeout)
+            except EtcdTuiError as error:
+                log.info(
+                    "lost %s %s: %s",
+                    self.host,
+                    self.access_method.via_phrase,
+                    error,
+                    extra={"about": self.host},
+                )
+                self._close_pinger()
+                self._drop_finished_attempts()
+        try:
+            return self._switch_to(self._wait_for_working_method(timeout)).ping(timeout)
+        finally:
+            self.method_selected.set()
+
+    def _ping_active_method(self, timeout: float) -> float:
+        if self._active_method is AccessMethod.SSH:
+            self._pinger = self._pinger or self._make_pinger(AccessMethod.SSH)
+            return self._pinger.ping(timeout)
+        if self._etcd_pod_missing and time.monotonic() > self._etcd_pod_recheck_at:
+            self._etcd_pod_missing, self._needs_new_pinger = False, True
+        if self._needs_new_pinger:
+            self._needs_new_pinger = False
+            self._close_pinger()
+        pinger = self._pinger or self._set_pinger(self._make_pinger(AccessMethod.API))
+        try:
+            return pinger.ping(timeout)
+        except ConnectionDropped:
+            # Rollouts and load balancers regularly end streams, so only a new stream shows whether the host
+            # responds.
+            pass
+        except NotFound:
+            if not self._has_debug_pod:
+                raise
+        try:
+            return pinger.ping(max(timeout, RESTART_TIMEOUT))
+        except NotFound:
+            if not self._has_debug_pod or self._etcd_pod_missing:
+                raise
+        # The etcd pod is missing, perhaps because of a replacement, but the debug pod still works.
+        self._etcd_pod_missing, self._etcd_pod_recheck_at = True, time.monotonic() + SSH_RETRY_INTERVAL
+        return self._set_pinger(self._make_pinger(AccessMethod.API)).ping(max(timeout, RESTART_TIMEOUT))
+
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
+        return self._choose_runner(argv).run(argv, timeout=timeout, stdin=stdin)
+
+    def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
+        return self._choose_runner(argv).stream(argv, timeout=timeout, bulk=bulk)
+
+    def reconnect(self) -> None:
+        self._reconnect_requested = True
+        for runner in (self._ssh, self._api):
+            if runner is not None:
+                runner.reconnect()
+
+    def cancel_ping(self) -> None:
+        """Interrupt a ping in progress. Both connections stay open."""
+        for pinger in (self._pinger, *(attempt.pinger for attempt in tuple(self._attempts.values()))):
+            if pinger is not None:
+                pinger.close()
+
+    def close(self) -> None:
+        self.method_selected.set()
+        for runner in (self._ssh, self._api):
+            if runner is not None:
+                runner.close()
+
+    def _choose_runner(self, argv: Sequence[str]) -> Runner:
+        through_api = etcd_pod.has_exec_prefix(argv) or self._active_method is not AccessMethod.SSH
+        runner = (self._api if through_api else self._ssh) or self._ssh or self._api
+        assert runner is not None
+        return runner
+
+    def _wait_for_working_method(self, timeout: float) -> AccessMethod:
+        """Return the first access method that works. The API is tried if SSH fails or is slow.
+
+        If neither works, raise one of their errors.
+        """
+        started_at = time.monotonic()
+        ssh_attempt, api_attempt = self._get_or_start_attempt(AccessMethod.SSH), None
+        while True:
+            self._attempt_finished.clear()
+            elapsed = time.monotonic() - started_at
+            if ssh_attempt.succeeded:
+                return AccessMethod.SSH
+            if api_attempt is None and (ssh_attempt.is_finished or elapsed >= SSH_HEAD_START_SECONDS):
+                api_attempt = self._get_or_start_attempt(AccessMethod.API)
+            if api_attempt is not None and api_attempt.succeeded:
+                return AccessMethod.API
+            if elapsed >= timeout or (api_attempt is not None and ssh_attempt.error and api_attempt.error):
+                raise self._choose_error(
+                    ssh_attempt.error, api_attempt.error if api_attempt else None
+                ).with_traceback(None)
+            self._attempt_finished.wait(
+                min(timeout, SSH_HEAD_START_SECONDS if api_attempt is None else timeout) - elapsed
+            )
+
+    def _choose_error(self, ssh_error: EtcdTuiError | None, api_error: EtcdTuiError | None) -> EtcdTuiError:
+        """Return the error that says more about the host. None means that an attempt is still running."""
+        # An API server that is down says nothing about the host, and neither does SSH if it has never worked.
+        api_is_down = isinstance(
+            api_error, ConnectionRefused | NameNotResolved | TimedOut
+        ) and not isinstance(api_error, RequestTimedOut)
+        prefer_ssh = self._ssh_has_worked or api_is_down or not (ssh_error or api_error)
+        self._active_method = AccessMethod.SSH if prefer_ssh else AccessMethod.API
+        if (
+            not prefer_ssh
+            and ssh_error is not None
+            and (api_error is None or isinstance(api_error, RequestTimedOut))
+        ):
+            # Without quorum the API hangs indefinitely, so SSH is what needs to be repaired.
+            return RequestTimedOut(
+                f"The API timed out starting a command on {self.host}. {ssh_error.message}", ssh_error.hint
+            )
+        timeout_error = TimedOut(f"{self.host} is not responding over SSH or through the API.")
+        return (ssh_error if prefer_ssh else api_error) or timeout_error
+
+    def _get_or_start_attempt(self, method: AccessMethod) -> _ConnectAttempt:
+        """Return the running attempt or a recent one, or else start a new attempt."""
+        attempt = self._attempts.get(method)
+        retry_interval = SSH_RETRY_INTERVAL if method is AccessMethod.SSH else API_RETRY_INTERVAL
+        if (
+            attempt is not None
+            and attempt.is_finished
+            and time.monotonic() - attempt.finished_at > retry_interval
+        ):
+            attempt.pinger.close()
+            attempt = None
+        if attempt is None:
+            attempt = self._attempts[method] = _ConnectAttempt(
+                self._make_pinger(method), self._attempt_finished
+            )
+        return attempt
+
+    def _switch_to(self, method: AccessMethod) -> Ping:
+        """Switch to the connection of a successful attempt."""
+        pinger = self._attempts.pop(method).pinger
+        fallback_note = " instead of SSH" if method is AccessMethod.API else ""
+        log.info(
+            "connected to %s %s%s", self.host, method.via_phrase, fallback_note, extra={"about": self.host}
+        )
+        self._active_method = method
+        if method is AccessMethod.SSH:
+            self._ssh_has_worked = True
+            self._drop_finished_attempts()
+
+        return self._set_pinger(pinger)
+
+    def _set_pinger(self, pinger: Ping) -> Ping:
+        """Ping over this connection from now on, and close the previous one."""
+        self._close_pinger()
+        self._pinger = pinger
+        return pinger
+
+    def _close_pinger(self) -> None:
+        old, self._pinger = self._pinger, None
+        if old is not None:
+            old.close()
+
+    def _drop_finished_attempts(self) -> None:
+        """Drop finished attempts, so that the next ping starts new ones."""
+        for method in [method for method, attempt in self._attempts.items() if attempt.is_finished]:
+            self._attempts.pop(method).pinger.close()
+
+    def _make_pinger(self, method: AccessMethod) -> Ping:
+        runner = self._ssh if method is AccessMethod.SSH else self._api
+        assert runner is not None
+        in_etcd_pod = method is AccessMethod.API and not self._etcd_pod_missing
+        return Ping(runner, etcd_pod.build_exec_prefix(self._get_pod_name()) if in_etcd_pod else ())
+
+
+class _ConnectAttempt:
+    """One attempt to reach a host by one access method. It sets ``finished_event`` when it is done."""
+
+    def __init__(self, pinger: Ping, finished_event: threading.Event) -> None:
+        self.pinger, self._finished_event = pinger, finished_event
+        self.error: EtcdTuiError | None = None
+        self.is_finished = False
+        self.finished_at = 0.0
+        threading.Thread(target=self._connect, name="way to a host", daemon=True).start()
+
+    @property
+    def succeeded(self) -> bool:
+        return self.is_finished and self.error is None
+
+    def _connect(self) -> None:
+        try:
+            self.pinger.ping(CONNECT_TIMEOUT)
+        except EtcdTuiError as exc:
+            self.error = exc
+        finally:
+            self.finished_at, self.is_finished = time.monotonic(), True
+            self._finished_event.set()

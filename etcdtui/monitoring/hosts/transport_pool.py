@@ -1,0 +1,145 @@
+"""Creates and holds the transport to each host of a cluster, and cleans up debug pods."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
+from etcdtui.errors import ConfigError, EtcdTuiError
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.monitoring.command_log import CommandLog, LoggedRunner
+from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, is_local
+from etcdtui.monitoring.hosts.discovery import is_loopback
+from etcdtui.monitoring.hosts.host_transport import ApiHostRunner, HostTransport
+from etcdtui.openshift import etcd_pod
+from etcdtui.remote.kubernetes.node_runner import NodeRunner
+from etcdtui.remote.runner import Runner
+
+
+class TransportPool:
+    """The transports to all hosts, by host name. Thread-safe.
+
+    ``get_view`` is used to find each host's node.
+    """
+
+    def __init__(
+        self,
+        config: ClusterConfig,
+        connect: RunnerFactory,
+        log: CommandLog,
+        api: SharedApiClient,
+        get_view: Callable[[], ClusterView],
+    ) -> None:
+        self._config, self._connect, self._log, self._api, self._get_view = (
+            config,
+            connect,
+            log,
+            api,
+            get_view,
+        )
+        self._lock = threading.Lock()
+        self._transports: dict[str, HostTransport] = {}
+        self._cleanup_started = False
+
+    def add(self, host: ConfiguredHost) -> HostTransport:
+        """Create the transport to a host with the access methods that the configuration allows.
+
+        It does not connect yet. If SSH is the only method, this raises the errors of ``connect``.
+        """
+        can_use_api = (
+            self._config.kubeconfig is not None and self._config.reach != "ssh" and not is_local(host)
+        )
+        is_port_forwarded = host not in self._config.hosts and _would_ssh_reach_localhost(
+            host, self._config.ssh
+        )
+        ssh: Runner | None = None
+        if not (can_use_api and (self._config.reach == "api" or is_port_forwarded)):
+            ssh = LoggedRunner(self._connect(host, self._config.ssh), self._log)
+
+        def find_node_name() -> str:
+            return get_node_name(host, self._get_view())
+
+        jobs_directory = host.layout.resolve(host.layout.jobs)
+        api = (
+            LoggedApiHostRunner(
+                NodeRunner(host.name, find_node_name, jobs_directory, self._api.get), self._log
+            )
+            if can_use_api
+            else None
+        )
+        transport = HostTransport(host.layout, lambda: etcd_pod.format_pod_name(find_node_name()), ssh, api)
+        with self._lock:
+            self._transports[host.name] = transport
+        return transport
+
+    def find(self, name: str) -> HostTransport | None:
+        with self._lock:
+            return self._transports.get(name)
+
+    def list_transports(self) -> tuple[HostTransport, ...]:
+        with self._lock:
+            return tuple(self._transports.values())
+
+    def clean_up_old_debug_pods(self) -> None:
+        """Delete debug pods left behind by earlier runs on this machine, once and in the background."""
+
+        def clean_up() -> None:
+            from etcdtui.remote.kubernetes.own_pods import delete_stale_pods
+
+            # They exit by themselves, and the next run tries again.
+            with suppress(EtcdTuiError):
+                delete_stale_pods(self._api.get())
+
+        is_allowed = self._config.reach != "ssh" and not self._config.read_only
+        if is_allowed and not self._cleanup_started:
+            self._cleanup_started = True
+            threading.Thread(target=clean_up, name="sweep", daemon=True).start()
+
+    def delete_debug_pods(self) -> None:
+        """Delete every debug pod. If any deletion fails, raise the first error after trying them all."""
+        errors: list[EtcdTuiError] = []
+        for transport in self.list_transports():
+            try:
+                transport.delete_debug_pod()
+            except EtcdTuiError as exc:
+                errors.append(exc)
+        if errors:
+            raise errors[0]
+
+
+def _would_ssh_reach_localhost(host: ConfiguredHost, options: SshOptions) -> bool:
+    """Return whether SSH to a host that was discovered through the API would end up on this machine.
+
+    With forwarded ports the API reports a loopback address, although ssh_config may redirect it elsewhere.
+    """
+    if not is_loopback(host.address):
+        return False
+    from etcdtui.remote.ssh.config import resolve_target
+
+    try:
+        target = resolve_target(host, options)
+    except ConfigError:
+        return True
+    return not (target.jumps or target.proxy_command)
+
+
+def get_node_name(host: ConfiguredHost, view: ClusterView) -> str:
+    host_view = next((candidate for candidate in view.hosts if candidate.name == host.name), None)
+    if host_view is not None and host_view.node:
+        return host_view.node
+    nodes = view.api.value.nodes if view.api.value else ()
+    for node in nodes:
+        if node.name == host.name:
+            return node.name
+    at_address = [node.name for node in nodes if node.address == host.address]
+    return at_address[0] if len(at_address) == 1 else host.name
+
+
+class LoggedApiHostRunner(LoggedRunner):
+    """A runner for a host behind the API, which records its commands in the command log."""
+
+    def __init__(self, runner: ApiHostRunner, log: CommandLog) -> None:
+        super().__init__(runner, log)
+        self.allow_debug_pod, self.remove_debug_pod = runner.allow_debug_pod, runner.remove_debug_pod

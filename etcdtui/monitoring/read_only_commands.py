@@ -1,0 +1,54 @@
+"""Recognises commands that only read, or only touch etcdtui's own records. The command log shows the others
+first.
+
+An unknown command counts as a change, so that no change is ever hidden.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cache
+from itertools import pairwise
+
+from etcdtui.openshift.host.host_scripts import HEALTH_SCRIPT
+from etcdtui.remote.command_wrapping import split_sudo_prefix
+from etcdtui.shell import load_script
+
+_READ_ONLY_SCRIPTS = (
+    *("backup/arrived", "backup/list", "backup/manifests", "backup/send", "backup/verify"),
+    *("jobs/forget", "jobs/look", "locks/lift", "locks/refresh", "locks/take"),  # etcdtui's own records
+    *("probe/access", "probe/changes", "probe/endpoint", "probe/quick", "probe/host", "probe/member"),
+    *("repair/disk_usage", "repair/host_state", "replace/etcd_state"),
+    *("restore/api_ready", "restore/data", "restore/host_state", "restore/leftovers", "restore/page"),
+    "restore/report",
+)
+_READ_ONLY_PROGRAMS = frozenset({"cat", "true", "test"})
+_READ_ONLY_ETCDCTL_COMMANDS = frozenset(
+    {
+        ("endpoint", "status"),
+        ("endpoint", "health"),
+        ("endpoint", "hashkv"),
+        ("member", "list"),
+        ("alarm", "list"),
+    }
+)
+
+
+def is_read_only_command(argv: Sequence[str]) -> bool:
+    """Return whether the command changes neither the host nor the cluster."""
+    command = split_sudo_prefix(argv)[1]
+    if not command:
+        return False
+    if command[0].rpartition("/")[2] in _READ_ONLY_PROGRAMS or not _load_read_only_scripts().isdisjoint(
+        command
+    ):
+        return True
+    if "s_client" in command:  # the permanent connection to etcd
+        return True
+    runs_etcdctl = any(argument.rpartition("/")[2] == "etcdctl" for argument in command)
+    return runs_etcdctl and not _READ_ONLY_ETCDCTL_COMMANDS.isdisjoint(pairwise(command))
+
+
+@cache
+def _load_read_only_scripts() -> frozenset[str]:
+    return frozenset((*map(load_script, _READ_ONLY_SCRIPTS), HEALTH_SCRIPT))

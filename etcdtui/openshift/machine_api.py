@@ -1,0 +1,223 @@
+"""Machines of OpenShift's Machine API, and the manifest of a replacement. No I/O."""
+
+from __future__ import annotations
+
+import copy
+import re
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any
+
+from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, text_at
+from etcdtui.text import join_with_and, sanitize
+
+NAMESPACE = "openshift-machine-api"
+MACHINES_PATH = f"/apis/machine.openshift.io/v1beta1/namespaces/{NAMESPACE}/machines"
+MACHINE_SETS_PATH = f"/apis/machine.openshift.io/v1/namespaces/{NAMESPACE}/controlplanemachinesets"
+
+_ROLE_LABEL = "machine.openshift.io/cluster-api-machine-role"
+_CONTROL_PLANE_ROLES = ("master", "arbiter")  # their hosts run etcd
+CONTROL_PLANE_QUERY = (("labelSelector", f"{_ROLE_LABEL} in ({','.join(_CONTROL_PLANE_ROLES)})"),)
+"""Query for control plane machines only: there may be hundreds of others."""
+_COPIED_METADATA = ("namespace", "labels")  # everything else belongs to the old object or host
+_HOST_NAME_TYPES = frozenset({"Hostname", "InternalDNS", "ExternalDNS"})
+
+
+class MachinePhase(StrEnum):
+    """Phases of the Machine API; NONE before a controller has processed it."""
+
+    NONE = ""
+    PROVISIONING = "Provisioning"
+    PROVISIONED = "Provisioned"
+    RUNNING = "Running"
+    DELETING = "Deleting"
+    FAILED = "Failed"
+    OTHER = "other"
+
+
+_PHASE_DESCRIPTIONS = {
+    MachinePhase.NONE: "is waiting for the Machine API",
+    MachinePhase.PROVISIONING: "is being created by its provider",
+    MachinePhase.PROVISIONED: "exists but is not a node yet: it is booting, "
+    "or its certificate requests are pending",
+    MachinePhase.RUNNING: "is running",
+    MachinePhase.DELETING: "is being deleted",
+    MachinePhase.FAILED: "failed",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Machine:
+    """A Machine. ``node`` is empty until it has one; ``names`` and ``addresses`` belong to its host."""
+
+    name: str
+    uid: str = ""
+    phase: MachinePhase = MachinePhase.NONE
+    node: str = ""
+    names: tuple[str, ...] = ()
+    addresses: tuple[str, ...] = ()
+    instance_state: str = ""  # state reported by the provider: running, stopped, terminated
+    error: str = ""
+    deleting: bool = False
+    hooks: tuple[str, ...] = ()  # owners of hooks that delay its deletion, for example clusteroperator/etcd
+    control_plane: bool = False
+
+    @property
+    def description(self) -> str:
+        """The state of the machine as a sentence."""
+        phase = MachinePhase.DELETING if self.deleting else self.phase
+        text = f"The machine {sanitize(self.name)} {_PHASE_DESCRIPTIONS.get(phase, 'is in an unknown phase')}"
+        if phase is MachinePhase.RUNNING and self.node:
+            text += f" as node {sanitize(self.node)}"
+        if self.deleting and self.hooks:
+            text += (
+                f"; the deletion is still held up by {join_with_and([sanitize(hook) for hook in self.hooks])}"
+            )
+        if self.instance_state and (
+            phase is not MachinePhase.RUNNING or self.instance_state.lower() != "running"
+        ):
+            text += f"; its instance is {sanitize(self.instance_state)}"
+        return f"{text}: {sanitize(self.error, 200)}." if self.error else f"{text}."
+
+
+@dataclass(frozen=True, slots=True)
+class MachineSet:
+    """A ControlPlaneMachineSet. Only an active one replaces machines."""
+
+    name: str
+    active: bool
+    replicas: int = 0
+    ready: int = 0
+
+
+def parse_machine(document: Mapping[str, Any]) -> Machine | None:
+    """Parse a Machine. Return None for an object without a name."""
+    meta, spec, status = (dict_at(document, key) for key in ("metadata", "spec", "status"))
+    name = text_at(meta, "name")
+    if not name:
+        return None
+    addresses = [address for address in dicts_at(status, "addresses") if text_at(address, "address")]
+    phase = text_at(status, "phase")
+    hooks = [hook for kind in ("preDrain", "preTerminate") for hook in dicts_at(spec, "lifecycleHooks", kind)]
+    error = text_at(status, "errorMessage") or text_at(status, "errorReason")
+    return Machine(
+        name=name,
+        uid=text_at(meta, "uid"),
+        phase=MachinePhase(phase) if phase in set(MachinePhase) else MachinePhase.OTHER,
+        node=text_at(status, "nodeRef", "name"),
+        names=tuple(
+            dict.fromkeys(
+                address["address"] for address in addresses if address.get("type") in _HOST_NAME_TYPES
+            )
+        ),
+        addresses=tuple(
+            dict.fromkeys(
+                address["address"] for address in addresses if address.get("type") not in _HOST_NAME_TYPES
+            )
+        ),
+        instance_state=read_instance_state(document),
+        error=error,
+        deleting="deletionTimestamp" in meta,
+        hooks=tuple(text_at(hook, "owner") or text_at(hook, "name") for hook in hooks),
+        control_plane=is_control_plane_machine(document),
+    )
+
+
+def read_instance_state(document: Mapping[str, Any]) -> str:
+    """Return the state of a Machine's instance as its provider reports it, or "" if it reports none."""
+    status = dict_at(document, "status", "providerStatus")
+    annotated = text_at(document, "metadata", "annotations", "machine.openshift.io/instance-state")
+    return text_at(status, "instanceState") or text_at(status, "vmState") or annotated
+
+
+def is_control_plane_machine(document: Mapping[str, Any]) -> bool:
+    """Return whether the Machine's host runs etcd, judging by its role."""
+    return dict_at(document, "metadata", "labels").get(_ROLE_LABEL) in _CONTROL_PLANE_ROLES
+
+
+def find_nodes_being_deleted(machines: Iterable[Mapping[str, Any]]) -> frozenset[str]:
+    """Return the nodes whose Machine is being deleted."""
+    parsed_machines = (parse_machine(machine) for machine in machines)
+    return frozenset(
+        machine.node
+        for machine in parsed_machines
+        if machine is not None and machine.deleting and machine.node
+    )
+
+
+def parse_machine_set(document: Mapping[str, Any]) -> MachineSet | None:
+    """Parse a ControlPlaneMachineSet. Return None for an object without a name."""
+    name = text_at(document, "metadata", "name")
+    if not name:
+        return None
+    replicas, ready = count_at(document, "spec", "replicas"), count_at(document, "status", "readyReplicas")
+    return MachineSet(name, text_at(document, "spec", "state") == "Active", replicas, ready)
+
+
+def has_active_machine_set(machine_sets: Iterable[Mapping[str, Any]]) -> bool:
+    """Return whether an active control plane machine set exists. It replaces each deleted machine."""
+    return any(
+        machine_set.active for document in machine_sets if (machine_set := parse_machine_set(document))
+    )
+
+
+def find_machine_of_node(machines: Iterable[Mapping[str, Any]], node: str) -> Mapping[str, Any] | None:
+    """Find the Machine of a node by its node reference, or by its host names if the node is deleted.
+
+    Returns None if there is none, or if several match.
+    """
+    candidates = [(document, parsed) for document in machines if (parsed := parse_machine(document))]
+    by_reference = [document for document, parsed in candidates if node and parsed.node == node]
+    by_name = [
+        document for document, parsed in candidates if node and not parsed.node and node in parsed.names
+    ]
+    matching = by_reference or by_name
+    return matching[0] if len(matching) == 1 else None
+
+
+def is_bare_metal(machine: Mapping[str, Any]) -> bool:
+    """Return whether a host must be registered by hand before a new Machine of this kind can use it."""
+    value = dict_at(machine, "spec", "providerSpec", "value")
+    return text_at(value, "kind") == "BareMetalMachineProviderSpec"
+
+
+def build_machine_path(name: str) -> str:
+    return f"{MACHINES_PATH}/{name}"
+
+
+def build_replacement_manifest(old: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
+    """Return the manifest of a Machine that replaces ``old``, with the next free number among ``names``.
+
+    As documented, it omits status, provider ID, annotations, generation and everything
+    set by the API or the etcd operator.
+    """
+    meta, spec = dict_at(old, "metadata"), copy.deepcopy(dict(dict_at(old, "spec")))
+    for key in ("providerID", "lifecycleHooks"):
+        spec.pop(key, None)
+    return {
+        "apiVersion": old.get("apiVersion") or "machine.openshift.io/v1beta1",
+        "kind": "Machine",
+        "metadata": {
+            "name": choose_next_name(text_at(meta, "name"), names),
+            **{key: copy.deepcopy(meta[key]) for key in _COPIED_METADATA if key in meta},
+        },
+        "spec": spec,
+    }
+
+
+def choose_next_name(name: str, names: Collection[str]) -> str:
+    """Return the name with the next number, such as ``prod-master-3`` if 0 to 2 exist. Numbers are never
+    reused.
+    """
+    stem = re.sub(r"-?\d+\Z", "", name)
+    pattern = re.compile(rf"{re.escape(stem)}-(\d{{1,9}})\Z")
+    numbers = [int(match[1]) for other in {*names, name} if (match := pattern.match(other))]
+    return f"{stem}-{max(numbers, default=-1) + 1}"
+
+
+def format_yaml(document: Mapping[str, Any]) -> str:
+    """Format a manifest as YAML for ``oc apply -f``."""
+    import yaml  # slow to import, and not needed at start-up
+
+    return yaml.safe_dump(dict(document), sort_keys=False, default_flow_style=False, allow_unicode=True)

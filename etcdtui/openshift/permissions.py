@@ -1,0 +1,124 @@
+"""The API permissions that each procedure needs, and the access reviews that test for them. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from etcdtui.openshift import etcd_pod, machine_api, operator_activity, operators, ovn
+
+ACCESS_REVIEWS_PATH = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+
+
+@dataclass(frozen=True, slots=True)
+class Permission:
+    """The attributes of a request, as an access review names them."""
+
+    verb: str
+    resource: str
+    group: str = ""
+    namespace: str = ""
+    subresource: str = ""
+    name: str = ""
+
+    def __str__(self) -> str:
+        """Format the permission as the arguments of ``oc auth can-i``."""
+        name = f"/{self.name}" if self.name else ""
+        subresource = f" --subresource={self.subresource}" if self.subresource else ""
+        namespace = f" -n {self.namespace}" if self.namespace else ""
+        return f"{self.verb} {self.resource}{name}{subresource}{namespace}"
+
+    @property
+    def access_review(self) -> dict[str, Any]:
+        attributes = {key: value for key, value in asdict(self).items() if value}
+        return {
+            "apiVersion": "authorization.k8s.io/v1",
+            "kind": "SelfSubjectAccessReview",
+            "spec": {"resourceAttributes": attributes},
+        }
+
+
+def is_granted(response: Mapping[str, Any]) -> bool:
+    """Return whether the server's response to an access review allows the request."""
+    return (response.get("status") or {}).get("allowed") is True
+
+
+def _expand_verbs(verbs: str, resource: str, group: str = "", **attributes: str) -> tuple[Permission, ...]:
+    return tuple(Permission(verb, resource, group, **attributes) for verb in verbs.split())
+
+
+def _list_redeploy_permissions(operand: str) -> tuple[Permission, ...]:
+    return _expand_verbs("get patch", f"{operand}s", "operator.openshift.io", name="cluster")
+
+
+def _list_machine_permissions(verbs: str) -> tuple[Permission, ...]:
+    return _expand_verbs(verbs, "machines", "machine.openshift.io", namespace=machine_api.NAMESPACE)
+
+
+def list_exec_permissions(namespace: str) -> tuple[Permission, ...]:
+    """Return the permissions for exec in a pod.
+
+    A WebSocket starts with GET, and newer API servers also check the verb create.
+    """
+    return _expand_verbs("get create", "pods", namespace=namespace, subresource="exec")
+
+
+_CONFIG_GROUP, _CERTIFICATES_GROUP = "config.openshift.io", "certificates.k8s.io"
+_CERTIFICATE_RENEWAL = (
+    *_list_redeploy_permissions("etcd"),
+    *_expand_verbs("get delete", "secrets", namespace=etcd_pod.NAMESPACE),
+)
+_OPERATOR_ACTIVITY = (
+    Permission(
+        "get", "leases", "coordination.k8s.io", operator_activity.NAMESPACE, name=operator_activity.LEASE_NAME
+    ),
+    Permission("get", "configmaps", namespace=etcd_pod.NAMESPACE),
+)
+_CSR_APPROVAL = (
+    *_expand_verbs("get list", "certificatesigningrequests", _CERTIFICATES_GROUP),
+    Permission("update", "certificatesigningrequests", _CERTIFICATES_GROUP, subresource="approval"),
+    Permission("approve", "signers", _CERTIFICATES_GROUP, name="kubernetes.io/kube-apiserver-client-kubelet"),
+    Permission("approve", "signers", _CERTIFICATES_GROUP, name="kubernetes.io/kubelet-serving"),
+)
+
+READ_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
+    "status": (
+        Permission("get", "etcds", "operator.openshift.io", name="cluster"),
+        Permission("list", "nodes"),
+        Permission("list", "pods", namespace=etcd_pod.NAMESPACE),
+        Permission("get", "clusterversions", _CONFIG_GROUP, name="version"),
+        Permission("get", "infrastructures", _CONFIG_GROUP, name="cluster"),
+        Permission("list", "clusteroperators", _CONFIG_GROUP),
+        Permission("list", "machineconfigpools", "machineconfiguration.openshift.io"),
+        *_list_machine_permissions("list"),
+    ),
+}
+WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
+    "fix": (*_CERTIFICATE_RENEWAL, *_OPERATOR_ACTIVITY),
+    "replace": (
+        *_CERTIFICATE_RENEWAL,
+        *_OPERATOR_ACTIVITY,
+        *_list_machine_permissions("get create delete"),
+        Permission("list", "controlplanemachinesets", "machine.openshift.io", machine_api.NAMESPACE),
+        *_expand_verbs("get delete", "nodes"),
+        *_CSR_APPROVAL,
+    ),
+    "restore": (
+        *(
+            permission
+            for operand in operators.OPERATOR_PATHS
+            for permission in _list_redeploy_permissions(operand)
+        ),
+        *_CSR_APPROVAL,
+        *_OPERATOR_ACTIVITY,
+        Permission("get", "networks", _CONFIG_GROUP, name="cluster"),
+        *_expand_verbs("list delete", "pods", namespace=ovn.NAMESPACE),
+        Permission("watch", "configmaps", namespace=etcd_pod.NAMESPACE),
+    ),
+    "recover": (
+        *_expand_verbs("get list create", "*", "*"),  # a backup may hold any kind
+        Permission("patch", "persistentvolumes"),
+    ),
+}
+"""What each procedure needs in addition to ``READ_PERMISSIONS``."""

@@ -1,0 +1,424 @@
+"""The plan for a backup.
+
+The backup is taken on the best host, copied to this machine, fully verified, and copied to a second node and
+to the stores. Old backups are then pruned.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import ClassVar
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.node_maintenance import check_take_down_any
+from etcdtui.model.backups.host_files import group_files_into_sets
+from etcdtui.model.backups.locations import LocationKind
+from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.backup import checks, download, host_selection, verified_copies
+from etcdtui.procedures.backup.decision import BackupDecision, Retention
+from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
+from etcdtui.procedures.backup.script_errors import make_error_explainer
+from etcdtui.procedures.backup.second_node import (
+    choose_second_node,
+    explain_missing_copy,
+    get_copied_node,
+    make_second_node_steps,
+)
+from etcdtui.procedures.backup.store_copies import make_upload_change, upload_to_store
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, get_debug_pod_node
+from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    HostJob,
+    LabelledLines,
+    LocalWork,
+    Procedure,
+    ProgressFiles,
+    Reporter,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.journal.writer import require_no_other_run
+from etcdtui.procedures.planning import PlanContext
+from etcdtui.procedures.states import GateKind
+from etcdtui.stores.backup_locations import BackupLocations
+from etcdtui.text import format_size, join_with_and, sanitize
+
+KIND = "backup"
+TAKE_PHASE = "Take the backup"
+REFRESH_TIMEOUT = 10.0  # seconds to wait for all sources to be polled again
+
+LayoutResolver = Callable[[str], Layout]
+
+
+@dataclass(frozen=True, slots=True)
+class BackupRequest:
+    """A request to take a backup on ``host`` (default: the best one) and upload it to ``stores`` (default:
+    all).
+
+    ``second_node`` also copies it to a second control plane node. By default, that happens if there is no
+    store.
+    """
+
+    host: str | None = None
+    stores: Sequence[str] | None = None
+    second_node: bool | None = None
+    kind: ClassVar[str] = KIND
+
+    def plan(self, context: PlanContext) -> Procedure:
+        """Plan the backup.
+
+        Raises NotAllowed, also while another backup is running, because they would slow each other down.
+        """
+        require_no_other_run(context.list_runs(), KIND, context.now)
+        locations = context.cluster.backup_locations
+        without_stores = self.stores is None and not locations.stores
+        procedure = plan_backup(
+            context.view,
+            context.cluster.get_layout,
+            locations,
+            procedure_id=context.make_run_id(KIND),
+            now=context.now,
+            host=self.host,
+            stores=self.stores,
+            second_node=without_stores if self.second_node is None else self.second_node,
+        )
+        return add_debug_pod_steps(procedure, context.view, (procedure.decision.host,))
+
+
+def plan_backup(
+    view: ClusterView,
+    get_layout: LayoutResolver,
+    locations: BackupLocations,
+    *,
+    procedure_id: str,
+    now: float,
+    host: str | None = None,
+    stores: Sequence[str] | None = None,
+    second_node: bool = False,
+) -> Procedure:
+    """Plan a backup of the cluster in ``view``. Raises NotAllowed.
+
+    It is taken on ``host`` (default: the best one) and uploaded to ``stores`` (default: all). With
+    ``second_node``, another node gets a copy if one is suitable.
+    """
+    host_selection.require_backup_possible(view)
+    store_names = (
+        [store.name for store in locations.stores] if stores is None else list(dict.fromkeys(stores))
+    )
+    for name in store_names:
+        locations.get_store(name)
+    required_bytes = host_selection.compute_required_bytes(view)
+    best, reasons = _choose_host(view, get_layout, required_bytes, host)
+    layout = get_layout(best.host.name)
+    status = best.health.status
+    directory = layout.resolve(layout.backups)
+    host_files = best.host.facts.value.backups if best.host.facts.value else ()
+    stamps = [
+        backup.stamp
+        for backup in group_files_into_sets(file for file in host_files if file.directory == directory)
+    ]
+    decision = BackupDecision(
+        host=best.host.name,
+        layout=layout,
+        need=required_bytes,
+        expected=status.db_size + 32 if status else 0,
+        in_use=status.db_in_use if status else 0,
+        newest=max(stamps, default=""),
+        stores=tuple(store_names),
+        thin=any(not rule.is_empty for rule in locations.rules),
+        rules=Retention.from_locations(locations),
+    )
+    if second_node:
+        decision, reason = _add_second_node(decision, view, get_layout)
+        reasons.append(reason)
+    notes = (
+        host_selection.describe_skipped_checks(view, best.host),
+        host_selection.describe_rollout_check(view),
+        host_selection.describe_unhealthy_members(view),
+    )
+    reasons.extend(note for note in notes if note)
+    procedure = build(procedure_id, view.name, decision, tuple(reasons))
+    return replace(procedure, summary=_build_summary(view, best, decision))
+
+
+def _add_second_node(
+    decision: BackupDecision, view: ClusterView, get_layout: LayoutResolver
+) -> tuple[BackupDecision, str]:
+    """Add a second node to the decision, or the reason why there is none. Also return a message about it."""
+    choice_or_reason = choose_second_node(view, get_layout, decision.need, decision.host)
+    if isinstance(choice_or_reason, str):
+        return replace(
+            decision, no_second=choice_or_reason
+        ), f"No second node gets a copy: {choice_or_reason}."
+    host = choice_or_reason.host
+    message = (
+        f"{host.name} gets a copy: it has {format_size(choice_or_reason.disk.free)} free on "
+        f"{choice_or_reason.disk.path}."
+    )
+    return replace(decision, second=host.name, second_pod=get_debug_pod_node(host)), message
+
+
+def _build_summary(
+    view: ClusterView, best: host_selection.BackupCandidate, decision: BackupDecision
+) -> LabelledLines:
+    role = f" ({best.health.role})" if best.health.role else ""
+    size_text = f", about {format_size(decision.expected)}" if decision.expected else ""
+    destinations = [decision.second] if decision.second else []
+    destinations += [f"“{name}”" for name in decision.stores]
+    no_copy_reason = decision.no_second or "no store is configured"
+    destination_text = (
+        join_with_and(["this machine", *destinations])
+        if destinations
+        else f"this machine only: {no_copy_reason}"
+    )
+    rows = [
+        ("From", f"{decision.host}{role}{size_text}"),
+        ("To", destination_text),
+        ("Rollout", host_selection.summarise_rollout_state(view)),
+    ]
+    if unhealthy_members := host_selection.list_unhealthy_members(view):
+        rows.append(("Failed", join_with_and(unhealthy_members)))
+    rows.extend(("Store error", problem) for problem in find_store_problems(view, decision.stores))
+    return tuple(rows)
+
+
+def find_store_problems(view: ClusterView, names: Sequence[str]) -> list[str]:
+    """Return the errors of those stores that cannot be listed.
+
+    The upload to them will fail, but the backup is still worth taking.
+    """
+    stores = (
+        location_view for location_view in view.locations if location_view.location.kind is LocationKind.STORE
+    )
+    return [
+        sanitize(str(store.copies.problem), 400)
+        for store in stores
+        if store.location.name in names and store.copies.problem
+    ]
+
+
+def _choose_host(
+    view: ClusterView, get_layout: LayoutResolver, required_bytes: int, requested_host: str | None
+) -> tuple[host_selection.BackupCandidate, list[str]]:
+    hosts = [host for host in view.hosts if requested_host is None or host.name == requested_host]
+    if not hosts:
+        known_text = (
+            f"the hosts are {join_with_and([host.name for host in view.hosts])}"
+            if view.hosts
+            else "no host is known"
+        )
+        problem = (
+            f"{requested_host} is not a host of {view.name}"
+            if requested_host
+            else f"No host of {view.name} can be used"
+        )
+        raise NotAllowed(
+            f"{problem}: {known_text}.",
+            "List the control plane hosts in clusters.toml, or specify one with --ssh.",
+            code=Refusal.BAD_REQUEST,
+        )
+    candidates: list[host_selection.BackupCandidate] = []
+    unsuitable: list[host_selection.UnsuitableHost] = []
+    for host in hosts:
+        assessment = host_selection.assess_host(view, host, get_layout(host.name), required_bytes)
+        if isinstance(assessment, host_selection.UnsuitableHost):
+            unsuitable.append(assessment)
+        else:
+            candidates.append(assessment)
+    if not candidates:
+        host_names = join_with_and([host.name for host in hosts])
+        explanation = "; ".join(dict.fromkeys(rejected.reason for rejected in unsuitable))
+        hint = _suggest_remedy(min(rejected.obstacle for rejected in unsuitable), get_layout(hosts[0].name))
+        raise NotAllowed(
+            f"No backup can be taken now. Checked {host_names}: {explanation}.", hint, code=Refusal.NO_HOST
+        )
+    best = min(candidates, key=lambda candidate: candidate.rank)
+    best_layout = get_layout(best.host.name)
+    directory = best_layout.resolve(best_layout.backups)
+    reasons = host_selection.explain_host_choice(
+        best, [candidate for candidate in candidates if candidate is not best], required_bytes, directory
+    )
+    reasons.extend(f"Ruled out: {rejected.reason}." for rejected in unsuitable)
+    return best, reasons
+
+
+def _suggest_remedy(obstacle: host_selection.HostObstacle, layout: Layout) -> str:
+    match obstacle:
+        case host_selection.HostObstacle.DISK_SPACE:
+            return "Remove old backups that are also stored elsewhere, or change layout.backups."
+        case host_selection.HostObstacle.ROOT_ACCESS:
+            return "Give the login user passwordless sudo there, as OpenShift does for core."
+        case host_selection.HostObstacle.SSH:
+            return "Fix SSH access to one of the hosts first. The error is shown above."
+        case host_selection.HostObstacle.SCRIPT:
+            script = layout.backup_script
+            return f"The etcd operator installs {script}. On other platforms, set layout.backup_script."
+        case host_selection.HostObstacle.OTHER:
+            return "Fix one of these problems first, then try again."
+
+
+def build(
+    procedure_id: str, cluster: str, decision: BackupDecision, reasons: tuple[str, ...] = ()
+) -> Procedure:
+    steps = (
+        *_make_host_steps(cluster, decision),
+        *make_copy_steps(decision),
+        *_make_final_steps(cluster, decision),
+    )
+    return Procedure(
+        *(KIND, procedure_id, cluster, f"Back up {cluster}", decision, steps, reasons),
+        action="Back up",
+        noun="backup",
+    )
+
+
+def _make_host_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]:
+    host, directory, script = decision.host, decision.directory, decision.script
+    prechecks = (checks.check_host_still_suitable(decision), checks.check_root_access(decision))
+    return (
+        Step(
+            key="check",
+            title="Check cluster and host",
+            explanation="The member's health, free disk space, clock and rollouts are checked again.",
+            host=host,
+            prechecks=prechecks,
+            skippable=False,
+        ),
+        Step(
+            key="take",
+            title=f"Take the backup on {host}",
+            explanation="OpenShift's own script writes the snapshot and the static pod resources "
+            f"to {directory}.",
+            action=HostJob(
+                (*decision.layout.sudo, script, directory),
+                directory=decision.layout.resolve(decision.layout.jobs),
+                progress_files=ProgressFiles(directory, "snapshot_"),
+                expected_bytes=decision.expected or None,
+                explain=make_error_explainer(host, directory, script),
+                after_cancel=checks.check_no_leftover_files(decision),
+            ),
+            host=host,
+            make_gate=checks.make_new_cluster_gate(cluster),
+            needs_screen=True,
+            prechecks=prechecks,
+            cancel_note="The script is stopped. The partial backup is unusable.",
+            skippable=False,
+            phase=TAKE_PHASE,
+            changes=(StepChange(f"a backup is written to {directory}", host=host),),
+        ),
+        replace(make_check_files_step(decision), phase=TAKE_PHASE),
+    )
+
+
+def make_check_files_step(decision: BackupDecision) -> Step:
+    """Make the step that checks both files on their host."""
+    return Step(
+        key="verify",
+        title=f"Check both files on {decision.host}",
+        explanation="The snapshot must match its checksum, and the resources archive must unpack.",
+        host=decision.host,
+        goal=Goal(checks.check_backup_on_host(decision), 5.0),
+        skippable=False,
+    )
+
+
+def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
+    """Make the steps that turn a backup on a host into verified copies.
+
+    They copy it to this machine, verify it, upload it, and write the manifests.
+    """
+    host, resolve_paths = decision.host, download.resolve_backup_paths(decision)
+    cancel_note = f"Copied data is kept, and {WriteKey.RESUME} continues from there."
+    upload_steps = (
+        Step(
+            key=f"store {name}",
+            title=f"Upload to “{name}”",
+            explanation="This machine could be lost too. "
+            f"The copy in “{name}” is compared with the local files.",
+            action=LocalWork(upload_to_store(name, resolve_paths)),
+            cancel_note=cancel_note,
+            changes=(make_upload_change(name),),
+        )
+        for name in decision.stores
+    )
+    return (
+        Step(
+            key="bring",
+            title="Copy to this machine",
+            explanation=f"A backup kept only on {host} is lost if that host is. "
+            "SHA-256 is compared on both sides.",
+            action=LocalWork(download.download_backup_files(decision)),
+            cancel_note=cancel_note,
+            skippable=False,
+            changes=(),
+        ),
+        Step(
+            key="prove",
+            title="Verify the backup",
+            explanation="Every page of the database is read: checksum, structure, revision, members, "
+            "cluster.",
+            action=LocalWork(download.verify_local_backup(resolve_paths)),
+            cancel_note=cancel_note,
+            skippable=False,
+            changes=(),
+        ),
+        *make_second_node_steps(decision, resolve_paths),
+        *upload_steps,
+        Step(
+            key="manifest",
+            title="Write the manifest to every copy",
+            explanation="The manifest tells a restore what was verified and where the copies are.",
+            action=LocalWork(verified_copies.distribute_manifest(resolve_paths, decision)),
+            cancel_note=cancel_note,
+            changes=(verified_copies.MANIFEST_WRITTEN,),
+        ),
+    )
+
+
+def _make_final_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]:
+    pruning = Pruner(decision.rules)
+    prune_step = Step(
+        key="thin",
+        title="Remove old backups",
+        explanation="The configured retention rules apply. The last verified backup is always kept.",
+        action=LocalWork(pruning.remove_confirmed),
+        gate=Gate(GateKind.CONFIRM, prompt="The backups to be removed are listed first.", optional=True),
+        make_gate=pruning.make_gate,
+        cancel_note="Backups that were already removed cannot be recovered.",
+        changes=(BACKUPS_REMOVED,),
+    )
+    verdict_step = Step(
+        key="verdict",
+        title="Check if a node can reboot",
+        explanation=f"Having a backup does not mean that {cluster} can tolerate a failure.",
+        action=LocalWork(_report_verdict(decision)),
+        skippable=False,
+        changes=(),
+    )
+    return (prune_step, verdict_step) if decision.thin else (verdict_step,)
+
+
+@deferred_work
+def _report_verdict(context: StepContext, report: Reporter, decision: BackupDecision) -> CheckResult:
+    context.refresh_backup_listings(LISTING_TIMEOUT)
+    view = context.refresh_view(REFRESH_TIMEOUT)
+    safety = check_take_down_any(view)
+    for reason in safety.reasons:
+        report.log(reason.message)
+    manifest = verified_copies.load_run_manifest(context, decision)
+    second, locations = get_copied_node(decision, context), context.backup_locations
+    locations_text = verified_copies.describe_copy_locations(
+        view, locations, manifest, decision.stores, second
+    )
+    message = (
+        f"The backup is verified and {locations_text} {explain_missing_copy(decision, context)}".rstrip()
+    )
+    return CheckResult(True, f"{message} {safety.message}")

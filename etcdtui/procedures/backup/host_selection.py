@@ -1,0 +1,385 @@
+"""Select the host for a backup, and explain what prevents a backup in general or on a particular host."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import IntEnum, auto
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.departures import find_departures
+from etcdtui.model.advice.member_return import is_pod_ready
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import (
+    HealthLevel,
+    MemberHealth,
+    MemberState,
+    advise_on_api_access,
+    assess_cluster_health,
+)
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, DiskSpace, HostFacts
+from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView, HostView
+from etcdtui.model.findings.hosts import is_local_clock_wrong
+from etcdtui.model.sources.problems import Fault
+from etcdtui.openshift.paths import Layout
+from etcdtui.text import format_duration, format_milliseconds, format_size, join_with_and, sanitize
+
+RESERVE_BYTES = 100 * 1024 * 1024  # must stay free, in addition to twice the database size
+MIN_FREE_INODES = 16
+MAX_CLOCK_OFFSET_SECONDS = 300.0
+STABLE_UPTIME_SECONDS = 120.0  # a member counts as stable after this uptime
+# This many failures among the recent reads count as an outage. A single read may fail by chance.
+OUTAGE_FAILED_READS = 3
+RECENT_READ_SAMPLES = 60
+
+
+@dataclass(frozen=True, slots=True)
+class BackupCandidate:
+    """A host that can take the backup. ``instability`` is a reason to prefer another host, or empty."""
+
+    host: HostView
+    health: MemberHealth
+    disk: DiskSpace
+    instability: str = ""
+    is_arbiter: bool = False
+
+    @property
+    def rank(self) -> tuple[bool, bool, bool, bool, bool, float, int, str]:
+        """The sort key; the best candidate sorts first.
+
+        In order of importance: not the arbiter, no alarm, stable, not the leader, not slow, low latency,
+        small lag.
+        """
+        median = _get_median_latency(self)
+        lag = self.health.lag or 0
+        return (
+            self.is_arbiter,
+            self.health.state is MemberState.ALARM,
+            bool(self.instability),
+            self.health.role == "leader",
+            self.health.state is MemberState.SLOW,
+            round(median, 3) if median is not None else 1.0,
+            lag,
+            self.host.name,
+        )
+
+
+def compute_required_bytes(view: ClusterView) -> int:
+    """Return the bytes that must be free: twice the largest known database, plus a reserve."""
+    sizes = [
+        endpoint.status.value.db_size for endpoint in view.endpoints if endpoint.status.value is not None
+    ]
+    return 2 * max(sizes, default=0) + RESERVE_BYTES
+
+
+def require_backup_possible(view: ClusterView) -> None:
+    """Raise NotAllowed if no host can take a backup now."""
+    external_manager = find_external_manager(view)
+    if external_manager is not None and external_manager.is_hosted:
+        message = f"No backup of {view.name} can be taken from here: {external_manager.reason}."
+        raise NotAllowed(message, external_manager.hint, code=Refusal.MANAGED_ELSEWHERE)
+    health = assess_cluster_health(view)
+    if health.level is HealthLevel.NO_QUORUM:
+        raise NotAllowed(
+            f"{view.name} has no quorum: {health.summary} cluster-backup.sh needs a working cluster.",
+            "Before you try anything else, save a copy of /var/lib/etcd/member from every host.",
+            code=Refusal.NO_QUORUM,
+        )
+    if not view.query_host and (advice := advise_on_api_access(view)):
+        message = f"Cannot back up {view.name}: this login has no access to etcd."
+        raise NotAllowed(message, advice, code=Refusal.NO_ACCESS)
+    if health.level is HealthLevel.UNKNOWN:
+        raise NotAllowed(
+            f"It is not known whether {view.name} is healthy: {health.summary}",
+            "Wait until its members are shown, then try again.",
+            code=Refusal.STALE_DATA,
+        )
+    if progressing := _list_progressing_operators(view):
+        subject = (
+            f"operator {progressing[0]} is"
+            if len(progressing) == 1
+            else f"operators {join_with_and(progressing)} are"
+        )
+        raise NotAllowed(
+            f"The {subject} rolling out a change (Progressing), so a backup taken now may be inconsistent.",
+            "Wait for the rollout to finish. If it is stuck, force a backup on a control plane node: "
+            f"sudo cluster-backup.sh --force {Layout().backups}",
+            code=Refusal.ROLLOUT_RUNNING,
+        )
+    if busy_hosts := _list_hosts_taking_backup(view):
+        message = (
+            f"A backup is already running on {join_with_and(busy_hosts)}. "
+            "A second one would only slow etcd down."
+        )
+        raise NotAllowed(message, "Wait for it to finish.", code=Refusal.BUSY)
+
+
+def is_rollout_known(view: ClusterView) -> bool:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    return facts is not None and not _list_unreported_operators(facts)
+
+
+def describe_rollout_check(view: ClusterView) -> str:
+    """Describe the operators' rollout state in full sentences. Assumes that nothing prevents the backup."""
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    missing = _list_unreported_operators(facts) if facts is not None else CONTROL_PLANE_OPERATORS
+    if facts is not None and not missing:
+        return f"The operators {join_with_and(CONTROL_PLANE_OPERATORS)} are not rolling out anything."
+    of_operators = "" if facts is None else f" of {join_with_and(missing)}"
+    reason = ""
+    if facts is None:
+        problem = view.api.problem
+        if problem:
+            reason = f" ({problem.message})"
+        elif not view.api_configured:
+            reason = " (no API is configured)"
+    return (
+        f"Could not check whether a rollout{of_operators} is in progress{reason}. Since OpenShift 4.6, "
+        "cluster-backup.sh queries the API itself and refuses to run if it gets no answer."
+    )
+
+
+def summarise_rollout_state(view: ClusterView) -> str:
+    """Describe the operators' rollout state in a few words."""
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if facts is None:
+        return (
+            "not checked: the API does not answer"
+            if view.api_configured
+            else "not checked: no API configured"
+        )
+    missing = _list_unreported_operators(facts)
+    return f"not checked for {join_with_and(missing)}" if missing else "none running"
+
+
+def list_unhealthy_members(view: ClusterView) -> list[str]:
+    return [row.member.label for row in assess_cluster_health(view).members if not row.is_healthy]
+
+
+def describe_skipped_checks(view: ClusterView, host: HostView) -> str:
+    """Describe the other checks that could not be made, or return "". They do not prevent a backup."""
+    api_facts, host_facts = (
+        view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS),
+        host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS),
+    )
+    messages = []
+    if api_facts is None or api_facts.installed is None:
+        messages.append(f"Could not check whether {view.name} is more than 24 hours old.")
+    if host_facts is None or host_facts.clock_offset is None:
+        messages.append(f"Could not check whether the clock of {host.name} is correct.")
+    return " ".join(messages)
+
+
+def describe_unhealthy_members(view: ClusterView) -> str:
+    """Return a sentence that names the unhealthy members, or "" if there are none.
+
+    Unhealthy members do not prevent a backup, because that is when a backup matters most.
+    """
+    unhealthy_members = list_unhealthy_members(view)
+    return (
+        f"{join_with_and(unhealthy_members)} {'is' if len(unhealthy_members) == 1 else 'are'} unhealthy."
+        if unhealthy_members
+        else ""
+    )
+
+
+class HostObstacle(IntEnum):
+    """Obstacles that the user can remove, ordered so that the one with the most useful hint comes first."""
+
+    DISK_SPACE = auto()
+    ROOT_ACCESS = auto()
+    SSH = auto()
+    SCRIPT = auto()
+    OTHER = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class UnsuitableHost:
+    """The reason why a host cannot take the backup."""
+
+    reason: str
+    obstacle: HostObstacle = HostObstacle.OTHER
+
+
+def assess_host(
+    view: ClusterView, host: HostView, layout: Layout, required_bytes: int
+) -> BackupCandidate | UnsuitableHost:
+    """Return the host as a candidate, or the reason why it is unsuitable."""
+    if host.link.problem is not None:
+        transport = "by SSH" if host.access_method is AccessMethod.SSH else "through the API"
+        reason = f"{host.name} cannot be reached {transport}: {host.link.problem.message.rstrip('.')}"
+        return UnsuitableHost(
+            reason, HostObstacle.SSH if host.access_method is AccessMethod.SSH else HostObstacle.OTHER
+        )
+    if host.link.read_at is None:
+        return UnsuitableHost(f"{host.name} has not answered yet")
+    health = find_member_on_host(view, host)
+    if health is None:
+        return UnsuitableHost(f"no etcd member is known to run on {host.name}")
+    # An alarm stops writes, not snapshots, and a backup is most important before the repair.
+    if not health.is_healthy and health.state is not MemberState.ALARM:
+        detail = f": {health.problem.message.rstrip('.')}" if health.problem else ""
+        return UnsuitableHost(f"the member on {host.name} is unhealthy ({health.state.value}{detail})")
+    if not health.is_current:
+        return UnsuitableHost(f"the status of the member on {host.name} is {format_duration(health.age)} old")
+    problem = host.facts.problem
+    if problem is not None and problem.fault is Fault.LOGIN:
+        reason = f"commands cannot be run as root on {host.name}: {problem.message.rstrip('.')}"
+        return UnsuitableHost(reason, HostObstacle.ROOT_ACCESS)
+    facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
+    if facts is None:
+        detail = f": {problem.message.rstrip('.')}" if problem else ""
+        return UnsuitableHost(f"there is no current information about the files on {host.name}{detail}")
+    offset = facts.clock_offset
+    if offset is not None and abs(offset) > MAX_CLOCK_OFFSET_SECONDS:
+        if is_local_clock_wrong(view, facts):
+            direction = "behind" if offset > 0 else "ahead"
+            return UnsuitableHost(
+                f"this machine's clock is {format_duration(abs(offset))} {direction}, "
+                "and backup ages depend on it"
+            )
+        direction = "ahead" if offset > 0 else "behind"
+        return UnsuitableHost(
+            f"the clock of {host.name} is {format_duration(abs(offset))} {direction}, "
+            "and backup names are based on it"
+        )
+    if facts.has_host_access and not facts.has_backup_script:
+        return UnsuitableHost(
+            f"{layout.resolve(layout.backup_script)} is not on {host.name}", HostObstacle.SCRIPT
+        )
+    disk = find_backup_disk(facts, host, layout, required_bytes)
+    if isinstance(disk, UnsuitableHost):
+        return disk
+    return BackupCandidate(
+        host, health, disk, _describe_instability(view, health, offset or 0.0), facts.is_arbiter
+    )
+
+
+def _describe_instability(view: ClusterView, health: MemberHealth, offset: float) -> str:
+    """Explain why a member is, or soon will be, less stable than the others. Return "" if it is stable.
+
+    ``offset`` is the clock of its host minus the local clock, in seconds.
+    """
+    name, api = health.member.name, view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if api is not None and any(departure.node == name for departure in find_departures(api)):
+        return "its node is about to go down"
+    if api is not None and api.find_pod_on_node(name) is not None and not is_pod_ready(api, name):
+        return "its etcd pod is not ready yet"
+    lag = health.lag or 0
+    if lag > MAX_LAG_ENTRIES:
+        return f"it is {lag} entries behind the leader"
+    if health.endpoint is None:
+        return ""
+    metrics, reads = (
+        health.endpoint.metrics.value,
+        health.endpoint.serializable.samples[-RECENT_READ_SAMPLES:],
+    )
+    uptime = view.now + offset - metrics.started if metrics and metrics.started else STABLE_UPTIME_SECONDS
+    if uptime < STABLE_UPTIME_SECONDS:
+        return f"its etcd started only {format_duration(max(0.0, uptime))} ago"
+    return "it was unreachable a moment ago" if reads.count(None) >= OUTAGE_FAILED_READS else ""
+
+
+def find_member_on_host(view: ClusterView, host: HostView) -> MemberHealth | None:
+    """Return the member that runs on a host. OpenShift names each member after its node."""
+    hostname = host.facts.value.hostname if host.facts.value else ""
+    names = {name for name in (host.node, host.name, hostname) if name}
+    rows = (row for row in assess_cluster_health(view).members if view.is_name_owner(row.member))
+    return next((row for row in rows if row.member.name in names), None)
+
+
+def explain_host_choice(
+    best: BackupCandidate, others: list[BackupCandidate], required_bytes: int, directory: str
+) -> list[str]:
+    """Return one sentence about the chosen host, and one about each other suitable host."""
+    role = best.health.role or "member"
+    condition = "slow" if best.health.state is MemberState.SLOW else "healthy"
+    space_text = (
+        f"{format_size(best.disk.free)} free on {best.disk.path} for {directory}, "
+        f"{format_size(required_bytes)} needed"
+    )
+    ranked = sorted(others, key=lambda candidate: candidate.rank)
+    return [
+        f"{best.host.name} is chosen: a {condition} {role} that is responding; {space_text}.",
+        *(
+            f"{other.host.name} would also work, but {_describe_disadvantage(other, best)}."
+            for other in ranked
+        ),
+    ]
+
+
+def _describe_disadvantage(other: BackupCandidate, best: BackupCandidate) -> str:
+    if other.is_arbiter and not best.is_arbiter:
+        return "it is the arbiter, which has no API server resources for cluster-backup.sh to save"
+    if other.instability and not best.instability:
+        return other.instability
+    if other.health.role == "leader" and best.health.role != "leader":
+        return "it is the leader, which is the busiest member"
+    if other.health.state is MemberState.SLOW and best.health.state is not MemberState.SLOW:
+        return "it is slow"
+    other_latency = _get_median_latency(other)
+    best_latency = _get_median_latency(best)
+    if (
+        other_latency is not None
+        and best_latency is not None
+        and round(other_latency, 3) > round(best_latency, 3)
+    ):
+        return (
+            f"it answers more slowly ({format_milliseconds(other_latency)} ms, "
+            f"{best.host.name} {format_milliseconds(best_latency)} ms)"
+        )
+    return f"{best.host.name} is just as good"
+
+
+def _get_median_latency(candidate: BackupCandidate) -> float | None:
+    endpoint = candidate.health.endpoint
+    return endpoint.linearizable.percentile(0.5) if endpoint else None
+
+
+def find_backup_disk(
+    facts: HostFacts, host: HostView, layout: Layout, required_bytes: int
+) -> DiskSpace | UnsuitableHost:
+    """Return the disk for the backup if it has enough space, or the reason why the host is unsuitable."""
+    # etcd's own pod shows only the data disk, which usually holds the backups, too.
+    directory = layout.resolve(layout.backups)
+    disk = facts.backup_disk if facts.has_host_access else facts.data_disk
+    if disk is None:
+        return UnsuitableHost(f"the free disk space for {directory} on {host.name} is unknown")
+    if disk.free < required_bytes:
+        free = f"only {format_size(disk.free)} free on {disk.path} for {directory}"
+        return UnsuitableHost(
+            f"{host.name} has {free}, but {format_size(required_bytes)} is needed", HostObstacle.DISK_SPACE
+        )
+    if disk.inodes_free is not None and disk.inodes_free < MIN_FREE_INODES:
+        reason = f"the filesystem {disk.path} on {host.name} has run out of inodes"
+        return UnsuitableHost(reason, HostObstacle.DISK_SPACE)
+    return disk
+
+
+def _list_hosts_taking_backup(view: ClusterView) -> list[str]:
+    """List the hosts on which a backup is being taken, each with its job ID if there is one."""
+    hosts = {host: host for host, _ in view.backups_in_progress}
+    for host in view.hosts:
+        facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
+        jobs = [job for job in facts.running_jobs if job.startswith("backup-")] if facts is not None else []
+        if jobs:
+            hosts[host.name] = f"{host.name} (as the job {sanitize(jobs[0], 100)})"
+    return [hosts[name] for name in sorted(hosts)]
+
+
+def _list_progressing_operators(view: ClusterView) -> list[str]:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if facts is None:
+        return []
+    return [
+        operator.name
+        for operator in facts.operators
+        if operator.name in CONTROL_PLANE_OPERATORS and operator.progressing
+    ]
+
+
+def _list_unreported_operators(facts: ApiFacts) -> tuple[str, ...]:
+    reported = {operator.name for operator in facts.operators}
+    return tuple(name for name in CONTROL_PLANE_OPERATORS if name not in reported)

@@ -1,0 +1,299 @@
+"""Summarise, verify, compare and search the backups on this machine.
+
+These functions block, report their progress, and can be cancelled.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Protocol
+
+from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
+from etcdtui.etcd import cluster_version
+from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
+from etcdtui.etcd.snapshot.diff import compare_entries
+from etcdtui.etcd.snapshot.resources_archive import verify_resources
+from etcdtui.etcd.snapshot.stored_value import parse_key_value
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.backups.contents import ContentSummary
+from etcdtui.model.backups.diff import Differences, list_differences
+from etcdtui.model.backups.file_names import format_manifest_name
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
+from etcdtui.model.backups.manifest import Manifest
+from etcdtui.model.backups.manifest_check import (
+    MANIFEST_CHECK,
+    check_resources_against_manifest,
+    check_snapshot_against_manifest,
+)
+from etcdtui.model.backups.verification import (
+    Check,
+    CheckOutcome,
+    ResourcesVerification,
+    SnapshotVerification,
+)
+from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.procedures.backup.manifests import correct_stored_manifest, invalidate_manifest
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.backup.rehearsal import RehearsalResult
+
+# A snapshot's keys are scanned twice: first to find the live ones, then to read them.
+SNAPSHOT_PASSES = 2
+
+
+class ReadProgress:
+    """The progress and cancellation state of a read, shared between the worker and the waiting thread."""
+
+    def __init__(self) -> None:
+        self.label = ""
+        self.done = self.total = 0  # total is 0 if unknown
+        self._stop = threading.Event()
+
+    def stop(self) -> None:
+        self._stop.set()
+
+    def is_stopped(self) -> bool:
+        return self._stop.is_set()
+
+    def update(self, label: str, done: int = 0, total: int = 0) -> None:
+        self.label, self.done, self.total = label, min(done, total), total
+
+
+class LiveKeys(Protocol):
+    """The keys of a running cluster at one revision, in the same form as the keys of a snapshot."""
+
+    def iter_live_keys(self) -> Iterator[LiveKey]: ...
+    def find_last_revision(self) -> int: ...
+
+
+LiveKeysOpener = Callable[
+    [Callable[[str, int, int], None], Callable[[], bool]], AbstractContextManager[LiveKeys]
+]
+
+
+@dataclass(frozen=True, slots=True)
+class Reverification:
+    """The result of verifying local files again. ``manifest_checks`` compares them with their manifest."""
+
+    snapshot: SnapshotVerification
+    resources: ResourcesVerification | None
+    manifest_checks: tuple[Check, ...] = ()
+
+    @property
+    def checks(self) -> tuple[Check, ...]:
+        return (
+            *self.snapshot.checks,
+            *(self.resources.checks if self.resources else ()),
+            *self.manifest_checks,
+        )
+
+    @property
+    def is_good(self) -> bool:
+        """Whether both files exist and every check passed."""
+        return self.resources is not None and all(check.ok for check in self.checks)
+
+
+@dataclass(frozen=True, slots=True)
+class SearchResult:
+    """The versions of an object in one backup. ``error`` is set if the backup could not be searched."""
+
+    backup: Backup
+    entries: tuple[LiveKey, ...] = ()
+    error: str = ""
+
+
+def find_local_copy(backup: Backup) -> BackupCopy | None:
+    """Return the local copy with a readable snapshot, if there is one. A verified copy is preferred."""
+    local_copies = [
+        copy
+        for copy in backup.copies
+        if copy.location == LOCAL_MACHINE and copy.file_set.snapshot is not None and not copy.encrypted
+    ]
+    return next(
+        (copy for copy in local_copies if copy.is_verified), local_copies[0] if local_copies else None
+    )
+
+
+def list_own_local_backups(view: ClusterView) -> list[Backup]:
+    """List the complete backups on this machine, newest first, except those of another cluster."""
+    return [
+        backup
+        for backup in view.known_backups
+        if backup.is_complete and find_local_copy(backup) and not is_from_other_cluster(view, backup)
+    ]
+
+
+def require_local_snapshot(backup: Backup) -> Path:
+    """Return the path of the local snapshot. Raises NotAllowed if there is none."""
+    copy = find_local_copy(backup)
+    if copy is None or copy.file_set.snapshot is None:
+        raise NotAllowed(
+            f"The backup {backup.stamp} is not on this machine, so its contents cannot be read.",
+            "Copy it to this machine first.",
+            code=Refusal.NO_BACKUP,
+        )
+    return Path(copy.file_set.directory) / copy.file_set.snapshot.name
+
+
+def summarise_backup(backup: Backup, progress: ReadProgress) -> ContentSummary:
+    """Summarise the live keys of a backup. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
+    with _open_backup(backup, progress, SNAPSHOT_PASSES + 1) as snapshot:
+        return snapshot.summarize()
+
+
+def summarise_snapshot(path: Path, progress: Callable[[int, int], None]) -> ContentSummary:
+    """Summarise the live keys of a verified snapshot.
+
+    ``progress`` receives the number of pages read and the total. Raises Damaged, Unreadable.
+    """
+    with _open_with_progress(path, SNAPSHOT_PASSES + 1, progress, lambda: False) as snapshot:
+        return snapshot.summarize()
+
+
+def read_cluster_version(snapshot: Path) -> ClusterVersion:
+    """Read the OpenShift ClusterVersion from a snapshot without verifying it. Raises Damaged, Unreadable."""
+    with SnapshotReader(snapshot) as database:
+        stored = database.read_newest_value(cluster_version.CLUSTER_VERSION_KEY)
+    return cluster_version.parse_value(parse_key_value(stored)[1][5])
+
+
+def reverify_backup(
+    backup: Backup, progress: ReadProgress, view: ClusterView | None = None
+) -> Reverification:
+    """Verify both local files completely. Raises NotAllowed, Unreadable, Cancelled, LocalFault.
+
+    If they are damaged, their manifest is renamed, so that this copy no longer counts as verified.
+    """
+    path, copy = require_local_snapshot(backup), find_local_copy(backup)
+    progress.update(path.name)
+    verification = verify_snapshot(
+        path,
+        progress=lambda done, total: progress.update(path.name, done, total),
+        cancelled=progress.is_stopped,
+    )
+    resources_file = copy.file_set.resources if copy else None
+    resources = None
+    if resources_file is not None:
+        progress.update(resources_file.name)
+        resources = verify_resources(path.parent / resources_file.name, cancelled=progress.is_stopped)
+    manifest = copy.manifest if copy else None
+    result = Reverification(
+        verification, resources, _compare_with_manifest(manifest, verification, resources) if manifest else ()
+    )
+    if copy is None or manifest is None:
+        if copy is None or copy.manifest_error or resources is None or view is None or not result.is_good:
+            return result
+        from etcdtui.procedures.backup.first_manifest import write_first_manifest
+
+        return replace(result, manifest_checks=(write_first_manifest(view, copy, verification, resources),))
+    if result.is_good:
+        message = correct_stored_manifest(path, verification)
+        return (
+            replace(
+                result,
+                manifest_checks=(*result.manifest_checks, Check(MANIFEST_CHECK, CheckOutcome.OK, message)),
+            )
+            if message
+            else result
+        )
+    invalidation_note = invalidate_manifest(path.with_name(format_manifest_name(copy.file_set)))
+    message = invalidation_note or "It has no manifest, so it is not verified."
+    return replace(
+        result, manifest_checks=(*result.manifest_checks, Check("manifest", CheckOutcome.FAILED, message))
+    )
+
+
+def rehearse_local_backup(backup: Backup, progress: ReadProgress) -> RehearsalResult:
+    """Restore the local copy into a temporary etcd on this machine. Raises NotAllowed, Cancelled."""
+    from etcdtui.child_processes import etcd_binaries
+    from etcdtui.procedures.backup.rehearsal import rehearse_restore
+
+    return rehearse_restore(
+        require_local_snapshot(backup), etcd_binaries.find_binaries, progress.update, progress.is_stopped
+    )
+
+
+def compare_backups(before: Backup, after: Backup, progress: ReadProgress) -> Differences:
+    """Return the differences between two local backups. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
+    with (
+        _open_backup(before, progress, SNAPSHOT_PASSES) as old,
+        _open_backup(after, progress, SNAPSHOT_PASSES) as new,
+    ):
+        return list_differences(compare_entries(old.iter_live_keys(), new.iter_live_keys()))
+
+
+def compare_with_live(before: Backup, open_live: LiveKeysOpener, progress: ReadProgress) -> Differences:
+    """Return the differences between a local backup and the running cluster.
+
+    Raises the same errors as ``compare_backups`` and ``open_live``.
+    """
+    with (
+        _open_backup(before, progress, SNAPSHOT_PASSES) as old,
+        open_live(progress.update, progress.is_stopped) as cluster,
+    ):
+        result = list_differences(
+            compare_entries(old.iter_live_keys(), cluster.iter_live_keys(), exact=False)
+        )
+        return replace(result, revision=cluster.find_last_revision())
+
+
+def search_backups(
+    backups: Sequence[Backup],
+    object_name: str,
+    progress: ReadProgress,
+    on_result: Callable[[SearchResult], None],
+) -> None:
+    """Search all local backups for an object, in the given order. Raises Cancelled."""
+    for backup in backups:
+        try:
+            with _open_backup(backup, progress, SNAPSHOT_PASSES) as snapshot:
+                on_result(SearchResult(backup, snapshot.find_keys(object_name)))
+        except Cancelled:
+            raise
+        except EtcdTuiError as error:
+            on_result(SearchResult(backup, error=error.message))
+
+
+def _open_backup(backup: Backup, progress: ReadProgress, passes: int) -> SnapshotReader:
+    path = require_local_snapshot(backup)
+    progress.update(path.name)
+    return _open_with_progress(
+        path, passes, lambda done, total: progress.update(path.name, done, total), progress.is_stopped
+    )
+
+
+def _open_with_progress(
+    path: Path, passes: int, progress: Callable[[int, int], None], is_stopped: Callable[[], bool]
+) -> SnapshotReader:
+    snapshot: SnapshotReader | None = None
+
+    def cancelled() -> bool:
+        if snapshot is not None:
+            progress(snapshot.page_reads, passes * snapshot.page_count)
+        return is_stopped()
+
+    snapshot = SnapshotReader(path, cancelled=cancelled)
+    return snapshot
+
+
+def _compare_with_manifest(
+    manifest: Manifest, verification: SnapshotVerification, resources: ResourcesVerification | None
+) -> tuple[Check, ...]:
+    """Check that the files are the ones in the manifest and have the recorded contents."""
+    if manifest.resources is None:
+        return (check_snapshot_against_manifest(manifest, verification),)
+    if resources is None:
+        message = f"{manifest.resources.name} is listed in the manifest, but is missing."
+        return check_snapshot_against_manifest(manifest, verification), Check(
+            "manifest", CheckOutcome.FAILED, message
+        )
+    return check_snapshot_against_manifest(manifest, verification), check_resources_against_manifest(
+        manifest, resources
+    )

@@ -1,0 +1,165 @@
+"""Check where backups and the journal are stored: local directories, stores, and their encryption keys."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+from pathlib import Path
+
+from etcdtui.errors import ConfigError, EtcdTuiError
+from etcdtui.local_files import LocalFileError, require_free_space
+from etcdtui.model.backups.file_names import make_safe_name
+from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind
+from etcdtui.model.cluster.backup_inventory import find_pending_uploads
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.backup_copies import UPLOAD_GRACE_SECONDS
+from etcdtui.procedures.backup.host_selection import compute_required_bytes
+from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic
+from etcdtui.stores.directory import DirectorySettings
+from etcdtui.stores.encryption import MAX_HEADER_BYTES, can_decrypt, encrypt_sample
+from etcdtui.stores.factory import StoreConfig, open_recipients
+from etcdtui.text import format_count
+
+JOURNAL_BYTES = 1024 * 1024  # space that the record of one run may need
+
+
+def check_local_directories(
+    view: ClusterView, backups_directory: Path, state_directory: Path
+) -> list[DoctorResult]:
+    problems = (
+        check_directory(Topic.LOCAL, backups_directory, compute_required_bytes(view)),
+        check_directory(Topic.LOCAL, state_directory, JOURNAL_BYTES),
+    )
+    success = DoctorResult(
+        Topic.LOCAL, DoctorCode.OK, "Backups and the journal can be written on this machine."
+    )
+    return [result for result in problems if result is not None] or [success]
+
+
+def check_directory(topic: Topic, directory: Path, required_bytes: int) -> DoctorResult | None:
+    """Return the problem that prevents writing ``required_bytes`` to ``directory``, or None.
+
+    If the directory does not exist yet, its nearest existing parent is checked.
+    """
+    nearest_existing = next(
+        path for path in (directory, *directory.absolute().parents) if os.path.exists(path)
+    )
+    if not os.path.isdir(nearest_existing) or not os.access(nearest_existing, os.W_OK | os.X_OK):
+        remedy = "Correct its owner and mode, or mount it writable."
+        return DoctorResult(
+            topic,
+            DoctorCode.DIRECTORY_UNWRITABLE,
+            "A directory is not writable.",
+            remedy,
+            details=(str(nearest_existing),),
+        )
+    try:
+        require_free_space(nearest_existing, required_bytes)
+    except LocalFileError as error:
+        if error.disk_full:
+            code, message = DoctorCode.DISK_FULL, "Not enough space."
+        else:
+            code, message = DoctorCode.NO_ANSWER, "Free space is unknown."
+        return DoctorResult(topic, code, message, error.hint, details=(error.message,))
+    return None
+
+
+def check_store(view: ClusterView, store: StoreConfig, identity: Path | None) -> list[DoctorResult]:
+    location = Location(LocationKind.STORE, store.name)
+    listing = next(
+        (location_view.copies for location_view in view.locations if location_view.location == location), None
+    )
+    copies = (listing.value or ()) if listing is not None else ()
+    if listing is not None and (problem := listing.problem) is not None:
+        result = DoctorResult(Topic.STORE, DoctorCode.LOCATION_UNLISTED, "It cannot be listed.", problem.hint)
+        result, copies = replace(result, details=(problem.message,)), ()
+    elif listing is None or listing.value is None:
+        result = DoctorResult(Topic.STORE, DoctorCode.NO_ANSWER, "Listing it timed out.")
+    else:
+        result = _check_store_writable(view, store)
+    return [result, check_encryption_key(store, identity, copies)]
+
+
+def _check_store_writable(view: ClusterView, store: StoreConfig) -> DoctorResult:
+    # Not with --store, because every other store would then be missing that backup.
+    backup_commands = (("etcdtui", "backup"),)
+    directory = store.settings.path if isinstance(store.settings, DirectorySettings) else None
+    if directory is not None and (
+        problem := check_directory(
+            Topic.STORE, directory / make_safe_name(view.name), compute_required_bytes(view)
+        )
+    ):
+        return problem
+    pending_manifests = [
+        backup.manifest
+        for backup, _ in find_pending_uploads(view, (store.name,))
+        if backup.manifest is not None
+    ]
+    if any(
+        view.now - manifest.verified_at.timestamp() >= UPLOAD_GRACE_SECONDS for manifest in pending_manifests
+    ):
+        message = f"It is missing {format_count(len(pending_manifests), 'verified backup')}."
+        return DoctorResult(
+            Topic.STORE, DoctorCode.UPLOAD_MISSING, message, "Try an upload:", backup_commands
+        )
+    if directory is None:
+        return DoctorResult(
+            Topic.STORE,
+            DoctorCode.NEEDS_WRITE,
+            "Reachable; writing not tested.",
+            "To test it:",
+            backup_commands,
+        )
+    return DoctorResult(Topic.STORE, DoctorCode.OK, "Reachable, writable, enough space.")
+
+
+def check_encryption_key(
+    store: StoreConfig, identity: Path | None, copies: tuple[BackupCopy, ...]
+) -> DoctorResult:
+    """Check that the key decrypts future backups for this store, and the newest encrypted one in it."""
+    newest = max(
+        (copy for copy in copies if copy.encrypted and copy.is_complete),
+        key=lambda copy: copy.file_set.stamp,
+        default=None,
+    )
+    try:
+        recipients = open_recipients(store)
+        if recipients is None and newest is None:
+            return DoctorResult(Topic.KEY, DoctorCode.NOT_CONFIGURED, "Backups are stored unencrypted.")
+        if identity is None:
+            remedy = "Set age_identity in clusters.toml where the key is kept."
+            return DoctorResult(
+                Topic.KEY, DoctorCode.NOT_CONFIGURED, "Encrypted, but no key is configured.", remedy
+            )
+        wrong_key = DoctorResult(Topic.KEY, DoctorCode.WRONG_KEY, "", details=(f"The key: {identity}",))
+        if recipients is not None and not can_decrypt(identity, encrypt_sample(recipients)):
+            remedy = "Correct age_identity or age_recipients. To show this key's recipient:"
+            show_recipient = ("age-keygen", "-y", str(identity))
+            return replace(
+                wrong_key,
+                message="The key cannot decrypt new backups.",
+                remedy=remedy,
+                commands=(show_recipient,),
+            )
+        if newest is not None and not can_decrypt(identity, _read_header(store, newest)):
+            message = f"The key cannot decrypt backup {newest.file_set.stamp}."
+            remedy = "Add the earlier key to that file, or take a new backup:"
+            return replace(wrong_key, message=message, remedy=remedy, commands=(("etcdtui", "backup"),))
+    except EtcdTuiError as error:
+        code = DoctorCode.BAD_CONFIGURATION if isinstance(error, ConfigError) else DoctorCode.NO_ANSWER
+        return DoctorResult(
+            Topic.KEY, code, "The key cannot be tested.", error.hint, details=(error.message,)
+        )
+    descriptions = {(True, True): "new backups and the last one", (True, False): "new backups"}
+    description = descriptions.get((recipients is not None, newest is not None), "the last encrypted backup")
+    return DoctorResult(Topic.KEY, DoctorCode.OK, f"The key decrypts {description}.")
+
+
+def _read_header(store: StoreConfig, copy: BackupCopy) -> bytes:
+    file, head = copy.file_set.files[0], b""
+    with store.open().open_object(f"{file.directory}/{copy.get_stored_name(file)}") as blocks:
+        for block in blocks:
+            head += block
+            if len(head) >= MAX_HEADER_BYTES:
+                break
+    return head[:MAX_HEADER_BYTES]

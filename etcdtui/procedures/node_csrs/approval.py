@@ -1,0 +1,241 @@
+"""Approves certificate requests after a confirmation. Requests that do not match are listed and left alone.
+
+Only requests that were shown are approved. Later ones are shown in the next round.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+
+from etcdtui.config.operator_process import get_current_process
+from etcdtui.errors import Cancelled, Conflict, EtcdTuiError, NotFound
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.openshift import csrs
+from etcdtui.openshift.csrs import CertificateRequest, CsrState
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.procedure import (
+    NEXT_STEPS_FACT,
+    Check,
+    Gate,
+    KubernetesApi,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.engine.retry import retry_while_unreachable
+from etcdtui.procedures.states import GateKind
+from etcdtui.text import format_count, format_duration, join_with_and, sanitize
+
+REQUESTS_PER_ROUND = 3  # few enough that each can be read completely
+POLL_INTERVAL = 2.0  # seconds
+
+
+@dataclass(slots=True)
+class _ApprovalState:
+    """The last shown requests (name, uid), those approved so far, and whether more are waiting."""
+
+    displayed: frozenset[tuple[str, str]] = frozenset()
+    approved: list[str] = field(default_factory=list)
+    approved_client_certificate: bool = False
+    has_more: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class WaitCondition:
+    """A condition to wait for after the approval, for at most ``timeout`` seconds.
+
+    New requests are shown in the meantime. ``alternatives`` tells the user what to do after a timeout.
+    """
+
+    check: Check
+    timeout: float
+    alternatives: str
+
+
+@dataclass(frozen=True, slots=True)
+class CsrApprover:
+    """The criteria and texts for approving requests. All functions raise the API's errors.
+
+    ``get_expected_nodes`` returns the nodes with their known names and addresses. ``nodes_description`` is
+    how messages refer to those nodes. ``make_question`` returns what the user is asked about the displayed
+    requests.
+    """
+
+    get_expected_nodes: Callable[[KubernetesApi], Mapping[str, Collection[str]]]
+    get_api_path: Callable[[KubernetesApi], str]
+    nodes_description: str
+    make_question: Callable[[Sequence[CertificateRequest]], str]
+
+    def list_approvable(self, api: KubernetesApi) -> list[CertificateRequest]:
+        """Return the pending requests that match completely, oldest first."""
+        pending = self.list_pending(api)
+        if not pending:
+            return []
+        expected_nodes = self.get_expected_nodes(api)
+        return [request for request in pending if csrs.check_approvable(request, expected_nodes).allowed]
+
+    def list_pending(self, api: KubernetesApi) -> list[CertificateRequest]:
+        """Return all undecided requests, oldest first."""
+        requests = csrs.parse_csrs(api.get_list(self.get_api_path(api)))
+        return [request for request in requests if request.state is CsrState.PENDING]
+
+    def describe_unapprovable(self, api: KubernetesApi) -> list[str]:
+        """Return a message for each pending request that does not match."""
+        expected_nodes = self.get_expected_nodes(api)
+        verdicts = [csrs.check_approvable(request, expected_nodes) for request in self.list_pending(api)]
+        return [verdict.reason for verdict in verdicts if not verdict.allowed]
+
+    @property
+    def pending_request_check(self) -> Check:
+        """A check that passes while an approvable request is pending."""
+
+        def check(context: StepContext) -> CheckResult:
+            requests = self.list_approvable(context.get_api_client())
+            if requests:
+                return CheckResult(True, requests[0].describe(context.now()))
+            return CheckResult(False, f"No request from {self.nodes_description} is pending.")
+
+        return check
+
+    def make_step(self, key: str, title: str, why: str, until: WaitCondition | None = None) -> Step:
+        """Build a step that shows matching requests and approves them. It is skipped if there are none."""
+        state = _ApprovalState()
+        return Step(
+            key=key,
+            title=title,
+            explanation=why,
+            action=LocalWork(
+                partial(self._approve_displayed, state, until),
+                argv=("oc", "adm", "certificate", "approve", "…"),
+                repeat_if=lambda context: CheckResult(
+                    state.has_more, "More requests are pending." if state.has_more else "No more are pending."
+                ),
+            ),
+            gate=Gate(GateKind.CONFIRM, prompt="Each request is shown before it is approved."),
+            make_gate=partial(self._build_gate, state),
+            already_done=partial(self._check_nothing_to_approve, until),
+            changes=(StepChange("the certificate requests that you approve let nodes into the cluster"),),
+        )
+
+    def _check_nothing_to_approve(self, until: WaitCondition | None, context: StepContext) -> CheckResult:
+        waiting = self.list_approvable(context.get_api_client())
+        if waiting:
+            return CheckResult(False, f"{format_count(len(waiting), 'request')} can be approved.")
+        if until is not None:
+            return until.check(context)
+        return CheckResult(
+            True, f"No request from {self.nodes_description} is pending.{self._describe_skipped(context)}"
+        )
+
+    def _build_gate(self, state: _ApprovalState, context: StepContext) -> Gate:
+        state.displayed = frozenset()
+        try:
+            waiting = self.list_approvable(context.get_api_client())
+        except EtcdTuiError as exc:
+            return Gate(GateKind.CONFIRM, prompt=f"{exc} Try again? You see each request before approval.")
+        if not waiting:
+            return Gate()
+        displayed = waiting[:REQUESTS_PER_ROUND]
+        state.displayed = frozenset((request.name, request.uid) for request in displayed)
+        remaining = len(waiting) - len(displayed)
+        more = f", {remaining} more after that" if remaining else ""
+        return Gate(
+            GateKind.CONFIRM,
+            prompt=f"Approve {format_count(len(displayed), 'certificate request')}{more}? "
+            f"{self.make_question(displayed)}",
+            facts=tuple((sanitize(request.name, 40), request.summary) for request in displayed),
+            command=f"oc adm certificate approve {' '.join(sanitize(request.name) for request in displayed)}",
+            action="Approve",
+        )
+
+    def _approve_displayed(
+        self, state: _ApprovalState, until: WaitCondition | None, context: StepContext, report: Reporter
+    ) -> CheckResult:
+        api = retry_while_unreachable(report, context.get_api_client)
+        for request in retry_while_unreachable(report, lambda: self.list_approvable(api)):
+            if (request.name, request.uid) not in state.displayed:
+                continue
+            if retry_while_unreachable(
+                report, partial(self._approve_request, api, request, context.now(), report)
+            ):
+                report.log(f"approved: {request.describe(context.now())}")
+                state.approved.append(sanitize(request.name))
+                state.approved_client_certificate = (
+                    state.approved_client_certificate or request.signer == csrs.CLIENT_SIGNER
+                )
+        state.displayed = frozenset()
+        wait_result = self._wait_for_more(state, until, context, report)
+        if not wait_result.allowed:
+            return wait_result
+        if state.approved:
+            message = f"Approved: {join_with_and(state.approved)}."
+        else:
+            message = "No request was left to approve."
+        if wait_result.reason:
+            message += f" {wait_result.reason}"
+        message += self._describe_skipped(context)
+        must_run_again = until is None and state.approved_client_certificate and not state.has_more
+        next_step = (
+            "Each node will request its serving certificate in a minute or two. "
+            f"Approve that too: {WriteKey.CERTIFICATE_REQUESTS}"
+        )
+        return CheckResult(True, message, {NEXT_STEPS_FACT: [next_step]} if must_run_again else {})
+
+    def _wait_for_more(
+        self, state: _ApprovalState, until: WaitCondition | None, context: StepContext, report: Reporter
+    ) -> CheckResult:
+        """Wait for a new request that has not been shown, or for the condition."""
+        deadline, last_reason = time.monotonic() + (until.timeout if until else 0.0), ""
+        while True:
+            state.has_more = bool(
+                retry_while_unreachable(report, lambda: self.list_approvable(context.get_api_client()))
+            )
+            if state.has_more or until is None:
+                return CheckResult(True, "")
+            result = retry_while_unreachable(report, lambda: until.check(context))
+            if result.allowed:
+                return result
+            if result.reason != last_reason:
+                last_reason = result.reason
+                report.log(last_reason)
+            if time.monotonic() > deadline:
+                return CheckResult(
+                    False, f"{last_reason} Waited for {format_duration(until.timeout)}. {until.alternatives}"
+                )
+            if report.cancelled.wait(POLL_INTERVAL):
+                raise Cancelled("Stopped while waiting.")
+
+    def _approve_request(
+        self, api: KubernetesApi, displayed: CertificateRequest, now: float, report: Reporter
+    ) -> bool:
+        """Approve a request. Return False if it has changed since it was shown, so that it is shown again."""
+        path = self.get_api_path(api)
+        try:
+            document = api.get(f"{path}/{displayed.name}")
+            request = csrs.parse_csr(document)
+            if request is None or request.uid != displayed.uid:
+                return False
+            if request.state in {CsrState.APPROVED, CsrState.ISSUED}:
+                return True  # by an earlier attempt whose response was lost
+            if not csrs.check_approvable(request, self.get_expected_nodes(api)).allowed:
+                return False
+            report.check_before_change()
+            api.put(
+                csrs.build_approval_path(path, displayed.name),
+                csrs.build_approval(document, now, str(get_current_process())),
+            )
+        except (NotFound, Conflict):
+            return False
+        return True
+
+    def _describe_skipped(self, context: StepContext) -> str:
+        try:
+            reasons = self.describe_unapprovable(context.get_api_client())
+        except EtcdTuiError:
+            return ""
+        return f" {' '.join(reasons[:3])}" if reasons else ""

@@ -1,0 +1,128 @@
+"""Plan for approving certificate requests of known nodes, as a step of a restore or by itself."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import ClassVar
+
+from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.openshift import csrs
+from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import ClusterAccess, KubernetesApi, Procedure, StepContext
+from etcdtui.procedures.node_csrs.approval import CsrApprover, WaitCondition
+from etcdtui.procedures.planning import PlanContext
+from etcdtui.text import sanitize
+
+KIND = "requests"
+NODE_READY_TIMEOUT = 600.0  # seconds from an approval to a node that is Ready
+MAX_LISTED_REQUESTS = 4  # in the plan's summary
+
+_STEP_EXPLANATION = (
+    "An approved request lets a node into the cluster. Only requests of known nodes are offered. A node "
+    "asks for a client certificate first, then for a serving one."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class CsrRequest:
+    """Approve certificate requests of known nodes; with ``node``, also its later ones until it is Ready."""
+
+    node: str = ""
+    kind: ClassVar[str] = KIND
+
+    def plan(self, context: PlanContext) -> Procedure:
+        return plan_csr_approval(
+            context.view, context.cluster, procedure_id=context.make_run_id(KIND), node=self.node
+        )
+
+
+def plan_csr_approval(
+    view: ClusterView, cluster: ClusterAccess, *, procedure_id: str, node: str = ""
+) -> Procedure:
+    """Plan the approval of the requests that are pending now.
+
+    With ``node``, its later requests are approved too, until it is Ready. Queries the API, which may take a
+    few seconds. Raises NotAllowed if there is nothing to approve.
+    """
+    approver = make_known_node_approver()
+    try:
+        api = cluster.get_api_client()
+        waiting, unapprovable = approver.list_approvable(api), approver.describe_unapprovable(api)
+    except EtcdTuiError as exc:
+        raise NotAllowed(
+            f"The certificate requests cannot be read: {exc.message}", exc.hint, code=Refusal.NO_API
+        ) from exc
+    if not waiting:
+        details = f" {' '.join(unapprovable[:3])}" if unapprovable else ""
+        raise NothingToDo(
+            f"No certificate request from a known node is pending.{details}", "To list them all: oc get csr"
+        )
+    reasons = (*(request.describe(cluster.now()) for request in waiting), *unapprovable)
+    summary = tuple(
+        (sanitize(request.name, 40), request.summary) for request in waiting[:MAX_LISTED_REQUESTS]
+    )
+    unlisted = len(waiting) - len(summary)
+    procedure = build(procedure_id, view.name, CsrRequest(node), reasons)
+    if unlisted:
+        summary += (("More", str(unlisted)),)
+    return replace(procedure, summary=summary)
+
+
+def build(procedure_id: str, cluster: str, decision: CsrRequest, reasons: tuple[str, ...] = ()) -> Procedure:
+    node = decision.node
+    until = WaitCondition(
+        _check_node_ready(node),
+        NODE_READY_TIMEOUT,
+        f"Try again. If {node} stays NotReady: oc describe node {node}",
+    )
+    step = make_known_node_approver().make_step(
+        "approve", "Approve certificate requests", _STEP_EXPLANATION, until if node else None
+    )
+    title = f"Approve certificate requests of {cluster}"
+    return Procedure(
+        *(KIND, procedure_id, cluster, title, decision, (step,), reasons),
+        action="Review requests",
+        noun="approval",
+    )
+
+
+@deferred
+def _check_node_ready(context: StepContext, node: str) -> CheckResult:
+    nodes = parse_nodes(context.get_api_client().get_list(NODES_PATH))
+    ready = any(facts.name == node and facts.ready for facts in nodes)
+    return CheckResult(ready, f"{node} is {'Ready' if ready else 'not Ready yet'}.")
+
+
+def make_known_node_approver() -> CsrApprover:
+    """Return an approver for the requests of all known nodes, including workers."""
+    return CsrApprover(
+        get_expected_nodes=list_known_nodes,
+        get_api_path=_detect_csr_path,
+        nodes_description="a known node",
+        make_question=lambda requests: "Are these your nodes?",
+    )
+
+
+def list_known_nodes(api: KubernetesApi) -> dict[str, set[str]]:
+    """Return each node with its names and addresses in the API."""
+    nodes: dict[str, set[str]] = {}
+    for document in api.get_list(NODES_PATH):
+        meta, status = document.get("metadata"), document.get("status")
+        name = str(meta.get("name") or "") if isinstance(meta, dict) else ""
+        reported = status.get("addresses") if isinstance(status, dict) else None
+        addresses = reported if isinstance(reported, list) else []
+        if name:
+            nodes[name] = {str(address.get("address")) for address in addresses if isinstance(address, dict)}
+    return nodes
+
+
+def _detect_csr_path(api: KubernetesApi) -> str:
+    try:
+        api.get_list(csrs.V1_PATH)
+    except NotFound:
+        return csrs.V1BETA1_PATH
+    return csrs.V1_PATH

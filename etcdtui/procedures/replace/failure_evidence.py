@@ -1,0 +1,269 @@
+"""Collects evidence that a member is down from independent sources, and weighs it. No I/O.
+
+A removal needs two sources that say so and none that contradicts.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health import (
+    MemberHealth,
+    MemberState,
+    assess_cluster_health,
+    describe_member_state,
+)
+from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
+from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.problems import Fault
+from etcdtui.text import join_with_and
+
+MIN_SOURCES = 2
+# The operator caches the members' health for a minute, and has been seen to take 100 s.
+MAX_OPERATOR_LAG_SECONDS = 180.0
+OPERATOR_LAG_MESSAGE = "the etcd operator has not noticed the failure. Try again within about two minutes."
+_ALIVE_STATES = frozenset(
+    {
+        MemberState.HEALTHY,
+        MemberState.SLOW,
+        MemberState.ALARM,
+        MemberState.LEARNER,
+        MemberState.NO_LEADER,
+        MemberState.ISOLATED,
+    }
+)
+_UNRELATED_FAULTS = frozenset(
+    {Fault.LOGIN, Fault.PERMISSION, Fault.HOST_KEY, Fault.HOST_KEY_CHANGED, Fault.NOT_QUERIED, Fault.NO_TOOLS}
+)
+
+
+@dataclass(frozen=True, slots=True)
+class FailureEvidence:
+    """What one source says about the member.
+
+    ``is_down`` is False if the member is alive, or if another machine has taken its place. ``may_lag`` is
+    True if the failure is too recent for this source to know about it.
+    """
+
+    source: str
+    is_down: bool
+    description: str
+    may_lag: bool = False
+
+
+def is_only_lagging(observations: Sequence[FailureEvidence]) -> bool:
+    """Return whether the member is reported down, contradicted only by sources that may not know it yet."""
+    contradicting = [observation for observation in observations if not observation.is_down]
+    return 0 < len(contradicting) < len(observations) and all(
+        observation.may_lag for observation in contradicting
+    )
+
+
+def weigh_evidence(name: str, observations: Sequence[FailureEvidence]) -> CheckResult:
+    """Allow the removal if two sources say that the member is down and none contradicts. The reason lists
+    them.
+    """
+    supporting = [observation for observation in observations if observation.is_down]
+    contradicting = [observation for observation in observations if not observation.is_down]
+    supporting_text = "; ".join(observation.description for observation in supporting)
+    if is_only_lagging(observations):
+        return CheckResult(
+            False, f"Cannot remove {name} yet: {OPERATOR_LAG_MESSAGE}", code=Refusal.OPERATOR_LAGGING
+        )
+    if contradicting:
+        contradicting_text = "; ".join(observation.description for observation in contradicting)
+        if not supporting:
+            return CheckResult(
+                False,
+                f"{name} answers after all: {contradicting_text}. It must not be removed. Stop this run.",
+            )
+        return CheckResult(
+            False,
+            f"The sources disagree about {name}: {supporting_text}; but {contradicting_text}. "
+            "Removing a healthy member "
+            "would cost a voter. Find out which source is wrong first.",
+        )
+    sources = list(dict.fromkeys(observation.source for observation in supporting))
+    if len(sources) < MIN_SOURCES:
+        shortfall = f"Only one source says so: {supporting_text}" if supporting else "No source says so"
+        return CheckResult(
+            False,
+            f"It is not certain that {name} is down. {shortfall}. If this is only a network fault, "
+            "removing it "
+            "would cost a healthy voter. Check it from a second host or through the API.",
+        )
+    return CheckResult(True, f"{name} is down according to {len(sources)} sources: {supporting_text}.")
+
+
+def collect_view_evidence(view: ClusterView, target: Member) -> tuple[FailureEvidence, ...]:
+    """Collect evidence from the current view: etcd via the query host, the member's own host, and the API."""
+    row = assess_cluster_health(view).find_member(target.id)
+    if row is None:
+        return ()
+    return (
+        *_collect_etcd_evidence(view, row),
+        *_collect_ssh_evidence(view, row),
+        *_collect_api_evidence(view, target),
+    )
+
+
+def collect_probe_evidence(probe: MemberProbeResult, own_host: str) -> tuple[FailureEvidence, ...]:
+    """Collect evidence from a probe: connections to the member from other hosts, and its container."""
+    attempts = probe.get_attempts(Port.CLIENT) or probe.get_attempts(
+        Port.PEER
+    )  # a member that never started has no client port
+    observations = [
+        observation
+        for attempt in attempts
+        if (observation := _interpret_attempt(attempt, own_host)) is not None
+    ]
+    host_facts = probe.own_host
+    if host_facts is not None and host_facts.runtime_responded:
+        container = host_facts.latest_container
+        if container is None:
+            observations.append(
+                FailureEvidence("container", True, f"there is no etcd container on {host_facts.name}")
+            )
+        elif not container.is_running:
+            exit_text = f" with code {container.exit_code}" if container.exit_code is not None else ""
+            observations.append(
+                FailureEvidence(
+                    "container", True, f"its container on {host_facts.name} has exited{exit_text}"
+                )
+            )
+    return tuple(observations)
+
+
+def _interpret_attempt(attempt: ConnectionAttempt, own_host: str) -> FailureEvidence | None:
+    source = f"seen from {attempt.host}"
+    if attempt.health is not None and attempt.health.status == 200:
+        return FailureEvidence(
+            source, False, f"{attempt.target} reports that it is healthy (via {attempt.host})"
+        )
+    if attempt.host == own_host:  # its own host is not an independent source
+        return None
+    if attempt.problem is not None and attempt.problem.fault in _UNRELATED_FAULTS:
+        return None
+    if not attempt.connected:
+        return FailureEvidence(source, True, f"{attempt.target} is unreachable from {attempt.host}")
+    return None
+
+
+def _collect_etcd_evidence(view: ClusterView, row: MemberHealth) -> list[FailureEvidence]:
+    source, via = f"seen from {view.query_host}", f" (via {view.query_host})"
+    if row.state in _ALIVE_STATES:
+        return [
+            FailureEvidence(source, False, f"its etcd {describe_member_state(row.state)} and answers{via}")
+        ]
+    if row.state is MemberState.FOREIGN:
+        reason = row.problem.message.rstrip(".") if row.problem else "something else answers at its address"
+        return [FailureEvidence(source, False, reason)]
+    if row.state is MemberState.TLS_ERROR:
+        description = (
+            "its etcd accepts connections, but its certificate is rejected; renew the certificate instead"
+        )
+        return [FailureEvidence(source, False, description)]
+    if row.state is MemberState.UNSTARTED:
+        return [FailureEvidence("the member list", True, "etcd's member list shows that it never started")]
+    if row.state in {MemberState.DOWN, MemberState.UNRESPONSIVE}:
+        return [FailureEvidence(source, True, f"its etcd {describe_member_state(row.state)}{via}")]
+    return []
+
+
+def _collect_ssh_evidence(view: ClusterView, row: MemberHealth) -> list[FailureEvidence]:
+    host = row.host
+    if host is None or host.link.problem is None or host.link.problem.fault in _UNRELATED_FAULTS:
+        return []
+    # any other transport depends on the kubelet, as the node's condition does
+    if host.access_method is not AccessMethod.SSH:
+        return []
+    others_reachable = any(
+        other is not host and other.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
+        for other in view.hosts
+    )
+    if not others_reachable:  # our own network may be down
+        return []
+    return [FailureEvidence("SSH", True, f"{host.name} does not answer over SSH, but other hosts do")]
+
+
+def _collect_api_evidence(view: ClusterView, target: Member) -> list[FailureEvidence]:
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    if facts is None:
+        return []
+    # If another member now has this name, its node and pod say nothing about this one.
+    by_node = _collect_node_evidence(facts, target.name) if view.is_name_owner(target) else []
+    return [*_collect_operator_evidence(view, facts, target), *by_node]
+
+
+def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Member) -> list[FailureEvidence]:
+    if facts.member_report is None or not assess_cluster_health(view).quorum.has_majority:
+        return []  # without a quorum the operator's conditions are outdated
+    if _is_reported_unhealthy(facts.member_report.message, target):
+        return [
+            FailureEvidence(
+                "the etcd operator", True, f"the etcd operator says “{facts.member_report.message}”"
+            )
+        ]
+    description = f"the etcd operator says “{facts.member_report.message}” and does not name it"
+    row = assess_cluster_health(view).find_member(target.id)
+    is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS
+    return [FailureEvidence("the etcd operator", False, description, may_lag=is_recent)]
+
+
+def _is_reported_unhealthy(message: str, target: Member) -> bool:
+    hosts = [url.partition("://")[2].rpartition(":")[0] for url in target.peer_urls]
+    names = [target.name] if target.name else [f"NAME-PENDING-{host}" for host in hosts]
+    for name in names:
+        if re.search(rf"(?<![\w.-]){re.escape(name)} (?:is unhealthy|has not started)", message):
+            return True
+    return False
+
+
+def _collect_node_evidence(facts: ApiFacts, name: str) -> list[FailureEvidence]:
+    if not name or not facts.nodes:
+        return []
+    node = facts.find_node(name)
+    if node is None:
+        return [FailureEvidence("the nodes", True, f"the API has no node {name}")]
+    if not node.ready:
+        reason = f" ({node.reason})" if node.reason else ""
+        return [FailureEvidence("the nodes", True, f"its node is not Ready{reason}")]
+    pod = facts.find_pod_on_node(name)
+    if pod is None:
+        return [FailureEvidence("the kubelet", True, f"{name} has no etcd pod")] if facts.pods else []
+    count = f"{pod.ready}/{pod.containers}"
+    if pod.waiting:
+        return [FailureEvidence("the kubelet", True, f"its pod is {count} ready, {pod.waiting}")]
+    if not pod.containers or pod.ready < pod.containers:
+        return [FailureEvidence("the kubelet", True, f"its pod is {count} ready")]
+    return [FailureEvidence("the kubelet", False, f"its pod is {count} ready on a node that is Ready")]
+
+
+def describe_evidence(observations: Sequence[FailureEvidence]) -> str:
+    """List all evidence that the member is down, for the plan."""
+    return join_with_and([observation.description for observation in observations if observation.is_down])
+
+
+def summarize_evidence(observations: Sequence[FailureEvidence]) -> str:
+    """Return the first piece of evidence that the member is down, and the other sources that agree."""
+    supporting = [observation for observation in observations if observation.is_down]
+    if not supporting:
+        return ""
+    others = [
+        source
+        for source in dict.fromkeys(observation.source for observation in supporting)
+        if source != supporting[0].source
+    ]
+    verb = "agrees" if len(others) == 1 else "agree"
+    return (
+        f"{supporting[0].description} · {join_with_and(others)} {verb}"
+        if others
+        else supporting[0].description
+    )

@@ -1,0 +1,159 @@
+"""Reminds the user that the quorum guard is still off, based on the journal or else on the API.
+
+The journal records that the guard will be turned off before that happens, so neither an abort nor kill -9 can
+hide it. Only the API shows a guard that somebody else turned off.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar
+
+from etcdtui.model.cluster.health import assess_cluster_health
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.planning import PlanContext
+from etcdtui.procedures.registry import read_decision
+from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY, GUARD_ON_KEY, make_enable_guard_step
+from etcdtui.procedures.states import StepState
+from etcdtui.text import format_duration, sanitize
+
+KIND = "debt"
+
+
+@dataclass(frozen=True, slots=True)
+class GuardReminder:
+    """The guard is off, or may be. ``since`` is epoch seconds, ``overrides`` the previous value.
+
+    ``run`` is empty if no run of this machine turned it off.
+    """
+
+    run: str
+    cluster: str
+    title: str
+    who: str
+    since: float
+    overrides: Any = None
+
+    def describe(self, now: float) -> str:
+        if not self.run:
+            return (
+                f"The quorum guard of {sanitize(self.cluster)} is off, but no run on this machine turned it "
+                "off. First find out whether somebody is replacing a member."
+            )
+        return (
+            f"The quorum guard of {sanitize(self.cluster)} has been off for "
+            f"{format_duration(now - self.since)}: "
+            f"“{sanitize(self.title)}” by {sanitize(self.who)} ended before turning it on again."
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class GuardDecision:
+    overrides: Any
+
+
+@dataclass(frozen=True, slots=True)
+class GuardRequest:
+    """Turn the quorum guard on again."""
+
+    reminder: GuardReminder
+    kind: ClassVar[str] = KIND
+
+    def plan(self, context: PlanContext) -> Procedure:
+        procedure = plan_enable_guard(self.reminder, procedure_id=context.make_run_id(KIND))
+        return add_debug_pod_steps(
+            replace(procedure, warning=_describe_missing_members(context.view)), context.view
+        )
+
+
+def _describe_missing_members(view: ClusterView) -> str:
+    health = assess_cluster_health(view)
+    if not health.expected_members:
+        return ""
+    return (
+        f"Only {health.quorum.voters} of {health.expected_members} members are voting. "
+        "With the quorum guard on, the "
+        "etcd operator might not add the others. Turn it on after they have joined."
+    )
+
+
+def find_guard_reminders(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]:
+    """Return a reminder for each inactive run of a cluster that left the quorum guard off, newest first.
+
+    No reminder is needed if the run itself or any later one turned the guard on.
+    """
+    ordered = sorted(runs, key=lambda run: run.started_at, reverse=True)
+    reminders = []
+    for run in ordered:
+        since = _find_guard_off_time(run)
+        if (
+            since is None
+            or run.is_alive
+            or any(_has_enabled_guard_since(other, since) for other in ordered if other is not run)
+        ):
+            continue
+        overrides = getattr(read_decision(run), "overrides", None)
+        reminders.append(GuardReminder(run.id, run.cluster, run.title, str(run.who), since, overrides))
+    return tuple(reminders)
+
+
+def is_guard_back_on(reminder: GuardReminder, view: ClusterView) -> bool:
+    """Return whether the API has since shown the quorum guard on, because somebody turned it on by hand."""
+    facts, read_time = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS), view.api.read_at or 0.0
+    # If there are no conditions, the operator's resource could not be read.
+    return (
+        bool(facts and facts.conditions and not facts.quorum_guard_off)
+        and read_time > reminder.since + API_MAX_AGE_SECONDS
+    )
+
+
+def find_external_reminders(view: ClusterView) -> tuple[GuardReminder, ...]:
+    """Return a reminder that belongs to no run if the API says that the quorum guard is off."""
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    return (
+        (GuardReminder("", view.name, "", "", view.now),)
+        if facts is not None and facts.quorum_guard_off
+        else ()
+    )
+
+
+def _find_guard_off_time(run: RunRecord) -> float | None:
+    """Return when the run turned the quorum guard off (epoch seconds), or None unless it left it off."""
+    since = None
+    for entry in run.entries:
+        if entry.kind == "work" and entry.step == GUARD_OFF_KEY:
+            since = entry.at
+        elif _is_guard_enabled_entry(entry):
+            since = None
+    return since
+
+
+def _has_enabled_guard_since(run: RunRecord, since: float) -> bool:
+    return any(_is_guard_enabled_entry(entry) and entry.at >= since for entry in run.entries)
+
+
+def _is_guard_enabled_entry(entry: JournalEntry) -> bool:
+    done = entry.get_text("state") == StepState.DONE.value
+    return entry.kind == "state" and entry.step == GUARD_ON_KEY and done
+
+
+def plan_enable_guard(reminder: GuardReminder, *, procedure_id: str) -> Procedure:
+    """Plan turning the quorum guard on again."""
+    return build(procedure_id, reminder.cluster, GuardDecision(reminder.overrides))
+
+
+def build(procedure_id: str, cluster: str, decision: GuardDecision) -> Procedure:
+    return Procedure(
+        KIND,
+        procedure_id,
+        cluster,
+        f"Turn on the quorum guard of {cluster}",
+        decision,
+        (make_enable_guard_step(decision.overrides),),
+        summary=(("Why", "without it, a rollout can break quorum"),),
+        action="Turn on",
+    )

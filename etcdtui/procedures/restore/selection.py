@@ -1,0 +1,464 @@
+"""Selects the backup and the recovery host for a restore, with the reasons for and against each."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from etcdtui.config.user import get_state_directory
+from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.hints import choose_wording, format_cli_command, format_key_hint
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.surviving_data import (
+    Survivor,
+    find_newest_survivor,
+    format_backup_label,
+    has_comparable_revisions,
+)
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
+from etcdtui.model.backups.manifest import Manifest
+from etcdtui.model.backups.revision_bump import format_revision_count
+from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.monitoring.saved_inventory import get_inventory_path
+from etcdtui.openshift.restore_scripts import (
+    HostReport,
+    InstalledRestoreScript,
+    list_restore_obstacles,
+    recognise_restore_script,
+)
+from etcdtui.procedures.backup.local_backups import read_cluster_version
+from etcdtui.procedures.restore.decision import ChosenBackup
+from etcdtui.procedures.restore.survey import Survey, find_node_name
+from etcdtui.text import format_number, format_size, join_with_and
+
+WAL_BYTES = 128 << 20  # what a restored member writes in addition to its database
+HOST_TIMEOUT = 20.0  # seconds for a host to respond
+# Certificates and leases may fail if the clocks of two hosts differ by more than this.
+MAX_CLOCK_SKEW_SECONDS = 2.0
+
+
+def find_backup(view: ClusterView, stamp: str | None) -> Backup:
+    """Return the backup with that time stamp.
+
+    Without a stamp, return the newest verified backup that is, or may be, from this cluster. Raises
+    NotAllowed.
+    """
+    if stamp is None:
+        newest = find_latest_verified_backup(view) or next(
+            (backup for backup in view.known_backups if _is_verified_with_unknown_origin(view, backup)), None
+        )
+        if newest is None:
+            raise NotAllowed(
+                f"No verified backup of {view.name} was found.",
+                f"List all backups with {format_cli_command('backups')}. "
+                "Downloading one from its host verifies "
+                "it. For a backup kept elsewhere: "
+                f"{format_cli_command('restore --dry-run --backup FOLDER')}.",
+                code=Refusal.NO_BACKUP,
+            )
+        return newest
+    matches = [backup for backup in view.known_backups if backup.stamp == stamp]
+    if not matches:
+        raise NotAllowed(
+            f"There is no backup called {stamp}.",
+            f"Give a time stamp as shown by {format_cli_command('backups')}, or a directory, "
+            "archive or file on "
+            "this machine.",
+            code=Refusal.NO_BACKUP,
+        )
+    verified = [backup for backup in matches if backup.is_verified]
+    if len(verified) > 1:
+        locations = join_with_and([", ".join(backup.location_labels) for backup in verified])
+        raise NotAllowed(
+            f"Several different backups are called {stamp}: {locations}.",
+            "Two hosts took a backup in the same second. Delete the wrong one.",
+            code=Refusal.SEVERAL_BACKUPS,
+        )
+    return verified[0] if verified else matches[0]
+
+
+def _is_verified_with_unknown_origin(view: ClusterView, backup: Backup) -> bool:
+    """Return whether the backup is verified but its cluster is unknown.
+
+    While the cluster is down, such a backup may be the only one available.
+    """
+    is_usable = backup.is_verified and not backup.dirty and backup.age(view.now) is not None
+    return is_usable and is_from_other_cluster(view, backup) is None
+
+
+def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -> ChosenBackup:
+    """Return the files to restore, from the nearest location.
+
+    Raises NotAllowed if the backup must not be restored.
+    """
+    backup_label = format_backup_label(backup, view.now)
+    if not backup.is_complete:
+        raise NotAllowed(
+            f"The {backup_label} is incomplete: one of its two files is missing.",
+            "Choose another backup.",
+            code=Refusal.BAD_BACKUP,
+        )
+    manifest = backup.manifest
+    if manifest is not None and is_from_other_cluster(view, backup):
+        raise NotAllowed(
+            f"The {backup_label} is from another cluster ({_describe_other_cluster(manifest, view)}). "
+            "Restoring it would destroy "
+            "this one.",
+            f"Choose a backup of this cluster.{_advise_if_reinstalled(view)}",
+            code=Refusal.OTHER_CLUSTER,
+        )
+    if not backup.is_verified or manifest is None or manifest.resources is None or not manifest.is_good:
+        raise NotAllowed(
+            f"The {backup_label} was never verified.", _advise_verification(backup), code=Refusal.BAD_BACKUP
+        )
+    copies = sorted(
+        (
+            candidate
+            for candidate in backup.copies
+            if candidate.is_verified
+            and not candidate.encrypted
+            and candidate.location.kind is not LocationKind.STORE
+        ),
+        key=lambda candidate: _rank_copy_by_distance(candidate, recovery_host),
+    )
+    if not copies:
+        raise NotAllowed(
+            f"The {backup_label} is only in {join_with_and(backup.location_labels)}. "
+            "A restore needs it on this machine or "
+            "on a host.",
+            "Download it: "
+            f"{choose_wording('d, then b, or ', '')}{format_cli_command('fetch', backup.stamp)}.",
+            code=Refusal.NO_BACKUP,
+        )
+    copy = copies[0]
+    taken_at = manifest.taken_at.timestamp()
+    return ChosenBackup(
+        stamp=backup.stamp,
+        taken=taken_at,
+        when=time.strftime("%Y-%m-%d %H:%M", time.localtime(taken_at)),
+        revision=manifest.revision,
+        live_keys=manifest.live_keys,
+        version=manifest.z_stream,
+        snapshot=manifest.snapshot,
+        resources=manifest.resources,
+        host=copy.location.name if copy.location.kind is LocationKind.HOST else "",
+        directory=copy.file_set.directory,
+        origin=manifest.host.rpartition("@")[2] or manifest.member or copy.location.name,
+    )
+
+
+def _advise_verification(backup: Backup) -> str:
+    """Return advice on how to verify the backup, depending on where its files are."""
+    if backup.find_copy(LOCAL_MACHINE) is not None:
+        return f"Verify it: {choose_wording('d, then v', format_cli_command('verify', backup.stamp))}."
+    if any(copy.location.is_host for copy in backup.copies):
+        return f"Download it, which verifies it: {format_key_hint('d, then b', ':backups')}."
+    return "Choose another backup."
+
+
+def read_version_from_snapshot(
+    view: ClusterView, backup: Backup, chosen_backup: ChosenBackup
+) -> ChosenBackup:
+    """Return ``chosen_backup`` with the release that is stored in its local snapshot.
+
+    The snapshot is read only if the manifest's release did not come from it: older versions of etcdtui
+    recorded the release of the cluster they were watching. Raises NotAllowed.
+    """
+    if chosen_backup.host or backup.manifest is None or backup.manifest.has_identity_from_snapshot:
+        return chosen_backup
+    try:
+        snapshot_identity = read_cluster_version(Path(chosen_backup.directory) / chosen_backup.snapshot.name)
+    except EtcdTuiError:
+        return chosen_backup  # the restore verifies it before it stops anything
+    if snapshot_identity.is_different_cluster(view.openshift):
+        raise NotAllowed(
+            f"The {format_backup_label(backup, view.now)} is from another cluster ({snapshot_identity}; "
+            f"{view.name} has the ID "
+            f"{view.openshift.cluster_id}). Restoring it would destroy this one.",
+            "Choose a backup of this cluster. This backup's manifest is wrong: "
+            f"{format_cli_command('verify', backup.stamp)} corrects it.",
+            code=Refusal.OTHER_CLUSTER,
+        )
+    return replace(chosen_backup, version=snapshot_identity.version or chosen_backup.version)
+
+
+def _describe_other_cluster(manifest: Manifest, view: ClusterView) -> str:
+    """Describe what distinguishes the backup's cluster from this one."""
+    backup_cluster, current_cluster = manifest.openshift, view.openshift
+    if backup_cluster.is_different_cluster(current_cluster):
+        return f"{backup_cluster}; {view.name} has the ID {current_cluster.cluster_id}"
+    return join_with_and(
+        [manifest.cluster, f"members {join_with_and([member.label for member in manifest.members])}"]
+    )
+
+
+def _advise_if_reinstalled(view: ClusterView) -> str:
+    """Return advice for when the cluster ID is only remembered from an earlier session.
+
+    The cluster may have been reinstalled under the same name since then.
+    """
+    if not view.is_cluster_id_cached:
+        return ""
+    path = get_inventory_path(get_state_directory(), view.name)
+    return f" If {view.name} was reinstalled since etcdtui last saw it, remove {path} and plan again."
+
+
+def _rank_copy_by_distance(copy: BackupCopy, recovery_host: str) -> int:
+    """Rank a copy: on this machine first, then on the recovery host, then anywhere else."""
+    if copy.location.kind is LocationKind.LOCAL:
+        return 0
+    return 1 if copy.location.name == recovery_host else 2
+
+
+@dataclass(frozen=True, slots=True)
+class RecoveryHostCandidate:
+    """A host that can run the restore."""
+
+    host: HostView
+    report: HostReport
+    script: InstalledRestoreScript
+    survivor: Survivor | None
+
+
+def get_backup_file_sizes(backup: Backup) -> tuple[int, int]:
+    """Return the verified sizes of the snapshot and the resources archive, in bytes."""
+    manifest = backup.manifest
+    resources = manifest.resources if manifest else None
+    return (manifest.snapshot.size if manifest else 0), (resources.size if resources else 0)
+
+
+def find_hosts_with_copy(backup: Backup) -> frozenset[str]:
+    """Return the names of the hosts that have a verified copy of the backup."""
+    return frozenset(
+        copy.location.name
+        for copy in backup.copies
+        if copy.is_verified and copy.location.kind is LocationKind.HOST
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class HostAssessment:
+    """Which hosts can run the restore.
+
+    ``suitable`` lists those that can, best first. ``unsuitable`` maps each of the others to the reason,
+    without a full stop.
+    """
+
+    suitable: tuple[RecoveryHostCandidate, ...]
+    unsuitable: Mapping[str, str]
+
+    @property
+    def newest_survivor(self) -> Survivor | None:
+        """The newest data on any suitable host."""
+        return find_newest_survivor(candidate.survivor for candidate in self.suitable if candidate.survivor)
+
+
+def assess_hosts(survey: Survey, backup: Backup, hosts: Iterable[HostView]) -> HostAssessment:
+    """Determine which of these hosts can restore ``backup``."""
+    suitable: list[RecoveryHostCandidate] = []
+    unsuitable: dict[str, str] = {}
+    for host in hosts:
+        assessment = assess_host(survey, host, get_backup_file_sizes(backup))
+        if isinstance(assessment, RecoveryHostCandidate):
+            suitable.append(assessment)
+        else:
+            unsuitable[host.name] = assessment
+    newest_survivor = HostAssessment(tuple(suitable), unsuitable).newest_survivor
+    hosts_with_copy = find_hosts_with_copy(backup)
+
+    def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, int, int, int, str]:
+        survivor, facts = candidate.survivor, candidate.host.facts.value
+        return (
+            facts is not None and facts.is_arbiter,
+            0 if survivor is not None and survivor.running else 1,
+            0 if newest_survivor is not None and survivor is newest_survivor else 1,
+            0 if candidate.host.name in hosts_with_copy else 1,
+            candidate.host.name,
+        )
+
+    return HostAssessment(tuple(sorted(suitable, key=rank_candidate)), unsuitable)
+
+
+def find_hosts_by_name(view: ClusterView, name: str | None) -> list[HostView]:
+    """Return the host with this name, or all hosts if no name is given.
+
+    Raises NotAllowed for an unknown name.
+    """
+    hosts = [host for host in view.hosts if name is None or name in (host.name, host.node)]
+    if not hosts:
+        known_names = join_with_and([host.name for host in view.hosts]) or "none"
+        raise NotAllowed(
+            f"{name} is not a host of {view.name}. Known hosts: {known_names}.",
+            "Choose one of them.",
+            code=Refusal.BAD_REQUEST,
+        )
+    return hosts
+
+
+def choose_recovery_host(
+    survey: Survey, backup: Backup, requested_host: str | None
+) -> tuple[RecoveryHostCandidate, tuple[str, ...]]:
+    """Return the recovery host and the reasons for choosing it. Raises NotAllowed."""
+    view = survey.view
+    assessment = assess_hosts(survey, backup, find_hosts_by_name(view, requested_host))
+    rejections = [f"{name}: {reason}" for name, reason in assessment.unsuitable.items()]
+    if not assessment.suitable:
+        raise NotAllowed(
+            f"No host can run the restore now. {'; '.join(rejections)}.",
+            "Fix one of these, then plan again.",
+            code=Refusal.NO_HOST,
+        )
+    best_candidate = assessment.suitable[0]
+    passed_checks = " · ".join(
+        list_host_advantages(best_candidate, assessment.newest_survivor, find_hosts_with_copy(backup))
+    )
+    script_note = f"Its cluster-restore.sh is from OpenShift {best_candidate.script.traits.variant}."
+    return best_candidate, (
+        f"{best_candidate.host.name}: {passed_checks}",
+        script_note,
+        *(f"Not possible on {line}." for line in rejections),
+    )
+
+
+def assess_host(survey: Survey, host: HostView, sizes: tuple[int, int]) -> RecoveryHostCandidate | str:
+    """Return the host as a candidate, or the reason why it is unsuitable, without a full stop."""
+    report = survey.reports.get(host.name, "it was not queried")
+    if isinstance(report, str):
+        return f"it cannot be checked: {report.rstrip('.')}"
+    try:
+        script = require_restorable_host(survey.view, host, report, sizes)
+    except NotAllowed as exc:
+        return exc.message.rstrip(".")
+    survivor = next((survivor for survivor in survey.survivors if survivor.host == host.name), None)
+    return RecoveryHostCandidate(host, report, script, survivor)
+
+
+def require_restorable_host(
+    view: ClusterView, host: HostView, report: HostReport, sizes: tuple[int, int]
+) -> InstalledRestoreScript:
+    """Return the host's restore script. Raises NotAllowed if the host cannot run the restore."""
+    script = recognise_restore_script(host.name, report.script, report.tools)
+    problems = [
+        *list_restore_obstacles(report, find_node_name(view, host)),
+        *_list_disk_space_problems(report, sizes),
+    ]
+    offset = _find_clock_error(view, host)
+    if offset is not None:
+        problems.append(f"its clock is {abs(offset):.0f} s {'ahead' if offset > 0 else 'behind'}")
+    if problems:
+        raise NotAllowed(f"{join_with_and(problems)}.", code=Refusal.NO_HOST)
+    return script
+
+
+def _find_clock_error(view: ClusterView, host: HostView) -> float | None:
+    """Return how many seconds the host's clock is wrong by, or None if it is correct.
+
+    If most other hosts agree with it, or none reports its time, it counts as correct: the wrong clock may be
+    this machine's, which a restore does not depend on.
+    """
+    facts = host.facts.value
+    if facts is None:
+        return None
+    offset = facts.clock_offset
+    if offset is None or facts.clock_agrees_with(0.0, 0.0, MAX_CLOCK_SKEW_SECONDS):
+        return None
+    all_other_facts = (other_host.facts.value for other_host in view.hosts if other_host.name != host.name)
+    other_clocks = [other for other in all_other_facts if other and other.clock_offset is not None]
+    agreeing_count = sum(
+        other.clock_agrees_with(offset, facts.clock_error, MAX_CLOCK_SKEW_SECONDS) for other in other_clocks
+    )
+    return offset if 2 * agreeing_count < len(other_clocks) else None
+
+
+def estimate_required_bytes(report: HostReport, sizes: tuple[int, int]) -> Mapping[str, int]:
+    """Return the bytes needed at each location.
+
+    "data" holds the restored member. "parent" holds the copy of the current data, the script's snapshot, and
+    any data moved from another disk. "folder" holds the backup's two files.
+    """
+    snapshot_bytes, resources_bytes = sizes
+    data_bytes = report.data_size or 0
+
+    def count_bytes_to_move(location: str, size_bytes: int) -> int:
+        """Return the space that a move needs, which is none within one disk."""
+        source_device, target_device = (report.disks.get(name, (0, ""))[1] for name in (location, "parent"))
+        return size_bytes if source_device != target_device else 0
+
+    # When restoring a snapshot, the script also moves the present data away.
+    moved_bytes = count_bytes_to_move("data", report.other_files_size + (data_bytes if snapshot_bytes else 0))
+    earlier_data_bytes = count_bytes_to_move("kept", report.old_data_size) if report.old_data_size else 0
+    return {
+        "data": snapshot_bytes + WAL_BYTES,
+        "parent": data_bytes + snapshot_bytes + moved_bytes + earlier_data_bytes,
+        "folder": snapshot_bytes + resources_bytes,
+    }
+
+
+def _list_disk_space_problems(report: HostReport, sizes: tuple[int, int]) -> list[str]:
+    required_bytes: dict[str, int] = defaultdict(int)
+    free_bytes: dict[str, int] = {}
+    for location, size_bytes in estimate_required_bytes(report, sizes).items():
+        if location not in report.disks:
+            return ["its free disk space is unknown"]
+        available, device = report.disks[location]
+        required_bytes[device] += size_bytes
+        free_bytes[device] = available
+    return [
+        f"its {device or 'disk'} has {format_size(free_bytes[device])} free but needs "
+        f"{format_size(required_bytes[device])}"
+        for device in required_bytes
+        if free_bytes[device] < required_bytes[device]
+    ]
+
+
+def list_host_advantages(
+    candidate: RecoveryHostCandidate, newest_survivor: Survivor | None, hosts_with_copy: frozenset[str]
+) -> tuple[str, ...]:
+    """List the checks that a suitable host passed, and its advantages, in a few words each."""
+    survivor = candidate.survivor
+    advantages = ["SSH ok", "restore script ok", "certificates ok", "disk ok"]
+    if survivor is not None and survivor.running:
+        advantages.append("etcd responds")
+    if survivor is not None and survivor is newest_survivor:
+        advantages.append("newest data")
+    if candidate.host.name in hosts_with_copy:
+        advantages.append("has the backup")
+    return tuple(advantages)
+
+
+def describe_data_loss(backup: Backup, survey: Survey) -> tuple[str, int]:
+    """Return a description of what the restore would lose, and the highest revision ever seen.
+
+    Revisions that only an unavailable member had are counted separately from those in the newest data.
+    """
+    view = survey.view
+    backup_time = time.strftime("%Y-%m-%d %H:%M", time.localtime(backup.taken_at or 0.0))
+    period_text = f"everything written since {backup_time}" if backup.taken_at else "everything written later"
+    newest_survivor = find_newest_survivor(survey.survivors)
+    endpoint_revisions = [
+        endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value
+    ]
+    survivor_revision = (
+        newest_survivor.position.revision if newest_survivor and newest_survivor.position else 0
+    )
+    highest_revision = max([*endpoint_revisions, survivor_revision])
+    if (
+        backup.revision is None
+        or highest_revision <= backup.revision
+        or not has_comparable_revisions(backup, newest_survivor)
+    ):
+        return period_text, highest_revision
+    if newest_survivor is None or not backup.revision < survivor_revision < highest_revision:
+        return f"{format_revision_count(highest_revision - backup.revision)}: {period_text}", highest_revision
+    survivor_text = (
+        f"{format_revision_count(survivor_revision - backup.revision)} that {newest_survivor.name} has"
+    )
+    return (
+        f"{survivor_text}, and {format_number(highest_revision - survivor_revision)} more seen earlier: "
+        f"{period_text}",
+        highest_revision,
+    )

@@ -1,0 +1,224 @@
+"""Start, poll, cancel and remove background jobs on a host. A job survives a lost connection.
+
+A job is identified by its id. Starting it twice runs it only once, so a start whose response was lost can
+safely be repeated.
+
+On the host, a job's record is a directory DIRECTORY/ID with mode 0700. It holds the files argv
+(NUL-separated), by, start (epoch seconds), pid ("PID TOKEN"), out, err and, once the job has finished, rc
+("STATUS SECONDS"). The record is written and read with the same sudo as the job's command, so that all SSH
+users and debug pods share one DIRECTORY.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import socket
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+from etcdtui.config.user import get_user_name
+from etcdtui.errors import CommandFailed, ConfigError, NotAllowed, UnexpectedOutput
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.openshift.etcd_pod import has_exec_prefix
+from etcdtui.remote.command_wrapping import split_sudo_prefix
+from etcdtui.remote.runner import CommandResult, Runner
+from etcdtui.shell import load_script
+
+# jobs/common.sh exits with this code if an unprivileged user could write to the jobs directory.
+UNTRUSTED_DIRECTORY_EXIT_CODE = 77
+
+JobPhase = Literal["absent", "running", "ended", "vanished"]
+""""absent" means that the job never started or its record was removed. "vanished" means that there is neither
+a process nor an exit code, because the job was killed or the host restarted.
+"""
+
+MAX_JOB_ID_CHARS = 100
+MAX_POLL_OUTPUT_BYTES = 256 * 1024
+"""The most output that one call of ``poll_job`` returns."""
+
+_RESPONSE_MARKER = b"etcdtui-job 1 "
+_JOB_PHASES: dict[str, JobPhase] = {s: s for s in ("absent", "running", "ended", "vanished")}
+
+
+@dataclass(frozen=True, slots=True)
+class Job:
+    """A command whose record on the host is ``directory``/``id``. The id consists of a-z, 0-9 and ``-``."""
+
+    id: str
+    directory: str
+    argv: tuple[str, ...]
+
+    def __post_init__(self) -> None:
+        if not re.fullmatch(r"[a-z0-9][a-z0-9-]*", self.id) or len(self.id) > MAX_JOB_ID_CHARS:
+            raise ConfigError(
+                f"{self.id!r} is not a valid job ID: use only a-z, 0-9 and '-', "
+                f"and at most {MAX_JOB_ID_CHARS} characters."
+            )
+        _check_jobs_directory(self.directory)
+        if not self.argv:
+            raise ConfigError(f"The job {self.id} has no command.")
+        if has_exec_prefix(self.argv):  # on the host it would run the node's own oc, which has no kubeconfig
+            raise ConfigError(f"The job {self.id} cannot run on a host: its command is for etcd's pod.")
+
+
+@dataclass(frozen=True, slots=True)
+class JobState:
+    """The state of a job. ``stdout`` and ``stderr`` contain the output after the requested offsets.
+
+    ``elapsed`` is in seconds by the host's clock, and ``started`` in epoch seconds. ``has_more_output`` is
+    set if there is more output than one poll returns. ``status`` is the exit code of a finished job.
+    """
+
+    state: JobPhase
+    status: int | None = None
+    stdout: bytes = b""
+    stderr: bytes = b""
+    stdout_offset: int = 0
+    stderr_offset: int = 0
+    has_more_output: bool = False
+    started: float | None = None
+    elapsed: float | None = None
+    measured_bytes: int | None = None
+
+
+def start_job(
+    runner: Runner, job: Job, timeout: float, *, started_by: str = ""
+) -> Literal["started", "already"]:
+    """Start ``job`` unless its record exists. Raises CommandFailed and the errors of ``Runner.run``."""
+    owner = " ".join((started_by or f"{get_user_name()}@{socket.gethostname()}").split())
+    # The script runs with the command's sudo. A second one would write its warnings into the job's output.
+    result = _run_job_script(runner, job, "start", (owner, *split_sudo_prefix(job.argv)[1]), timeout)
+    tokens = result.stdout_text().split()
+    if result.ok and tokens and tokens[-1] == "started":
+        return "started"
+    if result.ok and tokens and tokens[-1] == "already":
+        return "already"
+    raise _make_job_error(runner, job, f"the job {job.id} was not started in {job.directory}", result)
+
+
+def poll_job(
+    runner: Runner,
+    job: Job,
+    stdout_offset: int = 0,
+    stderr_offset: int = 0,
+    measure_prefix: str | None = None,
+    timeout: float = 10.0,
+) -> JobState:
+    """Return the state of ``job``, with its output starting at the given offsets.
+
+    If ``measure_prefix`` is set, the sizes of all files whose path starts with it are added up, including the
+    files in matching directories. Raises CommandFailed, UnexpectedOutput and the errors of ``Runner.run``.
+    """
+    arguments = (str(stdout_offset), str(stderr_offset), str(MAX_POLL_OUTPUT_BYTES), measure_prefix or "")
+    result = _run_job_script(runner, job, "look", arguments, timeout)
+    fields, body = _parse_response(runner, job, result, f"the state of the job {job.id} cannot be read")
+    try:
+        state, status, start_field, now, end_field, stdout_length, stderr_length, more, measured = fields
+        stdout, stderr = (
+            body[: int(stdout_length)],
+            body[int(stdout_length) : int(stdout_length) + int(stderr_length)],
+        )
+        if len(body) != int(stdout_length) + int(stderr_length):
+            raise ValueError
+        started_at = _parse_optional_int(start_field)
+        measured_until = (
+            _parse_optional_int(end_field) if _parse_optional_int(end_field) is not None else int(now)
+        )
+        return JobState(
+            state=_JOB_PHASES[state],
+            status=_parse_optional_int(status),
+            stdout=stdout,
+            stderr=stderr,
+            stdout_offset=stdout_offset + len(stdout),
+            stderr_offset=stderr_offset + len(stderr),
+            has_more_output=more == "1",
+            started=started_at,
+            elapsed=max(0, measured_until - started_at)
+            if started_at is not None and measured_until is not None
+            else None,
+            measured_bytes=_parse_optional_int(measured),
+        )
+    except (ValueError, KeyError) as exc:
+        raise _make_parse_error(runner, result) from exc
+
+
+def cancel_job(runner: Runner, job: Job, timeout: float, *, grace_seconds: int = 3) -> JobState:
+    """Terminate ``job`` and its children, with SIGKILL after ``grace_seconds``, and return its new state.
+
+    A job that is not running is left alone. Raises CommandFailed if the job survives.
+    """
+    result = _run_job_script(runner, job, "cancel", (str(max(1, grace_seconds)),), timeout)
+    (state,), _ = _parse_response(runner, job, result, f"the job {job.id} cannot be cancelled")
+    if state == "running":
+        raise _make_job_error(runner, job, f"the job {job.id} is still running after SIGKILL", result)
+    return poll_job(runner, job, timeout=timeout)
+
+
+def remove_job_record(runner: Runner, job: Job, timeout: float) -> None:
+    """Remove the record of a job. Raises NotAllowed if it is still running, and CommandFailed."""
+    result = _run_job_script(runner, job, "forget", (), timeout)
+    (state,), _ = _parse_response(runner, job, result, f"the record of the job {job.id} cannot be removed")
+    if state == "running":
+        raise NotAllowed(
+            f"The job {job.id} on {runner.host} is still running, so its record was kept.",
+            "Cancel it first.",
+            code=Refusal.BUSY,
+        )
+
+
+def describe_script_failure(result: CommandResult, directory: str) -> tuple[str, str]:
+    """Return a clause that says why a job or lock script failed, and a hint on what to do."""
+    if result.status != UNTRUSTED_DIRECTORY_EXIT_CODE:
+        return result.reason, ""
+    path = directory.rstrip("/")
+    move_command = shlex.join(("sudo", "mv", "-T", path, f"{path}.untrusted"))
+    hint = f"Check who created it, then move it away on that host: {move_command}"
+    return f"{path} cannot be trusted, {result.reason}", hint
+
+
+def _run_job_script(
+    runner: Runner, job: Job, script_name: str, arguments: Sequence[str], timeout: float
+) -> CommandResult:
+    # With a trailing slash the host would follow a symbolic link instead of checking it.
+    args = ("sh", "-c", load_script(f"jobs/{script_name}"), "etcdtui-job", job.directory.rstrip("/"), job.id)
+    return runner.run((*split_sudo_prefix(job.argv)[0], *args, *arguments), timeout=timeout)
+
+
+def _parse_response(
+    runner: Runner, job: Job, result: CommandResult, failure_text: str
+) -> tuple[list[str], bytes]:
+    """Return the fields of the marked line and the bytes after it. Login messages before it are skipped."""
+    if not result.ok:
+        raise _make_job_error(runner, job, failure_text, result)
+    if _RESPONSE_MARKER not in result.stdout:
+        raise _make_parse_error(runner, result)
+    line, _, body = result.stdout[result.stdout.index(_RESPONSE_MARKER) + len(_RESPONSE_MARKER) :].partition(
+        b"\n"
+    )
+    return line.decode("ascii", "replace").split(), body
+
+
+def _make_job_error(runner: Runner, job: Job, failure_text: str, result: CommandResult) -> CommandFailed:
+    reason, hint = describe_script_failure(result, job.directory)
+    return CommandFailed(
+        f"On {runner.host} {failure_text}: {reason}.",
+        hint,
+        argv=result.argv[:1],
+        status=result.status,
+        stderr=result.stderr_text().strip(),
+    )
+
+
+def _make_parse_error(runner: Runner, result: CommandResult) -> UnexpectedOutput:
+    return UnexpectedOutput(f"{runner.host} returned an unreadable job status: {result.stdout[:80]!r}.")
+
+
+def _parse_optional_int(field: str) -> int | None:
+    return None if field == "-" else int(field)
+
+
+def _check_jobs_directory(directory: str) -> None:
+    if not directory.startswith("/") or directory.strip("/") == "" or ".." in directory.split("/"):
+        raise ConfigError(f"{directory!r} is not a valid jobs directory: use an absolute path other than /.")

@@ -1,0 +1,271 @@
+"""Find and read the kubeconfig, and run its login program.
+
+The Kubernetes library merges the files and loads the credentials. Left to itself, it would choose a different
+current context than kubectl, ignore impersonation and proxy credentials, and wait forever for a login
+program.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import os
+import re
+import threading
+from datetime import UTC, datetime
+from pathlib import Path
+from stat import S_ISFIFO
+from typing import Any
+from urllib.parse import quote, unquote, urlsplit
+
+from kubernetes import config
+from kubernetes.client.rest import should_bypass_proxies
+from kubernetes.config import kube_config
+from urllib3 import make_headers
+from urllib3.util import parse_url
+from yaml import MarkedYAMLError, safe_load
+
+from etcdtui.config.text_files import MAX_KUBECONFIG_BYTES, describe_paste_artifact, read_bytes
+from etcdtui.errors import AuthFailed, ConfigError
+from etcdtui.remote.kubernetes import kubectl_rules
+from etcdtui.remote.kubernetes.exec_login import LoginProgram
+from etcdtui.text import join_with_and, sanitize
+
+KubeconfigMtimes = tuple[tuple[int, int] | None, ...]
+"""The mtime (ns) and size in bytes of each kubeconfig, or None for a missing file."""
+
+_LOAD_LOCK = threading.Lock()
+"""The library shares its temporary certificate files between threads before it has written them."""
+
+_PROXY_SCHEMES = ("http", "https", "socks5", "socks5h")
+_IMPERSONATION_HEADERS = {"as": "Impersonate-User", "as-uid": "Impersonate-Uid"}
+_IN_CLUSTER_SOURCE = "the service account of this pod"
+_POD_NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
+# these take precedence over the login program
+_KEYS_OVERRIDING_EXEC = ("auth-provider", "token", "tokenFile")
+
+
+def load_settings(settings: Any, kubeconfig: str | None, context: str | None, program: LoginProgram) -> str:
+    """Fill in the Kubernetes library's ``settings``, and return the source of the credentials.
+
+    Raises ConfigError or AuthFailed.
+    """
+    if kubeconfig and not os.path.exists(os.path.expanduser(kubeconfig)):
+        raise ConfigError(f"There is no kubeconfig {kubeconfig}.")
+    paths = os.path.expanduser(kubeconfig) if kubeconfig else find_kubeconfigs()
+    if not paths:
+        try:
+            config.load_incluster_config(client_configuration=settings)
+        except config.ConfigException as exc:
+            raise ConfigError(
+                "There is no kubeconfig (KUBECONFIG or ~/.kube/config), and etcdtui is not running in a pod.",
+                "Log in with oc login, or set kubeconfig in the configuration.",
+            ) from exc
+        settings.namespace = Path(_POD_NAMESPACE_FILE).read_text(encoding="utf-8").strip()
+        _configure_proxy(settings)
+        return _IN_CLUSTER_SOURCE
+    paths, current_context = _find_current_context(paths)
+    context_name = context or current_context
+    if not context_name:
+        raise ConfigError(
+            f"The kubeconfig {paths} has no current context.",
+            "Choose one with oc config use-context NAME, or set context in the configuration.",
+        )
+    merged: Any = kube_config.KubeConfigMerger(paths).config
+    context_names = [str(item["name"]) for item in merged["contexts"].value]
+    if context_name not in context_names:
+        raise ConfigError(
+            f"The kubeconfig {paths} has no context {context_name!r}.",
+            f"It has: {join_with_and(context_names)}.",
+        )
+    active = merged["contexts"].get_with_name(context_name)["context"]
+    cluster = merged["clusters"].get_with_name(active["cluster"])["cluster"]
+    entry = merged["users"].get_with_name(active.safe_get("user"), safe=True)
+    user = entry["user"] if entry and entry.safe_get("user") else None
+    kubectl_rules.normalize_entries(cluster, user)
+    expires = _run_login_program(cluster, user, program)
+    loader = kube_config.KubeConfigLoader(merged, active_context=context_name, config_base_path=None)
+    with _LOAD_LOCK:
+        loader.load_and_set(settings)
+    _check_server_url(settings.host, paths)
+    _configure_proxy(settings)
+    settings.impersonation = _make_impersonation_headers(user)
+    settings.namespace = str(active.safe_get("namespace") or "")
+    expires = expires or getattr(loader, "expiry", None)
+
+    def check_not_expired(_: Any) -> None:
+        # The library would log in again during a request, but only ``load_settings`` may do that.
+        if isinstance(expires, datetime) and _assume_utc(expires) <= datetime.now(UTC):
+            raise AuthFailed(f"The login of {paths} has expired.", "Log in again.")
+
+    settings.refresh_api_key_hook = check_not_expired
+    return paths
+
+
+def get_impersonation_headers(settings: Any) -> list[tuple[str, str]]:
+    """Return the impersonation headers for each request. A header may occur several times."""
+    return getattr(settings, "impersonation", [])
+
+
+def _make_impersonation_headers(user: Any) -> list[tuple[str, str]]:
+    fields = user.value if user is not None and isinstance(user.value, dict) else {}
+    headers = [
+        (header, str(fields[key])) for key, header in _IMPERSONATION_HEADERS.items() if fields.get(key)
+    ]
+    headers += [("Impersonate-Group", str(group)) for group in fields.get("as-groups") or ()]
+    for name, values in (fields.get("as-user-extra") or {}).items():
+        headers += [(f"Impersonate-Extra-{quote(str(name), safe='')}", str(value)) for value in values]
+    if headers and not fields.get("as"):
+        raise ConfigError(
+            "The kubeconfig impersonates groups without naming a user.", 'Add "as" to its user.'
+        )
+    return headers
+
+
+def _check_server_url(url: str, paths: str) -> None:
+    try:
+        is_invalid = not urlsplit(url).hostname or urlsplit(url).port == 0
+    except ValueError:
+        is_invalid = True
+    if is_invalid:
+        raise ConfigError(
+            f"The kubeconfig {paths} has an invalid server address: {sanitize(url, 200)!r}.",
+            "Write it as https://HOST:6443, or log in again: oc login",
+        )
+
+
+def _configure_proxy(settings: Any) -> None:
+    """Use the proxy from the kubeconfig or the environment, unless the server bypasses it."""
+    bypassed = should_bypass_proxies(settings.host, settings.no_proxy or "")
+    settings.proxy = None if bypassed else _normalize_proxy_url(settings.proxy)
+    settings.proxy_headers = _make_proxy_auth_headers(settings.proxy)
+
+
+def _normalize_proxy_url(url: str | None) -> str | None:
+    """Return the proxy URL for urllib3.
+
+    As in kubectl, a URL without a scheme means http, and a SOCKS proxy resolves host names itself, because it
+    may be the only one that can.
+    """
+    if not url:
+        return None
+    scheme, separator, rest = url.strip().partition("://")
+    if not separator:
+        scheme, rest = "http", scheme
+    if scheme.lower() not in _PROXY_SCHEMES:
+        raise ConfigError(
+            f"The API's proxy {sanitize(scheme, 20)}://… has an unsupported scheme.",
+            "Use http or socks5.",
+        )
+    normalized_scheme = "socks5h" if scheme.lower() == "socks5" else scheme.lower()
+    normalized = f"{normalized_scheme}://{rest}"
+    try:
+        is_invalid = (
+            not urlsplit(normalized).hostname
+            or urlsplit(normalized).port == 0
+            or not parse_url(normalized).host
+        )
+    except ValueError:  # the message may contain a password
+        is_invalid = True
+    if is_invalid:
+        raise ConfigError(
+            "The API's proxy cannot be used: its host or port is invalid.",
+            "Write it as http://HOST:PORT in proxy-url of the kubeconfig, or in HTTPS_PROXY.",
+        )
+    return normalized
+
+
+def _make_proxy_auth_headers(url: str | None) -> Any:
+    """Return the header for the credentials in a proxy URL, which urllib3 ignores, or None."""
+    parts = urlsplit(url or "")
+    if parts.username is None or parts.scheme.startswith("socks"):
+        return None
+    credentials = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
+    return make_headers(proxy_basic_auth=credentials.encode().decode("latin-1"))  # it encodes as Latin-1
+
+
+def _run_login_program(cluster: Any, user: Any, program: LoginProgram) -> datetime | None:
+    """Run the login program, put its credentials into the user's settings, and return their expiry."""
+    if user is None or "exec" not in user or any(key in user for key in _KEYS_OVERRIDING_EXEC):
+        return None
+    kubeconfig_dir = os.path.dirname(os.path.abspath(user.path)) if user.path else ""
+    credentials = program.run(user.value.pop("exec"), cluster.value, kubeconfig_dir)
+    if credentials.token:
+        user.value["token"] = credentials.token
+    if credentials.certificate:
+        for key, text in (
+            ("client-certificate-data", credentials.certificate),
+            ("client-key-data", credentials.key),
+        ):
+            user.value[key] = base64.b64encode(text.encode()).decode()
+    with contextlib.suppress(ValueError):
+        return datetime.fromisoformat(credentials.expires)
+    return None
+
+
+def read_mtimes(kubeconfig: str | None) -> KubeconfigMtimes:
+    """Return the mtime (ns) and size of each kubeconfig, or None for a missing file."""
+    mtimes: list[tuple[int, int] | None] = []
+    for path in [os.path.expanduser(kubeconfig)] if kubeconfig else _list_candidate_paths():
+        try:
+            stat = os.stat(path)
+            mtimes.append((stat.st_mtime_ns, stat.st_size))
+        except OSError:
+            mtimes.append(None)
+    return tuple(mtimes)
+
+
+def _list_candidate_paths() -> list[str]:
+    """List the possible paths of the kubeconfig, whether or not they exist."""
+    paths = [path for path in os.environ.get("KUBECONFIG", "").split(os.pathsep) if path]
+    return [os.path.expanduser(path) for path in paths or ["~/.kube/config"]]
+
+
+def find_kubeconfigs() -> str:
+    """Return the paths of the existing kubeconfigs joined by ``:``, or an empty string."""
+    return os.pathsep.join(path for path in _list_candidate_paths() if os.path.exists(path))
+
+
+def _find_current_context(paths: str) -> tuple[str, str | None]:
+    """Return the paths of the non-empty files and the current context.
+
+    Like kubectl, take the context from the first file that has one. The library would take the last, and
+    reject an empty file. Reading each file here also catches a wrong encoding or a huge file before the
+    library sees it.
+    """
+    readable: list[str] = []
+    context: str | None = None
+    for path in paths.split(os.pathsep):
+        if S_ISFIFO(os.stat(path).st_mode):
+            raise ConfigError(
+                f"The kubeconfig {path} is a pipe, but it has to be read more than once.",
+                "Write it to a file with mode 0600, and use that file.",
+            )
+        try:
+            text = read_bytes(Path(path), MAX_KUBECONFIG_BYTES).decode()
+            document = safe_load(text)
+        except UnicodeDecodeError as exc:
+            raise ConfigError(
+                f"The kubeconfig {path} is not saved as UTF-8.",
+                "Save it as UTF-8, which kubectl also requires.",
+            ) from exc
+        except MarkedYAMLError as exc:
+            line = f"line {exc.problem_mark.line + 1}: " if exc.problem_mark else ""
+            # A long string that the parser quotes may be a token.
+            problem = re.sub(r"'[^' ]{16,}'", "…", exc.problem or "it cannot be read")
+            raise ConfigError(
+                f"The kubeconfig {path} is not valid YAML: {line}{sanitize(problem, 200)}.",
+                describe_paste_artifact(text) or "Correct that line, or log in again: oc login",
+            ) from exc
+        if document is None:
+            continue
+        readable.append(path)
+        if context is None and isinstance(document, dict) and document.get("current-context"):
+            context = str(document["current-context"])
+    if not readable:
+        raise ConfigError(f"The kubeconfig {paths} is empty.", "Log in again: oc login")
+    return os.pathsep.join(readable), context
+
+
+def _assume_utc(moment: datetime) -> datetime:
+    return moment if moment.tzinfo else moment.replace(tzinfo=UTC)

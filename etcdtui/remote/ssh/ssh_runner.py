@@ -1,0 +1,190 @@
+"""Runner for commands on a host over SSH, with shared persistent connections."""
+
+from __future__ import annotations
+
+import shlex
+import time
+from collections.abc import Callable, Sequence
+
+from etcdtui.errors import Unreachable
+from etcdtui.remote import command_wrapping
+from etcdtui.remote.output_capture import (
+    EXIT_GRACE_SECONDS,
+    MAX_OUTPUT_BYTES,
+    OutputCapture,
+    make_timeout_error,
+)
+from etcdtui.remote.runner import CommandResult
+from etcdtui.remote.ssh.command_channel import SessionRefused, SshCommand, SshStream, StaleConnection
+from etcdtui.remote.ssh.config import SshTarget
+from etcdtui.remote.ssh.connection import ConnectTimeouts, SshConnection, open_connection
+from etcdtui.remote.ssh.pool import ConnectionPool
+
+RUN_WINDOW_BYTES = 2 * 1024 * 1024
+STREAM_WINDOW_BYTES = 8 * 1024 * 1024
+"""The window size per channel. 8 MiB is enough for a backup at 20 ms latency, and more costs sshd CPU."""
+
+
+class SshRunner:
+    """Runs commands on one host over SSH. It connects at the first call. All methods are thread-safe."""
+
+    def __init__(
+        self, target: SshTarget, *, timeouts: ConnectTimeouts | None = None, max_connections: int = 3
+    ) -> None:
+        self.target = target
+        self._timeouts = timeouts or ConnectTimeouts()
+        self._pool = ConnectionPool(target.name, self._connect, max_connections)
+        self._has_gnu_timeout: bool | None = None
+
+    @property
+    def host(self) -> str:
+        return self.target.name
+
+    def reconnect(self) -> None:
+        """Forget earlier failures, so that the next call tries at once."""
+        self._pool.reset_backoff()
+
+    def run(
+        self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = MAX_OUTPUT_BYTES
+    ) -> CommandResult:
+        """Run a command to completion. The host itself kills it after ``timeout``.
+
+        A ``status`` of -1 means that a signal killed it. Also raises UnexpectedOutput if the output exceeds
+        ``limit`` bytes.
+        """
+        deadline = time.monotonic() + timeout
+
+        def build_command() -> str:
+            return shlex.join(
+                command_wrapping.wrap_with_markers(
+                    command_wrapping.wrap_with_timeout(argv, timeout, self._has_gnu_timeout is not False)
+                )
+            )
+
+        ssh_command, connection = self._start_command(build_command, deadline, RUN_WINDOW_BYTES)
+        try:
+            return _run_to_completion(ssh_command, tuple(argv), stdin, deadline, timeout, limit)
+        finally:
+            ssh_command.close()
+            self._pool.release(connection)
+
+    def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> SshStream:
+        command = shlex.join(command_wrapping.wrap_with_markers(argv))
+        ssh_command, connection = self._start_command(
+            lambda: command, time.monotonic() + timeout, STREAM_WINDOW_BYTES, exclusive=bulk
+        )
+        return SshStream(ssh_command, lambda: self._pool.release(connection))
+
+    def close(self) -> None:
+        self._pool.close()
+
+    def _start_command(
+        self, build_command: Callable[[], str], deadline: float, window: int, *, exclusive: bool = False
+    ) -> tuple[SshCommand, SshConnection]:
+        refusal: Exception | None = None
+        # Only a command that certainly did not reach the host is retried.
+        for _ in range(4):
+            connection = self._pool.acquire(deadline, exclusive=exclusive)
+            try:
+                return SshCommand.start(
+                    connection, self.host, build_command(), deadline=deadline, window=window
+                ), connection
+            except SessionRefused as exc:
+                self._pool.release_after_refusal(connection)
+                refusal = exc
+            except StaleConnection as exc:
+                self._pool.release(connection)
+                refusal = exc
+            except BaseException:
+                self._pool.release(connection)
+                raise
+        raise Unreachable(
+            f"{self.host} refuses further sessions: {refusal}.",
+            "Its sshd allows too few (MaxSessions), or hung commands are using them up.",
+        ) from refusal
+
+    def _connect(self, on_phase: Callable[[str], None]) -> SshConnection:
+        connection = open_connection(self.target, self._timeouts, on_phase)
+        if self._has_gnu_timeout is None:
+            on_phase(f"{self.host} did not run a first command")
+            try:
+                self._has_gnu_timeout = _probe_gnu_timeout(connection, self.host, self._timeouts.channel)
+            except BaseException:
+                connection.close()
+                raise
+        return connection
+
+
+def _probe_gnu_timeout(connection: SshConnection, name: str, timeout: float) -> bool:
+    """Return whether ``TIMEOUT_PROBE_COMMAND`` succeeds on the host."""
+    deadline = time.monotonic() + timeout
+    try:
+        ssh_command = SshCommand.start(
+            connection,
+            name,
+            shlex.join(command_wrapping.TIMEOUT_PROBE_COMMAND),
+            deadline=deadline,
+            window=RUN_WINDOW_BYTES,
+        )
+    except (SessionRefused, StaleConnection) as exc:
+        raise Unreachable(
+            f"{name} accepts the login but refuses to open a session: {exc}.", "Check MaxSessions there."
+        ) from exc
+    try:
+        return _run_to_completion(
+            ssh_command, command_wrapping.TIMEOUT_PROBE_COMMAND, b"", deadline, timeout, MAX_OUTPUT_BYTES
+        ).ok
+    finally:
+        ssh_command.close()
+
+
+def _run_to_completion(
+    ssh_command: SshCommand, argv: tuple[str, ...], stdin: bytes, deadline: float, timeout: float, limit: int
+) -> CommandResult:
+    """Send the input and read the output until the command exits."""
+    capture = OutputCapture(ssh_command.name, argv, limit)
+    unsent: memoryview | None = memoryview(stdin)
+    timeout_error = make_timeout_error(ssh_command.name, argv, timeout)
+    with ssh_command.link.close_on_timeout(max(0.0, deadline - time.monotonic()) + 2 * EXIT_GRACE_SECONDS):
+        wait_until = deadline
+        while True:
+            if unsent is not None:
+                unsent = _write_stdin(ssh_command, unsent)
+            now = time.monotonic()
+            if now >= wait_until:
+                if wait_until != deadline:  # the grace period is over, too
+                    raise timeout_error
+                wait_until = now + EXIT_GRACE_SECONDS
+            # Poll while there is input left to send, because no event signals new window space.
+            if not ssh_command.wait_for_output(
+                min(wait_until, now + 0.01) if unsent is not None else wait_until
+            ):
+                continue
+            out, err = ssh_command.read_output()
+            if out or err:
+                capture.add(out, err)
+            elif (
+                ssh_command.is_output_closed
+                and not ssh_command.channel.recv_ready()
+                and not ssh_command.channel.recv_stderr_ready()
+            ):
+                break
+    status = ssh_command.wait_for_exit(max(wait_until, time.monotonic() + EXIT_GRACE_SECONDS))
+    # The host's own timeout may kill the command just before the deadline is checked here.
+    if status is None or (
+        status in (-1, *command_wrapping.TIMEOUT_EXIT_CODES) and time.monotonic() >= deadline
+    ):
+        raise timeout_error
+    return capture.make_result(status)
+
+
+def _write_stdin(ssh_command: SshCommand, unsent: memoryview) -> memoryview | None:
+    """Send what fits of the input and return the rest, or None once there is nothing more to send."""
+    try:
+        unsent = ssh_command.write_input(unsent)
+    except OSError:
+        return None  # a command may exit without reading its input
+    if len(unsent):
+        return unsent
+    ssh_command.close_input()
+    return None

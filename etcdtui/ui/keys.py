@@ -1,0 +1,197 @@
+"""Key bindings of all screens, also used for the footer and help. Command keys are in ``commands.py``."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from textual.binding import Binding
+
+from etcdtui.ui.commands import COMMANDS, AppCommand
+
+
+def _make_binding(
+    key: str, action: str, label: str, tooltip: str, *, show: bool = False, key_display: str = ""
+) -> Binding:
+    return Binding(
+        key,
+        action,
+        label,
+        show=show,
+        tooltip=tooltip,
+        key_display=key_display or None,
+        id=f"etcdtui.{action}",
+    )
+
+
+KEY_NAMES = {
+    "question_mark": "?",
+    "slash": "/",
+    "colon": ":",
+    "at": "@",
+    "escape": "esc",
+    "left": "←",
+    "right": "→",
+}
+
+
+def _make_command_binding(command: AppCommand) -> Binding:
+    """Return the binding that runs a command's action on the app."""
+    first_key = command.key.partition(",")[0]
+    return _make_binding(
+        command.key,
+        f"app.{command.action}",
+        command.label or command.name.capitalize(),
+        command.help,
+        show=bool(command.label),
+        key_display=KEY_NAMES.get(first_key, first_key),
+    )
+
+
+DASHBOARD = [
+    *(_make_command_binding(command) for command in COMMANDS if command.key and not command.acts_on_member),
+    _make_binding("slash", "filter", "Filter", "Show only the rows that contain a word", key_display="/"),
+    _make_binding(
+        "colon", "app.command_line", "Command", "Type a command: :backups, :health, :q", key_display=":"
+    ),
+    _make_binding("f", "toggle_maximised", "Maximise", "Maximise this pane, or show all panes again"),
+    _make_binding("y", "copy", "Copy", "Copy the selected row or finding"),
+    _make_binding("escape", "back", "Back", "Clear the filter, or show all panes again"),
+]
+
+MEMBERS = [_make_command_binding(command) for command in COMMANDS if command.key and command.acts_on_member]
+
+# Findings and diagnoses name these keys as the next step, so they also work on the pages that show them.
+NEXT_STEP_KEYS = [
+    replace(_make_command_binding(command), show=False)
+    for command in COMMANDS
+    if command.key in {"b", "R", "u"}
+]
+
+_COMPARE = ("c", "compare", "Compare", "Compare it with another backup or with the cluster")
+_FIND = ("o", "find", "Object", "Find an object in the backups")
+BACKUPS = [_make_binding(*_COMPARE), _make_binding(*_FIND)]  # hidden: they do not fit an 80-column footer
+
+GRAPHS = [
+    _make_binding("right", "turn_page(1)", "Next", "Show the next graphs", show=True, key_display="→"),
+    _make_binding("left", "turn_page(-1)", "Previous", "Show the previous graphs"),
+    _make_binding("t", "cycle_span", "Time", "Change the time range, from 2 minutes to 24 hours", show=True),
+    _make_binding("enter", "explain", "Details", "Show the latencies as numbers and explain them"),
+]
+
+# Keys common to all lists and tables, for the help.
+LISTS = [
+    ("enter", "Show the details of the row"),
+    ("j k ↑ ↓", "Move up and down"),
+    ("g G", "Go to the first or last row"),
+    ("< > s", "Sort by another column"),
+    ("S", "Reverse the order"),
+    ("tab shift+tab", "Go to the next or previous pane"),
+    ("^p", "Open the palette of commands and themes"),
+]
+
+BACK = Binding("escape,q", "app.back", "Back", show=True, key_display="esc", tooltip="Go back")
+COPY = Binding("y", "copy", "Copy", show=True, tooltip="Copy what is shown")
+
+MEMBER = [
+    Binding("r", "reload", "Refresh", show=False, tooltip="Check this member again from every host"),
+    Binding("F", "fix", "Fix…", show=True, tooltip="Repair it in place; shows the plan first"),
+    Binding("X", "replace", "Replace…", show=True, tooltip="Replace it; shows the plan first"),
+    Binding("l", "show('log')", "Log", show=True, tooltip="Show the last lines of its etcd log"),
+    Binding("d", "show('details')", "Details", show=True, tooltip="Show all details of this member"),
+    Binding("a", "audit", "Accounts", show=False, tooltip="Show the busiest accounts in the audit logs"),
+]
+
+PROCEED = Binding(
+    "enter", "proceed", "Start", show=True, key_display="⏎", tooltip="Start, or confirm the step"
+)
+PROCEDURE = [
+    PROCEED,
+    Binding("n", "choose('no')", "Skip", show=True, tooltip="Continue without this step"),
+    Binding("r", "choose('retry')", "Retry", show=True, tooltip="Run the step again"),
+    Binding("w", "choose('keep waiting')", "Wait", show=True, tooltip="Keep waiting for the step"),
+    Binding("x", "choose('skip')", "Skip…", show=True, tooltip="Skip the step; asks for a reason"),
+    Binding(
+        "b", "choose('break the lock')", "Break…", show=True, tooltip="Break another run's lock; asks why"
+    ),
+    Binding("s", "choose('stop here')", "Stop here", show=True, tooltip="Stop and keep the changes so far"),
+    Binding("c", "cancel", "Stop…", show=True, tooltip="Stop the run; shows the consequences first"),
+    Binding("d", "details", "Details", show=True, tooltip="Show a step's reason, command and output"),
+    Binding("y", "copy", "Copy", show=True, tooltip="Copy the command"),
+    Binding("escape,q", "leave", "Back", show=True, key_display="esc", tooltip="Go back; the run continues"),
+]
+
+BACKUP = [
+    _make_binding("b", "download", "Download", "Copy it to this machine; shows the plan first", show=True),
+    _make_binding("v", "verify", "Verify", "Verify the copy on this machine again", show=True),
+    _make_binding("h", "rehearse", "Rehearse", "Restore it into a temporary etcd on this machine", show=True),
+    _make_binding(*_COMPARE, show=True),
+    _make_binding(*_FIND, show=True),
+]
+RECOVER = [
+    _make_binding(
+        "r", "recover", "Recover…", "Recover this or the marked objects; shows the plan first", show=True
+    ),
+    _make_binding(
+        "n", "recover_namespace", "Namespace…", "Recover its namespace; shows the plan first", show=True
+    ),
+]
+COMPARISON = [
+    _make_binding("space", "mark", "Mark", "Mark it for recovery, or unmark it", show=True),
+    _make_binding("a", "all", "All", "Show all differences, or only removed objects"),
+    _make_binding("o", "find", "Backups", "Find the backups that hold this object"),
+]
+OBJECT = [
+    _make_binding("d", "difference", "Difference", "Switch between the diff and the whole object", show=True),
+    _make_binding("s", "secrets", "Secrets", "Show its secret values, or mask them again", show=True),
+    _make_binding("o", "find", "Backups", "Find the backups that hold this object"),
+]
+FILTER = _make_binding(
+    "slash", "filter", "Filter", "Show only what contains a word", show=True, key_display="/"
+)
+STEP_BACK = Binding("escape,q", "step_back", "Back", show=True, key_display="esc", tooltip="Go one step back")
+BACK_ESC_ONLY = Binding("escape", "app.back", "Back", show=True, key_display="esc", tooltip="Back")
+NEW_SEARCH = _make_binding(
+    "slash", "change", "Search", "Search for another object", show=True, key_display="/"
+)
+STOP = _make_binding("x", "stop", "Stop", "Stop reading in the background", show=True)
+
+RESTORE = [
+    _make_binding(
+        "enter", "choose_backup", "Restore…", "Choose a backup to restore", show=True, key_display="⏎"
+    ),
+    _make_binding(
+        "c", "deleted", "Recover…", "List what was deleted since the last backup, to recover it", show=True
+    ),
+    _make_binding("s", "start", "Start…", "Diagnose the member, to start or repair it", show=True),
+    _make_binding("X", "replace", "Replace…", "Plan the replacement of the member", show=True),
+    _make_binding("Q", "quorum", "Quorum…", "Plan a quorum restore, which needs no backup", show=True),
+    _make_binding("d", "details", "Details", "Show every member's data and all backups", show=True),
+    _make_binding("r", "reload", "Refresh", "Check every host again", show=True),
+]
+RESTORE_BACKUP = [
+    _make_binding("c", "compare", "Compare", "Compare it with the cluster", show=True),
+    _make_binding("d", "details", "Details", "Show its details; download or verify it", show=True),
+]
+RESTORE_HOST = [_make_binding("e", "export", "Export plan", "Write the whole plan to a file", show=True)]
+UNDO_RESTORE = _make_binding(
+    "B", "undo_restore", "Undo…", "Undo this restore; shows the plan first", show=True
+)
+
+SHOW_ALL_COMMANDS = _make_binding("a", "all", "All", "Also show read-only commands", show=True)
+RELOAD = _make_binding("r", "reload", "Refresh", "Read it again", show=True)
+EXPORT = _make_binding("E", "app.export", "Export", "Export an incident report as Markdown", show=True)
+
+HELP = _make_binding("question_mark", "app.help", "Help", "Show all keys", show=True, key_display="?")
+COMMAND = _make_binding("colon", "app.command_line", "Command", "Type a command", key_display=":")
+
+MANUAL = _make_binding("m", "app.manual", "Manual", "List the pages of the manual", show=True)
+
+PAGE = [COPY, BACK, HELP, COMMAND]  # on every page of a restore
+
+
+def format_keys(binding: Binding) -> str:
+    """Return the keys of a binding as people write them, such as "?" for "question_mark"."""
+    return " ".join(KEY_NAMES.get(key, key) for key in binding.key.split(","))
+
+
+HELP_HIDDEN = _make_binding("question_mark", "app.help", "Help", "Show all keys", key_display="?")

@@ -1,0 +1,90 @@
+"""Prompts about a quorum guard that an earlier run left off, at startup and on request."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
+from etcdtui.monitoring.readiness import is_startup_finished
+from etcdtui.ui import requests
+from etcdtui.ui.background import run_in_background
+from etcdtui.ui.base import BaseApp
+from etcdtui.ui.procedure.controller import ProcedureController
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.replace.guard_reminder import GuardReminder
+
+
+class QuorumGuardPrompts:
+    """Prompts the user to turn the quorum guard back on.
+
+    It waits for the prompts about resumable runs, because a resumed run turns the guard on itself.
+    """
+
+    def __init__(self, app: BaseApp, controller: ProcedureController) -> None:
+        self.app, self.controller = app, controller
+        self._check_due = True
+        self._user_requested = False  # if so, also report that the quorum guard is on
+
+    def schedule_check(self) -> None:
+        """Check again later, because a run has finished and may have left the quorum guard off."""
+        self._check_due = True
+
+    def prompt_again(self) -> None:
+        """Check now, at the user's request."""
+        self._user_requested = True
+        self._load_reminders()
+
+    def prompt_if_due(self) -> None:
+        """Check once nothing else is active and the API has had time to report the quorum guard's state."""
+        idle = self.controller.is_idle and not self.app.is_user_busy
+        if self._check_due and idle and is_startup_finished(self.app.cluster.view()):
+            self._load_reminders()
+
+    def _load_reminders(self) -> None:
+        self._check_due = False
+        run_in_background(
+            self.app,
+            self.app.procedures.list_guard_reminders,
+            self._show_prompt,
+            self.app.show_error,
+            name="quorum-guard",
+        )
+
+    def _show_prompt(self, reminders: Sequence[GuardReminder]) -> None:
+        from etcdtui.procedures.replace.guard_reminder import find_external_reminders, is_guard_back_on
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+
+        user_requested, self._user_requested = self._user_requested, False
+        view = self.app.cluster.view()
+        reminders = [reminder for reminder in reminders if not is_guard_back_on(reminder, view)]
+        if user_requested and not reminders:
+            reminders = find_external_reminders(view)
+        if not reminders:
+            if user_requested:
+                api_is_current = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is not None
+                state = "is on" if api_is_current else "cannot be checked: the API is not responding"
+                self.app.notify(f"The quorum guard {state}.", timeout=4, markup=False)
+            return
+        if not user_requested and (self.app.is_user_busy or not self.controller.is_idle):
+            self._check_due = True
+            return
+        reminder = reminders[0]  # turning the quorum guard on resolves all of them
+        messages = ["Until it is back on, a rollout can break quorum."]
+        options = [AnswerOption("later", "l", "Later")]
+        if self.app.cluster.read_only:
+            messages = [
+                f"{self.app.cluster.name} is open read-only, so the quorum guard cannot be turned on here."
+            ]
+        else:
+            options.append(AnswerOption("pay", "p", "Turn on now…"))
+        question = QuestionScreen(reminder.describe(view.now), messages, options, title="Quorum guard")
+
+        def handle_choice(choice: str | None) -> None:
+            if choice == "pay":
+                self.controller.plan(lambda: requests.make_quorum_guard_request(reminder))
+            else:
+                self.app.notify("Use :guard to turn it on later.", timeout=4, markup=False)
+
+        self.app.push_screen(question, handle_choice)
