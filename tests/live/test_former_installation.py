@@ -18,10 +18,10 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.labs import Lab
-from tests.live.test_restore import Typing, backed_up, planned
 from tests.live.watched import Watched, watched
 from tests.shelved import packed
 from tests.snapshotfiles import FORMER, OPENSHIFT
+from tests.support.labs.restore import Typing, backed_up, planned
 from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.live, pytest.mark.long]

@@ -13,8 +13,8 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.guiding import assert_settled
 from tests.live.labs import Lab
-from tests.live.test_restore import Typing, keys, on_etcd
 from tests.live.watched import watched
+from tests.support.labs.restore import Typing, keys, on_etcd
 from tests.waiting import GIVE_UP, until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]

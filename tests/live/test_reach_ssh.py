@@ -45,6 +45,7 @@ from tests.live.reach_sshd import (
     stopping,
     together,
 )
+from tests.support.labs.reach_ssh import add
 from tests.waiting import GIVE_UP, soon, until
 
 pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]
@@ -201,21 +202,6 @@ def test_too_many_keys(steady, tmp_path):
     with pytest.raises(AuthFailed) as caught:
         ask(steady.target(), identities=keys)
     assert "IdentitiesOnly" in caught.value.hint
-
-
-@pytest.fixture
-def agent(tmp_path):
-    path = str(tmp_path / "agent")
-    process = subprocess.Popen(["ssh-agent", "-D", "-a", path], stdout=subprocess.DEVNULL)
-    until(lambda: os.path.exists(path))
-    yield path
-    process.terminate()
-    process.wait()
-
-
-def add(agent: str, key: Path) -> None:
-    environment = os.environ | {"SSH_AUTH_SOCK": agent}
-    subprocess.run(["ssh-add", "-q", str(key)], env=environment, check=True, capture_output=True)
 
 
 def test_an_encrypted_key_held_by_the_agent(steady, agent, tmp_path):

@@ -15,7 +15,7 @@ from etcdtui.remote.ssh.ssh_config import read_ssh_settings
 from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.live.reach_sshd import PATIENT, SSHD, Sshd, make_key, me, stopping
 from tests.live.security_key import SecurityKeyAgent, security_key_file
-from tests.live.test_reach_ssh import add, agent  # noqa: F401
+from tests.support.labs.reach_ssh import add, agent  # noqa: F401
 from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]

@@ -17,8 +17,8 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.guiding import GONE, Guided, assert_settled, keys_of, whole
 from tests.live.labs import Lab
-from tests.live.test_restore import Typing, keys, on_etcd
 from tests.live.watched import watched
+from tests.support.labs.restore import Typing, keys, on_etcd
 from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.live, pytest.mark.drill]

@@ -17,8 +17,8 @@ from etcdtui.procedures.states import Ending, StepState
 from tests.live.guiding import assert_settled
 from tests.live.labs import Lab
 from tests.live.reflector import Reflector, fresh
-from tests.live.test_restore import Typing, backed_up, keys, on_etcd, planned
 from tests.live.watched import Watched, watched
+from tests.support.labs.restore import Typing, backed_up, keys, on_etcd, planned
 from tests.waiting import until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]

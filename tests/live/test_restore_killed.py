@@ -22,8 +22,8 @@ from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.labs import Lab
-from tests.live.test_restore import Typing, backed_up, keys, on_etcd, planned
 from tests.live.watched import Watched, watched
+from tests.support.labs.restore import Typing, backed_up, keys, on_etcd, planned
 from tests.waiting import GIVE_UP
 
 pytestmark = [pytest.mark.live, pytest.mark.drill]

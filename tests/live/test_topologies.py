@@ -3,28 +3,15 @@
 from __future__ import annotations
 
 import json
-import os
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from tests.live.labs import Lab
-from tests.waiting import GIVE_UP, until
+from tests.support.labs.topologies import said
+from tests.waiting import until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
-
-
-def said(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "etcdtui", *words],
-        capture_output=True,
-        text=True,
-        timeout=GIVE_UP,
-        env={**os.environ, "XDG_STATE_HOME": str(folder), "XDG_DATA_HOME": str(folder)},
-        check=False,
-    )
 
 
 @pytest.mark.parametrize(

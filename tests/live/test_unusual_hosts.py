@@ -16,8 +16,8 @@ from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.procedures.backup.host_selection import require_backup_possible
 from tests.live.lab_client import LabClient
 from tests.live.labs import Lab
-from tests.live.test_topologies import said
 from tests.live.watched import Watched, watched
+from tests.support.labs.topologies import said
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
 

@@ -15,13 +15,13 @@ from etcdtui.procedures.replace import replace_plan
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.ui.widgets.item_list import ItemList
 from tests.replacing import DEAD, FakeApi, Situation, one_down
+from tests.support.backups.plan import each, plan
+from tests.support.backups.second_node import asked
+from tests.support.clusters.maintenance import good
+from tests.support.procedures.replace_five import FIVE, FOUR, Five
 from tests.ui import fakes
 from tests.ui.driving import driven
 from tests.ui.frames import assert_frame
-from tests.unit.model.advice.test_maintenance import good
-from tests.unit.procedures.backup.test_backup_plan import each, plan
-from tests.unit.procedures.backup.test_second_node import asked
-from tests.unit.procedures.replace.test_replace_five import FIVE, FOUR, Five
 from tests.views import NOW, host
 
 ID = "plan-20260921-101112-ab12"

@@ -23,12 +23,12 @@ from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests import views
+from tests.support.restore import quorum as test_restore_quorum
+from tests.support.restore.plan import looked, placed, stamp_of, survivors
 from tests.ui import fakes
 from tests.ui.driving import Driven, driven
 from tests.ui.frames import assert_frame
 from tests.ui.shelf import ShelfCluster, shelves
-from tests.unit.procedures.restore import test_restore_quorum
-from tests.unit.procedures.restore.test_restore_plan import looked, placed, stamp_of, survivors
 from tests.waiting import soon
 
 pytestmark = pytest.mark.long

@@ -31,9 +31,9 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.factory import BackupsConfig
 from tests.procedures import procedure
-from tests.unit.cli.test_unattended import begin
-from tests.unit.model.backups.test_places import NEXUS, STAMP, manifest, placed
-from tests.unit.procedures.engine.test_engine_work import work_step
+from tests.support.backups.places import NEXUS, STAMP, manifest, placed
+from tests.support.clusters.unattended import begin
+from tests.support.procedures.engine_work import work_step
 from tests.views import NOW, api, healthy
 
 GONE = LocationView(NEXUS, Reading(None, None, Problem(Fault.UNREACHABLE, "nexus is down")))

@@ -18,7 +18,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.repair.defragment_plan import DefragmentRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from tests.procedures import CONFIRM, Decision, check_step, command_step
-from tests.unit.model.diagnosis.test_examination import ONE_DEAD
+from tests.support.clusters.examination import ONE_DEAD
 from tests.views import healthy
 
 MADE = Procedure(

@@ -19,7 +19,7 @@ from etcdtui.procedures.interruptions import Interruption, UnclearRun
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, UserChoice
 from tests.procedures import procedure, run
-from tests.unit.procedures.engine.test_engine_work import work_step
+from tests.support.procedures.engine_work import work_step
 
 FIRST = Interruption("backup-1", "“Back up” was interrupted 14 min ago at step 4 of 9.", "It has ended well.")
 SECOND = Interruption("prune-2", "“Thin out” was interrupted 2 h ago.", "")

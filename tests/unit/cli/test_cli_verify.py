@@ -14,7 +14,7 @@ from etcdtui.cli import main
 from tests.recorded import VERSIONS
 from tests.shelved import placed
 from tests.snapshotfiles import REAL
-from tests.unit.cli.test_unattended import Terminal
+from tests.support.clusters.unattended import Terminal
 
 OLD, NEW = VERSIONS
 STAMP, LATER = "2026-11-23_020000", "2026-11-24_020000"

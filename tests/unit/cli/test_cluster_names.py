@@ -7,7 +7,6 @@ import base64
 from pathlib import Path
 
 import pytest
-import yaml
 
 from etcdtui.cli.backup.backups import _override_retention
 from etcdtui.cli.cluster import load_cluster_config, make_cluster
@@ -21,39 +20,11 @@ from etcdtui.monitoring.saved_inventory import (
     get_inventory_path,
     save_inventory,
 )
-
-PROD, TEST = "https://api.prod.invalid:6443", "https://api.test.invalid:6443"
-
-
-def write_kubeconfig(path: Path, context: str, server: str, **cluster: object) -> str:
-    document = {
-        "current-context": context,
-        "contexts": [{"name": context, "context": {"cluster": context}}],
-        "clusters": [{"name": context, "cluster": {"server": server, **cluster}}],
-    }
-    path.write_text(yaml.safe_dump(document))
-    return str(path)
+from tests.support.clusters.cluster_names import PROD, TEST, configure, write_kubeconfig
 
 
 def embed_ca(text: str) -> dict[str, str]:
     return {"certificate-authority-data": base64.b64encode(text.encode()).decode()}
-
-
-@pytest.fixture(autouse=True)
-def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """KUBECONFIG has three files; the first only chooses the context."""
-    for variable in ("XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
-        monkeypatch.setenv(variable, str(tmp_path))
-    (tmp_path / "etcdtui").mkdir()
-    (tmp_path / "current").write_text("current-context: prod")
-    write_kubeconfig(tmp_path / "prod", "prod", PROD)
-    write_kubeconfig(tmp_path / "test", "test", TEST)
-    monkeypatch.setenv("KUBECONFIG", f"{tmp_path}/current:{tmp_path}/prod:{tmp_path}/test")
-    return tmp_path
-
-
-def configure(home: Path, text: str) -> None:
-    (home / "etcdtui" / "clusters.toml").write_text(text)
 
 
 def select(**flags: object) -> ClusterConfig:

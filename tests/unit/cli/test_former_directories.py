@@ -15,7 +15,7 @@ from etcdtui.procedures.backup import rehearsal
 from etcdtui.stores.search import find_local_backups
 from tests.recorded import VERSIONS
 from tests.shelved import placed
-from tests.unit.cli.test_cluster_names import configure, home  # noqa: F401
+from tests.support.clusters.cluster_names import configure, home  # noqa: F401
 
 OURS, THEIRS = "2026-11-23_020000", "2026-11-24_020000"
 OWN = (Member(1, "master-0", ("https://192.0.2.1:2380",)),)

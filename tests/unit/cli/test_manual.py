@@ -27,7 +27,7 @@ from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores import factory
-from tests.unit.model.backups.test_manifest import FULL
+from tests.support.backups.manifest import FULL
 from tests.views import endpoint, gone, with_endpoints
 
 README = Path(__file__).parents[3] / "README.md"

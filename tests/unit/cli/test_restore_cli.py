@@ -23,8 +23,8 @@ from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from tests.procedures import FakeWorld
-from tests.unit.procedures.restore.test_restore_etcd_alone import BESIDE, SCRIPT
-from tests.unit.procedures.restore.test_restore_plan import looked, placed, report, survivors
+from tests.support.restore.etcd_alone import BESIDE, SCRIPT
+from tests.support.restore.plan import looked, placed, report, survivors
 
 
 def config() -> ClusterConfig:

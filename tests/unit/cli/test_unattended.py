@@ -12,7 +12,6 @@ from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -22,29 +21,16 @@ from etcdtui.local_files import TransferProgress
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished
-from etcdtui.procedures.engine.handle import RunHandle
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Reporter, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind
 from etcdtui.terminal_output import print_line, wrap_for_terminal
 from tests.procedures import QUICK, FakeJobs, FakeWorld, check_step, job_step, procedure, yes
-from tests.unit.procedures.engine.test_engine_work import work_step
+from tests.support.clusters.unattended import Terminal, begin
+from tests.support.procedures.engine_work import work_step
 from tests.waiting import GIVE_UP
 
 ON_SCREEN = "Only a person decides that: start etcdtui, and continue there."
-
-
-class Terminal(io.StringIO):
-    def isatty(self) -> bool:
-        return True
-
-
-def begin(path: Path, shut_hosts=lambda: None) -> Callable[[Procedure, Callable[[Event], None]], RunHandle]:
-    def begun(plan: Procedure, emit: Callable[[Event], None]) -> RunHandle:
-        engine = Engine(plan, FakeWorld(), Journal(path), emit, jobs=FakeJobs(), intervals=QUICK)
-        return RunHandle(engine, SimpleNamespace(delete_debug_pods=shut_hosts))
-
-    return begun
 
 
 def went(plan: Procedure, path: Path, **how: object) -> tuple[Finished, Console, str]:

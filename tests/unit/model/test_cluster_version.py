@@ -37,7 +37,7 @@ from etcdtui.procedures.restore.selection import choose_backup_files, read_versi
 from tests.procedures import FakeRunner
 from tests.shelved import placed
 from tests.snapshotfiles import FORMER, OPENSHIFT, written
-from tests.unit.model.backups.test_against import edited
+from tests.support.backups.against import edited
 from tests.views import NOW, api, endpoint, healthy
 
 PRESENT = "8c1f0000-0000-0000-0000-000000000000"

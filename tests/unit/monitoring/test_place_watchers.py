@@ -46,7 +46,7 @@ from etcdtui.remote.runner import CommandResult, Runner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.base import BackupStore, StoreFault, StoreObjectInfo
 from etcdtui.stores.directory import DirectoryStore
-from tests.unit.model.backups.test_places import manifest
+from tests.support.backups.places import manifest
 from tests.waiting import GIVE_UP, HANGS, soon
 
 STAMP = "2026-09-21_020000"

@@ -17,8 +17,8 @@ from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
 from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
 from tests.support.records import rebuild_from_record
-from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan
-from tests.unit.procedures.restore.test_restore_steps import Quiet
+from tests.support.restore.plan import looked, placed, plan
+from tests.support.restore.steps import Quiet
 from tests.views import healthy
 
 TAKEN = 1_790_000_000.0

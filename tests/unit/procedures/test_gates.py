@@ -14,14 +14,14 @@ from etcdtui.ui.procedure.details import render_phase_details
 from etcdtui.ui.procedure.facts import render_facts
 from tests.procedures import command_step, procedure
 from tests.replacing import Situation, one_down
+from tests.support.clusters.maintenance import place, placed
 from tests.support.prechecks import recovery, restore
+from tests.support.procedures.prechecks import PLANS
+from tests.support.procedures.released_records import HEADERS, read
+from tests.support.restore.past import GONE, Asked
+from tests.support.restore.plan import looked, plan
+from tests.support.restore.plan import placed as placed_backup
 from tests.support.shown_runs import join_lines, replay
-from tests.unit.model.advice.test_maintenance import place, placed
-from tests.unit.procedures.restore.test_restore_past import GONE, Asked
-from tests.unit.procedures.restore.test_restore_plan import looked, plan
-from tests.unit.procedures.restore.test_restore_plan import placed as placed_backup
-from tests.unit.procedures.test_prechecks import PLANS
-from tests.unit.procedures.test_released_records import HEADERS, read
 from tests.views import NOW
 
 OWN_WORK = {"create", "deliver", "thin", "measure"}  # no command does the same
@@ -59,14 +59,14 @@ def find_first_effect(plan, step):
 
 
 def test_every_gate_of_every_kind_shows_the_command_that_it_starts(plans):
-    assert {procedure.kind for procedure in plans} >= set(KINDS)
+    assert {built_plan.kind for built_plan in plans} >= set(KINDS)
     without_command = set()
-    for procedure in plans:
-        for step in procedure.steps:
+    for built_plan in plans:
+        for step in built_plan.steps:
             gate = step.gate if step.make_gate is None or step.gate.prompt else Gate(GateKind.CONFIRM)
             if gate.kind is GateKind.NONE:
                 continue
-            effect = find_first_effect(procedure, step)
+            effect = find_first_effect(built_plan, step)
             if effect is None:
                 expected = "starts no command"
             elif gate.command or effect.argv:

@@ -15,15 +15,13 @@ from etcdtui import procedures
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Step
 from etcdtui.procedures.states import Ending
-from tests.support.prechecks import recovery, repair, replacement, restore, routine
+from tests.support.procedures.prechecks import PLANS, SCENES
 
-SCENES = (*restore.SCENES, *replacement.SCENES, *repair.SCENES, *routine.SCENES, *recovery.SCENES)
 SOURCE = Path(procedures.__path__[0])
 ACTIONS = HostCommand | HostJob | LocalWork
 REPORTING = {"watchers", "ovn by hand", "next", "report"}  # run nothing: their precheck makes a report
 TESTED_ELSEWHERE = ("repair/defragment_*", "repair/nospace_*")
 
-PLANS = {make: make() for make in SCENES}
 STEPS = [
     (make, step.key)
     for make, scene in PLANS.items()

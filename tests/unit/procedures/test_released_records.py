@@ -15,18 +15,13 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.reports.run_text import format_journal, format_run_details
-from tests.support.records import read_released_headers, record_plan
+from tests.support.procedures.released_records import HEADERS, read
+from tests.support.records import record_plan
 
-HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
 ADDED_SINCE = {"recover"}
 each_header = pytest.mark.parametrize(
     "header", HEADERS, ids=lambda header: f"{header['procedure']}-{len(header['steps'])}-steps"
 )
-
-
-def read(header, folder):
-    (folder / f"{header['id']}.jsonl").write_text(json.dumps(header) + "\n", "utf-8")
-    return Journal(folder).read_run(header["id"])
 
 
 def list_planned_steps(run):

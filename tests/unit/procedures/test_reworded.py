@@ -28,8 +28,8 @@ from tests import procedures
 from tests.procedures import Human, UserAnswer, check_step, procedure, run
 from tests.replacing import Situation, one_down, willing
 from tests.restoring import Restoring, Typist, decided
-from tests.unit.procedures.backup import test_backup_plan
-from tests.unit.procedures.restore.test_restore_crashes import digest
+from tests.support.backups import plan as test_backup_plan
+from tests.support.restore.crashes import digest
 
 __all__ = ["digest"]
 

@@ -12,8 +12,8 @@ from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.ui.procedure.steps import make_step_entries
 from tests.procedures import check_step, command_step, no, procedure, run, yes
 from tests.replacing import Situation, Willing, one_down
+from tests.support.clusters.maintenance import place, placed
 from tests.support.shown_runs import join_lines, replay
-from tests.unit.model.advice.test_maintenance import place, placed
 
 
 def render_rows(plan, events):

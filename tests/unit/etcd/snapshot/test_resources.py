@@ -8,7 +8,6 @@ import lzma
 import random
 import tarfile
 import tempfile
-from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
@@ -20,38 +19,13 @@ from etcdtui.etcd.snapshot import resources_archive
 from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
 from etcdtui.etcd.snapshot.resources_archive import STATIC_PODS, is_outside_target, verify_resources
 from etcdtui.model.backups.verification import CheckOutcome, ResourcesVerification
-
-NUMBERS = {"etcd": 9, "kube-apiserver": 12, "kube-controller-manager": 7, "kube-scheduler": 6}
-
-
-def packed(more: Mapping[str, bytes | tarfile.TarInfo] | None = None, leave: str = "") -> bytes:
-    files: dict[str, bytes | tarfile.TarInfo] = {}
-    for pod, number in NUMBERS.items():
-        if pod != leave:
-            folder = f"static-pod-resources/{pod}-pod-{number}"
-            files[f"{folder}/{pod}-pod.yaml"] = b"kind: Pod\n"
-            files[f"{folder}/configmaps/config/config.yaml"] = random.Random(number).randbytes(700)
-    if leave != "etcd":
-        files["static-pod-resources/etcd-pod-9/configmaps/restore-etcd-pod/pod.yaml"] = b"kind: Pod\n"
-    buffer = io.BytesIO()
-    with tarfile.open(mode="w:gz", fileobj=buffer) as archive:
-        for name, content in {**files, **(more or {})}.items():
-            if isinstance(content, tarfile.TarInfo):
-                archive.addfile(content)
-            else:
-                info = tarfile.TarInfo(name)
-                info.size = len(content)
-                archive.addfile(info, io.BytesIO(content))
-    return buffer.getvalue()
+from tests.support.backups.resources import GOOD, NUMBERS, packed
 
 
 def link(name: str, target: str, kind: bytes = tarfile.SYMTYPE) -> dict[str, tarfile.TarInfo]:
     info = tarfile.TarInfo(name)
     info.type, info.linkname = kind, target
     return {name: info}
-
-
-GOOD = packed()
 
 
 @pytest.fixture

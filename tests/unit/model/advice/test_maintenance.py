@@ -5,7 +5,6 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Callable
 from dataclasses import replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -16,18 +15,16 @@ from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice import member_return, node_maintenance
+from etcdtui.model.advice import member_return
 from etcdtui.model.advice.member_return import check_member_recovered, describe_other_unhealthy_members
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
-from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.backups.manifest import Manifest, ManifestFile
-from etcdtui.model.backups.verification import Check, CheckOutcome
+from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, OperatorFacts, PodFacts, PoolFacts
+from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, PodFacts, PoolFacts
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
@@ -45,50 +42,15 @@ from etcdtui.procedures.member import maintenance
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import FakeRunner, FakeWorld, Human, run
+from tests.support.clusters.maintenance import good, operators, place, placed
 from tests.support.records import rebuild_from_record
 from tests.views import NOW, api, endpoint, gone, healthy, host, leaderless, member, status
 
 ID = "maintenance-20260921-101112-ab12"
 ONE, TWO, THREE = 0xA1, 0xA2, 0xA3
 NEXUS = Location(LocationKind.STORE, "nexus")
-OPERATORS = (*node_maintenance.CONTROL_PLANE_OPERATORS, node_maintenance.MACHINE_CONFIG_OPERATOR, "dns")
 ACCESS = ClientAccess("/ca", "/cert", "/key", etcdctl="/usr/bin/etcdctl")
 DOWN = Problem(Fault.REFUSED, "connection refused")
-
-
-def placed(hours: float = 2.0, place: Location = LOCAL_MACHINE) -> BackupCopy:
-    taken = datetime.fromtimestamp(NOW - hours * 3600, UTC)
-    stamp = taken.strftime("%Y-%m-%d_%H%M%S")
-    names = (f"snapshot_{stamp}.db", f"static_kuberesources_{stamp}.tar.gz")
-    (found,) = group_files_into_sets(ListedFile(place.label, "/b", name, 512 + 32, NOW) for name in names)
-    files = [ManifestFile(name, 512 + 32, "ab" * 32) for name in names]
-    told = Manifest(
-        "1",
-        taken,
-        taken,
-        *files,
-        "prod",
-        (member(1),),
-        900,
-        1,
-        1,
-        1,
-        (Check("all", CheckOutcome.OK, "Good."),),
-    )
-    return BackupCopy(place, found, told)
-
-
-def place(*sets: BackupCopy, where: Location = LOCAL_MACHINE, problem: Problem | None = None) -> LocationView:
-    return LocationView(where, Reading(sets, NOW - 3, problem))
-
-
-def operators(*progressing: str) -> tuple[OperatorFacts, ...]:
-    return tuple(OperatorFacts(name, True, name in progressing, False) for name in OPERATORS)
-
-
-def good(**changes: object) -> ClusterView:
-    base = {"api": api(operators=operators()), "locations": (place(placed()),)}
-    return healthy(**(base | changes))
 
 
 def nodes(*unready: int) -> tuple[NodeFacts, ...]:

@@ -29,7 +29,7 @@ from etcdtui.procedures.restore.survey import survey_hosts
 from etcdtui.procedures.restore.survey_data import find_member_on_host, find_survivors
 from etcdtui.remote.etcd_data import DatabaseOnDisk
 from tests.procedures import FakeRunner, FakeWorld
-from tests.unit.model.advice.test_restore_survivors import backup, survivor
+from tests.support.clusters.survivors import backup, survivor
 from tests.views import NOW, endpoint, gone, healthy, host, leaderless, member, status, with_endpoints
 
 

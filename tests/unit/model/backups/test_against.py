@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -17,22 +16,13 @@ from etcdtui.procedures.backup.manifests import decode_manifest
 from tests.recorded import VERSIONS
 from tests.shelved import placed
 from tests.snapshotfiles import REAL
+from tests.support.backups.against import STAMP, Edit, edited
 from tests.views import healthy
 
 OLD, NEW = VERSIONS
-STAMP = "2026-11-23_020000"
 SNAPSHOT, PACKED = f"snapshot_{STAMP}.db", f"static_kuberesources_{STAMP}.tar.gz"
 EDITED = "it was edited or belongs to another file."
 M1 = "c625814d041b68d2"
-Edit = Callable[[dict[str, Any]], object]
-
-
-def edited(folder: Path, edit: Edit) -> Path:
-    path = folder / f"snapshot_{STAMP}.manifest.json"
-    told = json.loads(path.read_text())
-    edit(told)
-    path.write_text(json.dumps(told))
-    return path
 
 
 def member(**changes: object) -> Edit:

@@ -13,7 +13,7 @@ from etcdtui.local_files import LocalFileError
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Location, LocationKind, LocationView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from tests.unit.model.backups.test_places import NEXUS, WHEN, days, forced, manifest, placed
+from tests.support.backups.places import NEXUS, WHEN, days, forced, manifest, placed
 from tests.views import NOW, healthy
 
 

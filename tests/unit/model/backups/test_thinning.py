@@ -34,9 +34,9 @@ from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.procedures import FakeWorld, run
+from tests.support.backups.places import SIZE, TAR, manifest
 from tests.support.prechecks.scene import confirm_after
 from tests.support.records import rebuild_from_record
-from tests.unit.model.backups.test_places import SIZE, TAR, manifest
 from tests.views import NOW, healthy, host
 
 CLUSTER = "c1"

@@ -48,10 +48,10 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.host_selection import find_member_on_host as member_on
 from etcdtui.procedures.restore.survey_data import find_member_on_host
 from etcdtui.ui.members.diagnosis_text import render_conclusion
+from tests.support.clusters.examination import FORMER, M3, ONE_DEAD, namesakes
 from tests.views import NAMES, NOW, api, endpoint, flushing, gone, healthy, host, leaderless, member, status
 
 GIB = 1024**3
-M3 = "masternode3"
 REFUSED = Problem(Fault.REFUSED, "nothing listens there")
 SILENT = Problem(Fault.SILENT, "it accepts the connection, but not TLS within 3 s")
 GOOD = ServerCertificate("CN = it", "CN = signer", NOW - 9e6, NOW + 9e6, ("192.168.50.12",))
@@ -856,17 +856,6 @@ def test_healthy_member_is_not_settled_before_its_host_answers() -> None:
 
 
 # Members of one name.
-
-FORMER = member(9, name=M3)  # 192.168.50.18; the living one has 192.168.50.12
-
-
-def namesakes(*endpoints: Any, address: str = "192.168.50.12") -> ClusterView:
-    nodes = tuple(NodeFacts(name, address if name == M3 else "10.0.0.1", True) for name in NAMES)
-    members = MemberList(0xC1, (member(1), member(2), FORMER, member(3)), 0xA1)
-    return healthy(members=Reading(members, NOW - 1), endpoints=endpoints, api=api(nodes=nodes))
-
-
-ONE_DEAD = namesakes(endpoint(1), endpoint(2), endpoint(3), gone(9))
 
 
 def test_a_former_member_of_a_rebuilt_host_is_removed_and_its_host_left_alone() -> None:

@@ -18,10 +18,9 @@ from etcdtui.model.cluster.platform import (
     NodeFacts,
     OperatorFacts,
     OperatorMemberReport,
-    PodFacts,
     TimeSource,
 )
-from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings import all_rules
 from etcdtui.model.findings.all_rules import collect_findings, merge_effects
 from etcdtui.model.findings.codes import FindingCode
@@ -30,6 +29,7 @@ from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import DiskMetrics, MemberList, Timing
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
+from tests.support.clusters.findings import changed, found, one, troubled
 from tests.views import (
     MIB,
     NOW,
@@ -45,16 +45,6 @@ from tests.views import (
     status,
     with_endpoints,
 )
-
-
-def found(view: ClusterView) -> tuple[Finding, ...]:
-    return collect_findings(view, assess_cluster_health(view))
-
-
-def one(view: ClusterView, key: str) -> Finding:
-    matching = [finding for finding in found(view) if key in finding.key]
-    assert matching, [f.key for f in found(view)]
-    return matching[0]
 
 
 def test_a_healthy_cluster_has_nothing_worse_than_advice() -> None:
@@ -358,12 +348,6 @@ def test_a_data_disk_that_is_full_is_more_than_a_warning() -> None:
     assert "no inode left" in one(view, "disk").summary
 
 
-def changed(number: int, **changes: Any) -> HostView:
-    facts = host(number).facts.value
-    assert facts is not None
-    return host(number, facts=Reading(replace(facts, **changes), NOW))
-
-
 def test_what_will_fail_next_week_is_told_with_its_time_and_its_key() -> None:
     """A disk that fills, a clock that nothing sets, a certificate that nobody renewed."""
     gib, hour = 1024 * MIB, 3600.0
@@ -565,45 +549,6 @@ def test_findings_are_sorted_worst_first_and_their_keys_are_unique() -> None:
     order = list(Severity)
     assert [order.index(f.severity) for f in findings] == sorted(order.index(f.severity) for f in findings)
     assert len({f.key for f in findings}) == len(findings)
-
-
-def troubled() -> list[ClusterView]:
-    """Views in which most rules have something to say."""
-    facts = host(1).facts.value
-    assert facts is not None
-    bad = replace(
-        facts,
-        data_disk=DiskSpace("/var/lib/etcd", 100 * MIB, 1 * MIB),
-        clock_offset=-90.0,
-        certificates=(Certificate("/x/etcd-serving-metrics-masternode1.crt", NOW + 86400 * 5),),
-        leftover_files=("member-old",),
-        data_directory="/var/lib/etcd",
-        omitted_backup_files=12,
-    )
-    away = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer within 3 s."), NOW - 50)
-    nodes = tuple(
-        NodeFacts(f"masternode{n}", "", n == 1, "Kubelet stopped", cordoned=n == 2) for n in (1, 2, 3)
-    )
-    pods = (PodFacts("etcd-masternode3", "masternode3", 2, 4, "Running", 9, "CrashLoopBackOff"),)
-    operators = (
-        OperatorFacts("etcd", True, False, True, "bad"),
-        OperatorFacts("kube-controller-manager", True, True, False, "3 nodes at revision 7"),
-    )
-    told = api(nodes=nodes, pods=pods, operators=operators, quorum_guard_off=True, pending_csrs=2)
-    large = status(2, db_size=7 * 1024 * MIB, db_in_use=1024 * MIB, raft_applied=1)
-    slow = DiskMetrics(0.812, 0.4, 0.3, 1, 8 * 1024 * MIB, 10.0, fsync=Timing(40, 0.01, 0.812))
-    return [
-        healthy(),
-        replace(with_endpoints(endpoint(1), endpoint(2), gone(3)), api=told),
-        replace(with_endpoints(leaderless(1), gone(2), gone(3, Fault.SILENT)), api=told),
-        healthy(hosts=(host(1, facts=Reading(bad, NOW)), host(2, link=away), host(3)), api=told),
-        with_endpoints(
-            endpoint(1, metrics=Reading(slow, NOW), serializable=LatencySeries((0.4,) * 6)),
-            endpoint(2, status=Reading(large, NOW)),
-            endpoint(3, status=Reading(status(3, version="3.4.23"), NOW)),
-        ),
-        *(with_endpoints(endpoint(1), endpoint(2), gone(3, fault)) for fault in Fault),
-    ]
 
 
 def test_a_finding_is_two_lines_at_80_columns() -> None:

@@ -13,7 +13,7 @@ from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from tests.unit.model.findings.test_findings import changed, found, one, troubled
+from tests.support.clusters.findings import changed, found, one, troubled
 from tests.views import (
     MIB,
     NOW,

@@ -21,7 +21,7 @@ from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.ui.backups.symbols import format_backup_status
-from tests.unit.model.backups.test_places import ELSEWHERE, GOOD, M1, NEXUS, SIZE, manifest, placed, view_of
+from tests.support.backups.places import ELSEWHERE, GOOD, M1, NEXUS, SIZE, manifest, placed, view_of
 from tests.views import NOW, healthy, host
 
 

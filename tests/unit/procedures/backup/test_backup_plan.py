@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,8 +11,8 @@ from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.backups.locations import Location, LocationKind, LocationView
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.cluster.platform import DiskSpace, HostFacts, NodeFacts, OperatorFacts, PodFacts
-from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
+from etcdtui.model.cluster.platform import DiskSpace, HostFacts, NodeFacts, PodFacts
+from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.membership.members import DiskMetrics, MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -21,12 +20,30 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.script_errors import make_error_explainer
 from etcdtui.procedures.engine.events import UserAnswer
-from etcdtui.procedures.engine.procedure import HostJob, Procedure
+from etcdtui.procedures.engine.procedure import HostJob
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind, UserChoice
-from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
-from etcdtui.stores.base import BackupStore
-from tests.procedures import FakeJobs, FakeRunner, FakeWorld, Human, limit_patience, run
+from etcdtui.stores.backup_locations import ConfiguredStore
+from tests.procedures import FakeJobs, FakeWorld, Human, run
+from tests.support.backups.plan import (
+    FOLDER,
+    GOOD,
+    ID,
+    LOCATIONS,
+    OLD,
+    SAVED,
+    STAMP,
+    SUM,
+    each,
+    listing,
+    never,
+    on_the_host,
+    plan,
+    quiet,
+    runner_with,
+    taken,
+    with_facts,
+)
 from tests.support.records import rebuild_from_record
 from tests.views import (
     MIB,
@@ -43,62 +60,11 @@ from tests.views import (
     with_endpoints,
 )
 
-ID = "backup-20260921-101112-ab12"
-FOLDER = "/home/core/backup"
-STAMP = "2026-09-21_101113"
-SAVED = (
-    f"Snapshot saved at {FOLDER}/snapshot_{STAMP}.db\n"
-    f"snapshot db and kube resources are successfully saved to {FOLDER}\n"
-)
-SUM = "ab" * 32
-
-
-LOCATIONS = BackupLocations("prod", Path("/backups/prod"))
-
-
-def plan(
-    view: ClusterView | None = None,
-    name: str | None = None,
-    layout: Layout | None = None,
-    locations: BackupLocations = LOCATIONS,
-    **more: object,
-) -> Procedure:
-    found = layout or Layout()
-    seen = view or healthy(api=quiet())
-    return backup_plan.plan_backup(
-        seen, lambda _: found, locations, procedure_id=ID, now=NOW, host=name, **more
-    )  # type: ignore[arg-type]
-
-
-def on_the_host() -> Procedure:
-    """Its part up to the two files on the host, without much patience."""
-    whole = plan()
-    return replace(whole, steps=tuple(limit_patience(s, 0.02) for s in whole.steps[:3]))
-
-
-def quiet(progressing: str = "") -> Reading[object]:
-    names = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "dns")
-    return api(operators=tuple(OperatorFacts(n, True, n == progressing, False) for n in names))  # type: ignore[return-value]
-
-
-def with_facts(number: int, **changes: object) -> HostView:
-    facts = host(number).facts.value
-    assert facts is not None
-    return host(number, facts=Reading(replace(facts, **changes), NOW - 3))  # type: ignore[arg-type]
-
-
-def each(change: Callable[[int], HostView]) -> ClusterView:
-    return healthy(hosts=tuple(change(n) for n in (1, 2, 3)), api=quiet())
-
 
 def refused(view: ClusterView, name: str | None = None) -> str:
     with pytest.raises(NotAllowed) as caught:
         plan(view, name)
     return str(caught.value)
-
-
-def never() -> BackupStore:
-    raise AssertionError("a plan opens no store")
 
 
 class TestChoice:
@@ -331,38 +297,6 @@ class TestRefusals:
         known = plan(healthy(api=api(installed=NOW - 1e7)))
         assert not any("24 hours" in r or "clock" in r for r in known.reasons)
         assert next(step for step in made.steps if step.key == "take").needs_screen, "--yes is for old ones"
-
-
-def listing(*lines: str) -> str:
-    return "".join(f"file {line}\n" for line in lines)
-
-
-OLD = (
-    "96469024 1 600 root snapshot_2026-09-21_020000.db",
-    "7 1 600 root static_kuberesources_2026-09-21_020000.tar.gz",
-)
-GOOD = (f"96469024 2 600 root snapshot_{STAMP}.db", f"70000 2 600 root static_kuberesources_{STAMP}.tar.gz")
-
-
-def runner_with(files: str, proof: str = f"sum {SUM} {SUM}\ntar 42\n", **root: object) -> FakeRunner:
-    runner = FakeRunner()
-    runner.on("test", "-x", **root)  # type: ignore[arg-type]
-    runner.on("sh", FOLDER, out=files)
-    runner.on("sh", f"{FOLDER}/snapshot_{STAMP}.db", out=proof)
-    return runner
-
-
-def taken(
-    tmp_path: Path,
-    runner: FakeRunner,
-    *answers: UserAnswer,
-    jobs: FakeJobs | None = None,
-    view: ClusterView | None = None,
-) -> tuple[Ending, str, Human]:
-    context = FakeWorld(view or healthy(api=quiet()), runner)
-    work = jobs or FakeJobs(out=SAVED.encode(), err=b"")
-    finished, human = run(on_the_host(), Journal(tmp_path), *answers, context=context, jobs=work)
-    return finished.ending, finished.message, human
 
 
 class TestTaken:

@@ -28,8 +28,8 @@ from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.directory import DirectoryStore
 from tests.procedures import CutJournal, Human, Killed, run
-from tests.unit.procedures.backup.test_backup_copies import NAMES, STAMP, Ground, digests, rehearsed, view
-from tests.unit.procedures.backup.test_backup_copies import ground as ground  # a fixture
+from tests.support.backups.copies import NAMES, STAMP, Ground, digests, rehearsed, view
+from tests.support.backups.copies import ground as ground  # a fixture
 from tests.views import NOW
 
 SHARE = Location(LocationKind.STORE, "share")
@@ -276,7 +276,7 @@ class TestEncrypted:
     @pytest.fixture
     def sealed(self, ground: Ground) -> Ground:
         pyrage = pytest.importorskip("pyrage", reason="pyrage is not installed")
-        from tests.unit.stores.test_sealed_copies import IDENTITY, Sealed
+        from tests.support.backups.sealed_copies import IDENTITY, Sealed
 
         (ground.root / "sealed").mkdir()
         made = Sealed(ground.root / "sealed")

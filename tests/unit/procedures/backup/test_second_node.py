@@ -14,7 +14,6 @@ from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.platform import DiskSpace
-from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading
@@ -26,12 +25,12 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.remote.local import LocalRunner
-from etcdtui.stores.backup_locations import ConfiguredStore
-from tests.procedures import FakeWorld, Human, plan_of
+from tests.procedures import Human
+from tests.support.backups.copies import HOST, NAMES, STAMP, Ground, digests
+from tests.support.backups.copies import ground as ground  # a fixture
+from tests.support.backups.plan import each, plan, with_facts
+from tests.support.backups.second_node import asked
 from tests.support.records import rebuild_from_record
-from tests.unit.procedures.backup.test_backup_copies import HOST, NAMES, STAMP, Ground, digests
-from tests.unit.procedures.backup.test_backup_copies import ground as ground  # a fixture
-from tests.unit.procedures.backup.test_backup_plan import LOCATIONS, each, never, plan, quiet, with_facts
 from tests.views import MIB, NOW, endpoint, gone, healthy, host, member, with_endpoints
 
 SECOND = "masternode3"
@@ -40,12 +39,6 @@ FULL = DiskSpace("/var", 1000 * MIB, 200 * MIB)
 
 def keys(made: Procedure) -> list[str]:
     return [step.key for step in made.steps]
-
-
-def asked(request: BackupRequest, *stores: str, view: ClusterView | None = None) -> Procedure:
-    context = FakeWorld(view or healthy(api=quiet()))
-    context.backup_locations = replace(LOCATIONS, stores=tuple(ConfiguredStore(n, never) for n in stores))
-    return plan_of(request, context)
 
 
 class TestPlan:
@@ -171,7 +164,7 @@ def test_a_second_node_that_fails_is_skipped_and_the_answer_says_so(two: Ground)
 def test_a_disk_that_filled_up_since_the_plan_gets_nothing(
     two: Ground, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from tests.unit.procedures.backup import test_backup_copies
+    from tests.support.backups import copies as test_backup_copies
 
     made = two.plan()
     full = DiskSpace("/var", 1000 * MIB, 50 * MIB)

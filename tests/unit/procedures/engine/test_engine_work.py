@@ -21,7 +21,6 @@ from etcdtui.procedures.engine.procedure import (
     Reporter,
     Step,
     StepContext,
-    Work,
     refuse_during_rollout,
 )
 from etcdtui.procedures.journal.writer import Journal
@@ -33,22 +32,18 @@ from tests.procedures import (
     check_step,
     dropped,
     job_step,
-    make_step,
     no,
     procedure,
     run,
     yes,
 )
+from tests.support.procedures.engine_work import work_step
 from tests.waiting import GIVE_UP
 
 
 @pytest.fixture
 def journal(tmp_path: Path) -> Journal:
     return Journal(tmp_path / "journal")
-
-
-def work_step(work: Work, **changes: object) -> Step:
-    return make_step(LocalWork(work), **{"key": "bring", "title": "Bring it off", **changes})
 
 
 def test_its_words_bytes_and_lines_are_told(journal: Journal) -> None:

@@ -6,8 +6,7 @@ import os
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast
@@ -15,7 +14,6 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.config import clusters
-from etcdtui.errors import Unreachable
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock
@@ -26,14 +24,13 @@ from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
-from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.leftover_locks import explain_lock, explain_run_end
 from etcdtui.procedures.engine.locks import RunLocks, release_leftover_locks
-from etcdtui.procedures.engine.procedure import Procedure, Step, StepContext
+from etcdtui.procedures.engine.procedure import Step, StepContext
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import EndRun
 from etcdtui.procedures.interruptions import Interruption
@@ -43,28 +40,22 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import lock
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.lock import LockClaim, LockResult
-from etcdtui.remote.runner import CommandResult
+from etcdtui.remote.lock import LockResult
 from tests.procedures import (
     CONFIRM,
-    QUICK,
     CutJournal,
     FakeJobs,
-    FakeWorld,
     Human,
     Killed,
     check_step,
-    command_step,
     go,
     job_step,
     procedure,
     run,
 )
-from tests.views import NAMES, NOW, healthy
+from tests.support.procedures.locking import OTHER, PACE, Hosts, change, locking
+from tests.views import NAMES, NOW
 from tests.waiting import GIVE_UP, until
-
-OTHER = LockClaim("replace-of-john", "john@desk", "Replace masternode2", "prod")
-PACE = replace(QUICK, request_timeout=10.0)
 
 ROOT = Path(__file__).parents[4]
 AT_THE_GATE = """
@@ -72,7 +63,7 @@ import sys
 from pathlib import Path
 from etcdtui.procedures.journal.writer import Journal
 from tests.procedures import CONFIRM, Human, run
-from tests.unit.procedures.engine.test_locking import PACE, Hosts, change, locking
+from tests.support.procedures.locking import PACE, Hosts, change, locking
 
 folder = Path(sys.argv[1])
 world = Hosts(folder)
@@ -82,83 +73,9 @@ run(planned, Journal(folder / "journal"), human=human, world=world, pace=PACE)
 """
 
 
-class Host(LocalRunner):
-    """A folder of this machine as a host that can go away."""
-
-    reach = AccessMethod.SSH
-
-    def __init__(self, name: str, layout: Layout) -> None:
-        super().__init__(name)
-        self.asking = self.looking = layout
-        self.down = False
-        self.then: Callable[[], object] = lambda: None  # happens after each command
-
-    def run(
-        self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = 1 << 20
-    ) -> CommandResult:
-        if self.down:
-            raise Unreachable(f"{self.host} does not answer.")
-        done = super().run(argv, timeout=timeout, stdin=stdin, limit=limit)
-        self.then()
-        return done
-
-
-class Hosts(FakeWorld):
-    """Three of them, and what commands wrote."""
-
-    read_only = False
-
-    def __init__(self, folder: Path) -> None:
-        super().__init__(healthy())
-        self.folder = folder
-        self.hosts = {name: Host(name, self.get_layout(name)) for name in NAMES}
-
-    def runner(self, host: str) -> Host:
-        return self.hosts[host]
-
-    def get_layout(self, host: str) -> Layout:
-        return Layout(root=str(self.folder / host), sudo=())
-
-    def lock_of(self, host: str) -> Path:
-        return self.folder / host / "var/tmp/etcdtui/lock"
-
-    def claim(self, host: str, claim: LockClaim = OTHER, silent: float = 0.0) -> None:
-        """Somebody else's lock."""
-        lock.acquire_lock(self.runner(host), self.get_layout(host), claim, 10.0)
-        then = time.time() - silent
-        os.utime(self.lock_of(host), (then, then))
-
-    @property
-    def locked(self) -> list[str]:
-        return [name for name in NAMES if self.lock_of(name).exists()]
-
-    @property
-    def ran(self) -> list[str]:
-        done = self.folder / "done"
-        return done.read_text().split() if done.exists() else []
-
-
-@pytest.fixture
-def world(tmp_path: Path):
-    made = Hosts(tmp_path)
-    yield made
-    for host in made.hosts.values():
-        host.close()
-
-
 @pytest.fixture
 def journal(tmp_path: Path) -> Journal:
     return Journal(tmp_path / "journal")
-
-
-def change(context: Hosts, key: str = "first", **changes: object) -> Step:
-    """A command that notes that it ran."""
-    argv = ("sh", "-c", f"echo {key} >>{context.folder}/done")
-    return command_step(**({"key": key, "title": f"Do the {key}", "argv": argv} | changes))
-
-
-def locking(*steps: Step, id_: str = "replace-of-jane") -> Procedure:
-    return replace(procedure(*steps, id_=id_), title="Replace masternode3", kind="repair")
 
 
 def seen(world: Hosts) -> Step:

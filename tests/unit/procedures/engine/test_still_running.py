@@ -21,7 +21,7 @@ from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.remote import background_jobs
 from etcdtui.remote.background_jobs import Job
 from tests.procedures import CONFIRM, FakeJobs, Human, job_step, no, procedure, run
-from tests.unit.procedures.engine.test_locking import PACE, Hosts, change, locking, world
+from tests.support.procedures.locking import PACE, Hosts, change, locking, world
 from tests.views import NAMES, NOW
 from tests.waiting import GIVE_UP, HANGS, until
 

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import base64
 from pathlib import Path
 from typing import Any
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.x509.oid import NameOID
 
 from etcdtui.errors import WriteUnconfirmed
 from etcdtui.openshift.api_objects import NODES_PATH
-from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT_SIGNER, V1_PATH
+from etcdtui.openshift.csrs import V1_PATH
 from etcdtui.procedures.engine.events import StepChanged, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
@@ -22,29 +17,7 @@ from etcdtui.procedures.states import Ending, UserChoice
 from tests.procedures import Human, go, plan_of, run
 from tests.replacing import FakeApi, Situation, willing
 from tests.support.prechecks.scene import confirm_after
-
-
-def asked(api: FakeApi, name: str, node: str, requestor: str = BOOTSTRAPPER) -> None:
-    """A kubelet that wants to be ``node`` asks for its first certificate."""
-    subject = x509.Name(
-        [
-            x509.NameAttribute(NameOID.ORGANIZATION_NAME, "system:nodes"),
-            x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}"),
-        ]
-    )
-    key = ec.generate_private_key(ec.SECP256R1())
-    request = x509.CertificateSigningRequestBuilder().subject_name(subject).sign(key, hashes.SHA256())
-    api.objects[f"{V1_PATH}/{name}"] = {
-        "metadata": {"name": name, "uid": f"uid-{name}", "resourceVersion": "7"},
-        "spec": {
-            "request": base64.b64encode(request.public_bytes(serialization.Encoding.PEM)).decode(),
-            "signerName": CLIENT_SIGNER,
-            "usages": ["digital signature", "client auth"],
-            "username": requestor,
-            "groups": ["system:serviceaccounts", "system:authenticated"],
-        },
-        "status": {},
-    }
+from tests.support.procedures.replace_csrs import asked
 
 
 class Metal(Situation):

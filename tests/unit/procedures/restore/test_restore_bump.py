@@ -23,9 +23,9 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore import revision_bump
 from etcdtui.text import format_number
 from tests.support.records import rebuild_from_record
-from tests.unit.procedures.restore.test_restore_etcd_alone import made as newest
-from tests.unit.procedures.restore.test_restore_etcd_alone import seen
-from tests.unit.procedures.restore.test_restore_plan import looked, lost, placed, plan, report, step_of
+from tests.support.restore.etcd_alone import made as newest
+from tests.support.restore.etcd_alone import seen
+from tests.support.restore.plan import looked, lost, placed, plan, report, step_of
 from tests.views import NOW, gone, status
 from tests.waiting import GIVE_UP
 

@@ -31,33 +31,15 @@ from etcdtui.procedures.restore.change_report import (
 from etcdtui.procedures.restore.decision import FreshBackup
 from etcdtui.procedures.restore.host_state import NO_MANIFEST_CLAUSE
 from etcdtui.procedures.restore.undo_plan import UndoRequest
-from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, UserChoice
 from tests import procedures
 from tests.procedures import FakeRunner, FakeWorld, command_step, yes
-from tests.unit.procedures.restore import test_restore_etcd_alone, test_restore_quorum
-from tests.unit.procedures.restore.test_restore_plan import NOW, decided, looked, placed, plan, survivors
+from tests.support.restore import etcd_alone as test_restore_etcd_alone
+from tests.support.restore import quorum as test_restore_quorum
+from tests.support.restore.changes import ASIDE, ended, entry, kept, made
+from tests.support.restore.plan import NOW, decided, looked, placed, survivors
 
-ASIDE = "/etc/kubernetes/etcd-pod.restore-20260921-143000.yaml"
 DATA = "/var/lib/etcd-restore-20260921-143000"
-
-
-def made() -> Procedure:
-    return plan(looked(placed(), found=survivors(900, 900, 900, running=frozenset({3}))), host="masternode3")
-
-
-def entry(step: str, kind: str, **facts: object) -> JournalEntry:
-    return JournalEntry("restore-1", NOW, kind, step, facts)
-
-
-def ended(step: str, sentence: str, *, status: int = 0, said: str = "") -> list[JournalEntry]:
-    """A command that ran and was verified, as the engine writes it."""
-    return [
-        entry(step, "state", state="running", sentence=""),
-        entry(step, "command", host="h", argv=["x"]),
-        entry(step, "ended", status=status, stdout=said, stderr=""),
-        entry(step, "state", state="done" if status == 0 else "failed", sentence=sentence),
-    ]
 
 
 def began(step: str) -> list[JournalEntry]:
@@ -422,18 +404,6 @@ def test_a_restore_that_ends_before_its_time_says_so(tmp_path: Path) -> None:
 
 
 # -- the way back, planned
-
-
-def kept(folder: Path, *entries: JournalEntry) -> tuple[Operations, Procedure]:
-    """A journal that holds a restore with these lines."""
-    context = FakeWorld(looked(placed()).view)
-    context.name, context.read_only = "prod", False  # type: ignore[attr-defined]
-    journal, planned = Journal(folder / "journal"), made()
-    record, _ = journal.open_run(planned, NOW)
-    for one in entries:
-        record.write(NOW, one.kind, **({"step": one.step} if one.step else {}), **one.facts)
-    record.close()
-    return Operations(cast(Any, context), folder), planned
 
 
 def test_the_newest_restore_that_moved_something_can_be_put_back(tmp_path: Path) -> None:

@@ -22,7 +22,6 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import undo_plan
 from etcdtui.procedures.restore.change_report import list_changes, summarise_changes
 from etcdtui.procedures.restore.decision import STATIC_PODS, ControlPlaneNode
-from etcdtui.procedures.restore.steps import run_script
 from etcdtui.procedures.restore.steps.stop_hosts import make_can_stop_check
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import CutJournal, Killed
@@ -38,14 +37,6 @@ STEPS = [
     "safe",
     "restore",
 ]
-
-
-@pytest.fixture(autouse=True)
-def digest(monkeypatch: pytest.MonkeyPatch) -> None:
-    sums = {f"{decided().restore_directory}/{f.name}": f.sha256 for f in decided().backup.files}
-    monkeypatch.setattr(run_script, "compute_digest_on_host", lambda runner, sudo, path: sums[path])
-    # Thousands of lines: that each is on the disk is a matter of the journal's own tests.
-    monkeypatch.setattr("os.fsync", lambda descriptor: None)
 
 
 @pytest.fixture

@@ -13,8 +13,8 @@ from etcdtui.procedures.restore.earlier_runs import find_newest_restore_to_undo,
 from etcdtui.procedures.restore.steps import run_script
 from etcdtui.procedures.restore.undo_steps import UndoParameters, make_undo_steps
 from tests.restoring import Restoring, decided
+from tests.support.procedures.declared import PLANS
 from tests.support.records import read_released_headers
-from tests.unit.procedures.engine.test_restore_declared import PLANS
 
 RELEASED = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
 RESTORES = [record for record in RELEASED if record["procedure"] in ("restore", "quorum-restore")]

@@ -3,27 +3,20 @@
 from __future__ import annotations
 
 import subprocess
-from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
-import pytest
-
-from etcdtui.lab import host_files
-from etcdtui.lab.releases import LAB_RELEASES
 from etcdtui.procedures.engine.procedure import (
     HostCommand,
     HostJob,
-    Procedure,
     Step,
 )
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.host_state import check_other_hosts_stopped
 from etcdtui.procedures.restore.script_output import parse_script_progress
 from etcdtui.procedures.restore.steps import etcd_only
-from etcdtui.procedures.restore.survey import Survey
 from tests.support.records import rebuild_from_record
-from tests.unit.procedures.restore.test_restore_plan import (
+from tests.support.restore.etcd_alone import BESIDE, SCRIPT, made, seen, stopped_by
+from tests.support.restore.plan import (
     keys,
     looked,
     placed,
@@ -32,23 +25,11 @@ from tests.unit.procedures.restore.test_restore_plan import (
     step_of,
     survivors,
 )
-from tests.unit.procedures.restore.test_restore_steps import Host, Place, place
+from tests.support.restore.steps import Place, place
 
 __all__ = ["place"]
 
-NEWEST = LAB_RELEASES["newest"]
-SCRIPT = host_files.load_release_script(NEWEST, NEWEST.scripts["cluster-restore.sh"])
-BESIDE = frozenset({"disable-etcd.sh", "quorum-restore.sh", "quorum-restore-pod.yaml"})
 NODES = ("masternode1", "masternode2", "masternode3")
-
-
-def seen(*, beside: frozenset[str] = BESIDE, **changes: Any) -> Survey:
-    reports = {n: report(n, script=SCRIPT, related_files=beside, **changes) for n in (1, 2, 3)}
-    return looked(placed(), reports=reports, found=survivors(900, 900, 900, running=frozenset({3})))
-
-
-def made() -> Procedure:
-    return plan(seen())
 
 
 def decided() -> RestoreDecision:
@@ -120,30 +101,6 @@ def test_the_box_is_understood() -> None:
         f"{moved}folder /var/lib/etcd is not empty, please review and remove all files in it\n"
     )
     assert "other things" in full.error and full.old_data_moved and not full.completed
-
-
-@pytest.fixture
-def newest(place: Place, monkeypatch: pytest.MonkeyPatch) -> Place:
-    """The two hosts with the scripts of that release, as a lab has them."""
-    monkeypatch.setenv("LAB_SUDO", "yes")
-    for host in (place.one, place.two):
-        scripts = {"/usr/local/bin/disable-etcd.sh": "disable-etcd.sh"}
-        folder = "/etc/kubernetes/static-pod-resources/etcd-certs/configmaps/etcd-scripts"
-        for path, name in {**scripts, f"{folder}/etcd-common-tools": "etcd-common-tools"}.items():
-            host.at(path).write_text(
-                host_files.load_release_script(NEWEST, name).replace("@ROOT@", str(host.root))
-            )
-            host.at(path).chmod(0o755)
-        host.at(f"{folder}/etcd.env").write_text('export ETCDCTL_API="3"\n')
-    other = replace(place.other, disabled=stopped_by(place.two))
-    place.decided = replace(
-        place.decided, others=(other,), etcd_only=True, waiting_pods=("etcd", "etcdctl", "etcd-rev")
-    )
-    return place
-
-
-def stopped_by(host: Host) -> str:
-    return str(host.root / "home/core/assets/manifests-stopped")
 
 
 def stop_of(place: Place) -> Step:

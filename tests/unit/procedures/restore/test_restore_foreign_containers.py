@@ -8,9 +8,10 @@ from etcdtui.openshift.restore_scripts import build_report_script, parse_report
 from etcdtui.procedures.restore.host_state import read_restore_host_state
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from tests.support.containers import ContainerHost
-from tests.unit.procedures.restore import test_restore_etcd_alone, test_restore_quorum
-from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan
-from tests.unit.procedures.restore.test_restore_steps import Place
+from tests.support.restore import etcd_alone as test_restore_etcd_alone
+from tests.support.restore import quorum as test_restore_quorum
+from tests.support.restore.plan import looked, placed, plan
+from tests.support.restore.steps import Place
 
 STATIC_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 

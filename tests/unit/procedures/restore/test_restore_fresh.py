@@ -20,9 +20,9 @@ from etcdtui.procedures.restore.steps import safety_backup
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import FakeRunner, FakeWorld, Human, procedure, run
 from tests.snapshotfiles import REAL
-from tests.unit.procedures.restore.test_restore_back import decided
-from tests.unit.procedures.restore.test_restore_plan import GIB, looked, lost, placed, plan, report, survivors
-from tests.unit.procedures.restore.test_restore_steps import Place, place
+from tests.support.restore.back import decided
+from tests.support.restore.plan import GIB, looked, lost, placed, plan, report, survivors
+from tests.support.restore.steps import Place, place
 from tests.views import endpoint, gone, healthy, host
 
 __all__ = ["place"]

@@ -16,7 +16,7 @@ from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.service import Operations
 from etcdtui.remote.etcd_data import DatabaseOnDisk
 from tests.procedures import FakeRunner, FakeWorld
-from tests.unit.procedures.restore.test_restore_plan import (
+from tests.support.restore.plan import (
     looked,
     lost,
     placed,

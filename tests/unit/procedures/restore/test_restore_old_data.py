@@ -13,9 +13,9 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.undo_plan import UndoRequest
-from tests.unit.procedures.restore.test_restore_changes import ASIDE, ended, kept
-from tests.unit.procedures.restore.test_restore_steps import Place, place
-from tests.unit.procedures.restore.test_restore_undo import carry_out, mark, old_again, script_ran, undo
+from tests.support.restore.changes import ASIDE, ended, kept
+from tests.support.restore.steps import Place, place
+from tests.support.restore.undo import carry_out, mark, old_again, script_ran, undo
 from tests.views import NOW
 
 pytestmark = pytest.mark.long

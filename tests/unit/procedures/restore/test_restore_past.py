@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.errors import EtcdTuiError, Forbidden, UnexpectedOutput
+from etcdtui.errors import Forbidden, UnexpectedOutput
 from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
@@ -15,33 +15,18 @@ from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.steps import final_checks, report, run_script, stale_watches
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_number
-from tests.unit.procedures.restore.steps.test_restore_end import Found, watchers
-from tests.unit.procedures.restore.test_restore_back import decided
-from tests.unit.procedures.restore.test_restore_quorum import decided as quorum
-from tests.unit.procedures.restore.test_restore_quorum import seen
-from tests.unit.procedures.restore.test_restore_steps import Quiet
+from tests.support.restore.back import decided
+from tests.support.restore.end import watchers
+from tests.support.restore.past import GONE, Asked
+from tests.support.restore.quorum import decided as quorum
+from tests.support.restore.quorum import seen
+from tests.support.restore.steps import Quiet
 
-GONE = {"type": "ERROR", "object": {"kind": "Status", "code": 410, "reason": "Expired"}}
 BROKEN = {"type": "ERROR", "object": {"kind": "Status", "code": 500, "message": "etcdserver: no leader"}}
 ADDED = {"type": "ADDED", "object": {"kind": "ConfigMap", "metadata": {"resourceVersion": "10500"}}}
 FORBIDDEN = Forbidden("The API does not let us get configmaps: somebody lacks the right to watch.")
 RAISED = {"etcd": 1_000_000_800, "safe": 10_400}
 AS_IT_WAS = {"etcd": 803, "safe": 10_400}
-
-
-class Asked(Found):
-    """An API that answers a watch as it is told to; ``ended`` keeps what the step found, as a record does."""
-
-    def __init__(self, said: list[dict[str, Any]] | EtcdTuiError, **revisions: int) -> None:
-        super().__init__(**revisions)
-        self.said, self.asked = said, list[tuple[str, int, int]]()
-        self.get_api_client = lambda: self  # type: ignore[method-assign, assignment, return-value]
-
-    def watch(self, path: str, since: int, seconds: int) -> list[dict[str, Any]]:
-        self.asked.append((path, since, seconds))
-        if isinstance(self.said, EtcdTuiError):
-            raise self.said
-        return self.said
 
 
 def listened(told: RestoreTargets, context: Asked) -> str:

@@ -13,12 +13,9 @@ from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.advice.restore_advice import advise_restore
 from etcdtui.model.advice.surviving_data import DataPosition, Survivor
-from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.openshift.paths import Layout
-from etcdtui.openshift.restore_scripts import HostReport
-from etcdtui.procedures.engine.procedure import HostJob, Procedure, StepContext
+from etcdtui.procedures.engine.procedure import HostJob, StepContext
 from etcdtui.procedures.restore import quorum_plan, undo_plan
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.steps import quorum_script
@@ -27,39 +24,15 @@ from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
 from tests.support.records import rebuild_from_record, store
-from tests.unit.procedures.restore.test_restore_back import member_list, status
-from tests.unit.procedures.restore.test_restore_etcd_alone import BESIDE, SCRIPT, newest, place, stopped_by
-from tests.unit.procedures.restore.test_restore_plan import keys, looked, lost, report, survivors
-from tests.unit.procedures.restore.test_restore_steps import Place
-from tests.unit.procedures.restore.test_restore_undo import OLD, carry_out, mark, old_again, run_of
+from tests.support.restore.back import member_list, status
+from tests.support.restore.etcd_alone import newest, stopped_by
+from tests.support.restore.plan import keys, lost
+from tests.support.restore.quorum import decided, plan, seen
+from tests.support.restore.steps import Place, place
+from tests.support.restore.undo import OLD, carry_out, mark, old_again, run_of
 from tests.views import endpoint, gone, healthy, host
 
 __all__ = ["newest", "place"]
-
-
-def seen(
-    *revisions: int,
-    running: frozenset[int] = frozenset(),
-    without: frozenset[int] = frozenset(),
-    view: ClusterView | None = None,
-    found: tuple[Survivor, ...] | None = None,
-    reports: dict[int, HostReport | str] | None = None,
-) -> Survey:
-    told: dict[int, HostReport | str] = {
-        n: report(n) if n in without else report(n, script=SCRIPT, related_files=BESIDE) for n in (1, 2, 3)
-    }
-    have = found or survivors(*(revisions or (900, 900, 900)), running=running)
-    return looked(view=view, reports=told | (reports or {}), found=have)
-
-
-def plan(told: Survey, host: str | None = None) -> Procedure:
-    return quorum_plan.plan_quorum_restore(
-        told, lambda name: Layout(), procedure_id="quorum-restore-1", stamp="20260921-143000", host=host
-    )
-
-
-def decided(told: Survey, host: str | None = None) -> QuorumDecision:
-    return plan(told, host).decision
 
 
 # -- what is planned

@@ -22,8 +22,8 @@ from etcdtui.remote.runner import Runner
 from tests.procedures import FakeRunner
 from tests.restoring import Node, Restoring
 from tests.support.records import rebuild_from_record
-from tests.unit.procedures.restore.test_restore_steps import Place, place
-from tests.unit.procedures.restore.test_restore_undo import run_of
+from tests.support.restore.steps import Place, place
+from tests.support.restore.undo import run_of
 from tests.views import endpoint, gone, healthy
 
 __all__ = ["place"]

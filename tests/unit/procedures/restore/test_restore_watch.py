@@ -10,9 +10,9 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.run_script import make_restore_script_steps
 from tests.procedures import QUICK, FakeJobs, Human, job_step, procedure, run
-from tests.unit.procedures.restore.test_restore_etcd_alone import made
-from tests.unit.procedures.restore.test_restore_quorum import plan, seen
-from tests.unit.procedures.restore.test_restore_steps import Place, place
+from tests.support.restore.etcd_alone import made
+from tests.support.restore.quorum import plan, seen
+from tests.support.restore.steps import Place, place
 
 __all__ = ["place"]
 

@@ -3,28 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.procedures.restore.script_output import parse_script_progress
-
-STOPPING = """\
-{"hash":3582676845,"revision":38858,"totalKey":11627,"totalSize":89231360}
-...stopping kube-apiserver-pod.yaml
-...stopping kube-controller-manager-pod.yaml
-...stopping kube-scheduler-pod.yaml
-Waiting for container kube-controller-manager to stop
-.complete
-Waiting for container kube-apiserver to stop
-.............................."""
-MOVED = (
-    STOPPING
-    + """complete
-Waiting for container kube-scheduler to stop
-complete
-...stopping etcd-pod.yaml
-Waiting for container etcd to stop
-......complete
-Moving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-backup
-"""
-)
-STARTED = MOVED + "starting restore-etcd static pod\nstarting kube-apiserver-pod.yaml\n"
+from tests.support.restore.words import MOVED, STARTED, STOPPING
 
 
 def test_where_it_is_is_told_by_its_last_lines() -> None:

@@ -17,7 +17,7 @@ from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.host_selection import require_backup_possible
 from etcdtui.procedures.restore.plan import refuse_if_managed_elsewhere
-from tests.unit.procedures.restore.test_restore_plan import looked, placed, plan, report
+from tests.support.restore.plan import looked, placed, plan, report
 from tests.views import NOW, gone, healthy, leaderless
 
 

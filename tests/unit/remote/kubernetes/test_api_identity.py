@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import http.server
 import json
 import socket
 import socketserver
@@ -14,29 +13,7 @@ import pytest
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.remote.kubernetes import websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
-
-
-class Served:
-    """An API without TLS that keeps the headers of each request."""
-
-    def __init__(self) -> None:
-        self.seen: list[list[tuple[str, str]]] = []
-        outer = self
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                outer.seen.append(self.headers.items())
-                body = b'{"kind": "Version"}'
-                self.send_response(200)
-                self.send_header("Content-Length", str(len(body)))
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *_):
-                pass
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.port = self.server.server_address[1]
+from tests.support.clusters.api_identity import Served
 
 
 class Socks(socketserver.StreamRequestHandler):

@@ -16,7 +16,7 @@ from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.remote.kubernetes import kubeconfig_loader, websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.data.record import Authority
-from tests.unit.remote.kubernetes.test_api_identity import Served
+from tests.support.clusters.api_identity import Served
 from tests.waiting import GIVE_UP
 
 

@@ -15,16 +15,17 @@ from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts, PodFacts
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, Gate, LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import check_etcd, check_keys, final_checks, report, stale_watches
 from etcdtui.procedures.states import GateKind
 from tests.procedures import FakeRunner, FakeWorld
 from tests.snapshotfiles import REAL
-from tests.unit.procedures.restore.test_restore_back import RAISED, decided, raised
-from tests.unit.procedures.restore.test_restore_quorum import decided as quorum
-from tests.unit.procedures.restore.test_restore_quorum import seen
-from tests.unit.procedures.restore.test_restore_steps import Quiet
+from tests.support.restore.back import RAISED, decided, raised
+from tests.support.restore.end import Found, watchers
+from tests.support.restore.quorum import decided as quorum
+from tests.support.restore.quorum import seen
+from tests.support.restore.steps import Quiet
 from tests.views import NAMES, NOW, api, endpoint, gone, healthy
 
 
@@ -221,21 +222,6 @@ def test_an_operator_that_misses_a_host_that_is_off_holds_nothing_up() -> None:
 
 
 # -- who watches the past
-
-
-class Found(FakeWorld):
-    """With what the steps before have found."""
-
-    def __init__(self, *, etcd: int = 0, safe: int = 0) -> None:
-        super().__init__(healthy())
-        revisions = {"etcd": etcd, "safe": safe}
-        self.ended = {key: CheckResult(True, "", {"revision": one}) for key, one in revisions.items() if one}
-
-
-def watchers(told: RestoreTargets, context: FakeWorld) -> tuple[Gate, str]:
-    (step,) = [s for s in final_checks.make_final_check_steps(told) if s.key == "watchers"]
-    assert step.make_gate is not None
-    return step.make_gate(cast(StepContext, context)), step.prechecks[0](cast(StepContext, context)).reason
 
 
 def test_without_a_bump_whoever_watches_has_to_be_restarted_whatever_was_written_since() -> None:

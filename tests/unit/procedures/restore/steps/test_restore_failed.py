@@ -15,7 +15,7 @@ from etcdtui.procedures.restore.steps.failed_script import make_failure_diagnose
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import Human
 from tests.restoring import OLD, RESTORED, Restoring, Typist, decided
-from tests.unit.procedures.restore.test_restore_words import MOVED, STARTED
+from tests.support.restore.words import MOVED, STARTED
 
 LATE = MOVED + "starting restore-etcd static pod\nkube-apiserver-pod.yaml does not exist in /b/x.tar.gz\n"
 ETCD = "/etc/kubernetes/manifests/etcd-pod.yaml"

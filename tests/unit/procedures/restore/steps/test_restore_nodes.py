@@ -25,9 +25,9 @@ from etcdtui.ui.procedure.facts import render_facts
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from tests.procedures import FakeWorld, Human, limit_patience, procedure, run
 from tests.replacing import FakeApi
+from tests.support.procedures.replace_csrs import asked
 from tests.support.records import rebuild_from_record
-from tests.unit.procedures.node_csrs.test_replace_csrs import asked
-from tests.unit.procedures.restore.test_restore_back import decided
+from tests.support.restore.back import decided
 from tests.views import NAMES, healthy
 
 

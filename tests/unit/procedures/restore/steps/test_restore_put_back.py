@@ -12,8 +12,8 @@ import pytest
 
 from etcdtui.procedures.engine.procedure import HostJob, Step
 from etcdtui.procedures.restore.steps.move_back import get_partial_copy_path, make_move_back_step
-from tests.unit.procedures.restore.test_restore_steps import Place, place
-from tests.unit.procedures.restore.test_restore_undo import mark, undo
+from tests.support.restore.steps import Place, place
+from tests.support.restore.undo import mark, undo
 
 __all__ = ["place"]
 

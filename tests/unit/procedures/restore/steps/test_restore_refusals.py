@@ -40,7 +40,7 @@ from tests.procedures import (
     run,
 )
 from tests.restoring import Restoring
-from tests.unit.procedures.restore.test_restore_plan import (
+from tests.support.restore.plan import (
     GIB,
     decided,
     looked,
@@ -51,7 +51,7 @@ from tests.unit.procedures.restore.test_restore_plan import (
     report,
     survivors,
 )
-from tests.unit.procedures.restore.test_restore_steps import Place, place
+from tests.support.restore.steps import Place, place
 from tests.views import endpoint, gone, healthy
 
 __all__ = ["place"]

@@ -16,7 +16,7 @@ from etcdtui.procedures.restore.decision import STATIC_PODS
 from etcdtui.procedures.restore.steps import bring_up_api
 from etcdtui.procedures.restore.steps.missing_manifests import check_manifests_present, make_start_pods_step
 from etcdtui.procedures.states import GateKind
-from tests.unit.procedures.restore.test_restore_steps import Place, place
+from tests.support.restore.steps import Place, place
 
 __all__ = ["place"]
 

@@ -1,0 +1,28 @@
+"""Shared by several test files: TODO describe (from test_api_identity.py)."""
+
+from __future__ import annotations
+
+import http.server
+
+
+class Served:
+    """An API without TLS that keeps the headers of each request."""
+
+    def __init__(self) -> None:
+        self.seen: list[list[tuple[str, str]]] = []
+        outer = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                outer.seen.append(self.headers.items())
+                body = b'{"kind": "Version"}'
+                self.send_response(200)
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+            def log_message(self, *_):
+                pass
+
+        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.port = self.server.server_address[1]

@@ -1,0 +1,26 @@
+"""Shared by several test files: TODO describe (from test_reach_ssh.py)."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.waiting import until
+
+
+@pytest.fixture
+def agent(tmp_path):
+    path = str(tmp_path / "agent")
+    process = subprocess.Popen(["ssh-agent", "-D", "-a", path], stdout=subprocess.DEVNULL)
+    until(lambda: os.path.exists(path))
+    yield path
+    process.terminate()
+    process.wait()
+
+
+def add(agent: str, key: Path) -> None:
+    environment = os.environ | {"SSH_AUTH_SOCK": agent}
+    subprocess.run(["ssh-add", "-q", str(key)], env=environment, check=True, capture_output=True)

@@ -1,0 +1,16 @@
+"""Shared by several test files: TODO describe (from test_engine_work.py)."""
+
+from __future__ import annotations
+
+from etcdtui.procedures.engine.procedure import (
+    LocalWork,
+    Step,
+    Work,
+)
+from tests.procedures import (
+    make_step,
+)
+
+
+def work_step(work: Work, **changes: object) -> Step:
+    return make_step(LocalWork(work), **{"key": "bring", "title": "Bring it off", **changes})

@@ -1,0 +1,13 @@
+"""Shared by several test files: TODO describe (from test_released_records.py)."""
+
+import json
+
+from etcdtui.procedures.journal.writer import Journal
+from tests.support.records import read_released_headers
+
+HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
+
+
+def read(header, folder):
+    (folder / f"{header['id']}.jsonl").write_text(json.dumps(header) + "\n", "utf-8")
+    return Journal(folder).read_run(header["id"])

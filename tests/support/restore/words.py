@@ -1,0 +1,25 @@
+"""Shared by several test files: TODO describe (from test_restore_words.py)."""
+
+from __future__ import annotations
+
+STOPPING = """\
+{"hash":3582676845,"revision":38858,"totalKey":11627,"totalSize":89231360}
+...stopping kube-apiserver-pod.yaml
+...stopping kube-controller-manager-pod.yaml
+...stopping kube-scheduler-pod.yaml
+Waiting for container kube-controller-manager to stop
+.complete
+Waiting for container kube-apiserver to stop
+.............................."""
+MOVED = (
+    STOPPING
+    + """complete
+Waiting for container kube-scheduler to stop
+complete
+...stopping etcd-pod.yaml
+Waiting for container etcd to stop
+......complete
+Moving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-backup
+"""
+)
+STARTED = MOVED + "starting restore-etcd static pod\nstarting kube-apiserver-pod.yaml\n"
