@@ -21,7 +21,7 @@ def crowd(nodes: int) -> Iterator[Lab]:
         return [sys.executable, "-m", "tests.bench.crowd", *words]
 
     lab = Lab(nodes=nodes, keys=500)
-    with mock.patch.object(processes, "module", module):
+    with mock.patch.object(processes, "make_module_command", module):
         lab.start()
     try:
         yield lab
@@ -34,5 +34,5 @@ def _any_number(directory: Path, **options: object) -> Path:
 
 
 if __name__ == "__main__":
-    with mock.patch.object(up, "checked", _any_number):
+    with mock.patch.object(up, "validate_options", _any_number):
         sys.exit(__main__.main(sys.argv[1:]))

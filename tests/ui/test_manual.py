@@ -10,7 +10,7 @@ from rich.cells import cell_len
 from textual.binding import Binding
 from textual.content import Content
 
-from etcdtui.manual.pages import find_page, list_pages
+from etcdtui.manual.pages import FORMER_TOPICS, find_page, list_pages
 from etcdtui.ui import keys
 from etcdtui.ui.commands import COMMANDS
 from etcdtui.ui.documents.page_text import PageLayout
@@ -30,12 +30,20 @@ async def test_every_page_opens_by_its_name() -> None:
             it.app.pop_screen()
 
 
+async def test_former_topic_opens_at_its_section() -> None:
+    async with driven() as it:
+        for topic, (_, heading) in FORMER_TOPICS.items():
+            it.app.action_help(topic)
+            await until(it.pilot, lambda: heading in map(str.strip, it.text.splitlines()))  # noqa: B023
+            it.app.pop_screen()
+
+
 async def test_from_the_help_to_a_page_and_its_links() -> None:
     async with driven() as it:
         await it.press("question_mark", "m", *["j"] * TOPICS.index("keys"), "enter")
         await it.until(lambda: "Keys and commands" in it.text)
         await click(it, "repair")
-        await it.until(lambda: "Why is this member unhealthy?" in it.text)
+        await it.until(lambda: find_page("diagnosis").title in it.text)
         await it.press("escape")
         assert "Keys and commands" in it.text
         await it.press("G")
@@ -46,7 +54,7 @@ async def test_from_the_help_to_a_page_and_its_links() -> None:
 
 @pytest.mark.parametrize(
     ("topic", "link", "leads_to"),
-    [("safety", "the lock", "resume"), ("restore", "quorum restore", "restore")],
+    [("drills", "extra", "install"), ("restore", "quorum restore", "restore")],
 )
 async def test_a_link_shows_its_section(topic: str, link: str, leads_to: str) -> None:
     async with driven(size=HIGH) as it:

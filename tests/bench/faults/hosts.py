@@ -103,7 +103,7 @@ def run_control_plane() -> Iterator[ControlPlane]:
         def start(words: list[str], *, env: Mapping[str, str], log: Path, cwd: Path) -> object:
             return next(host for host in hosts if log.is_relative_to(host.node.root)).start(words, env, log)
 
-        stack.enter_context(mock.patch.object(processes, "start", start))
+        stack.enter_context(mock.patch.object(processes, "start_process", start))
         stack.enter_context(mock.patch.object(kubelet, "asdict", _describe_container))
         stack.callback(lab.close)
         lab.start(DEFAULT_KEY_COUNT)

@@ -358,7 +358,9 @@ class Undo(Restore):
         self.hosts["masternode1"].paths[file.moved_to] = OLD
         unfinished = (UnfinishedJob("restore", "masternode1", JOB),)
         undo = undo_steps.UndoParameters("20260921-160000", True, NOW - 600, unfinished, beside=())
-        with patch.object(undo_steps, "", return_value=(*self.steps, command_step(changes=(file,)))):
+        with patch.object(
+            undo_steps, "make_steps_for_decision", return_value=(*self.steps, command_step(changes=(file,)))
+        ):
             self.steps = undo_steps.make_undo_steps(self.decision, undo)
 
 
