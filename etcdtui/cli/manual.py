@@ -22,9 +22,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_help_command(options: argparse.Namespace) -> int:
-    from etcdtui.manual.pages import find_page
-
-    text = find_page(options.topic).text if options.topic else _format_table_of_contents()
+    text = _format_topic(options.topic) if options.topic else _format_table_of_contents()
     try:
         print(text.rstrip(), flush=True)
     except BrokenPipeError:  # closed by head or less
@@ -32,17 +30,23 @@ def _run_help_command(options: argparse.Namespace) -> int:
     return 0
 
 
-def _format_table_of_contents() -> str:
-    from etcdtui.manual.pages import list_pages
+def _format_topic(topic: str) -> str:
+    """Return the whole page, or only the section if the topic names a section."""
+    from etcdtui.manual.pages import find_page
 
-    all_pages = list_pages()
-    width = max(len(manual_page.topic) for manual_page in all_pages)
-    return "\n".join(
-        [
-            "The etcdtui manual. To read a page, run: etcdtui help TOPIC",
-            "",
-            *(f"  {manual_page.topic:<{width}}  {manual_page.title}" for manual_page in all_pages),
-            "",
-            "To see the options of a command, run: etcdtui COMMAND --help",
-        ]
-    )
+    page = find_page(topic)
+    if not page.section:
+        return page.text
+    return f"{page.section_text}\nTo read the whole page, run: etcdtui help {page.topic}"
+
+
+def _format_table_of_contents() -> str:
+    from etcdtui.manual.pages import TOPIC_GROUPS, read_page
+
+    width = max(len(topic) for topics in TOPIC_GROUPS.values() for topic in topics)
+    lines = ["The etcdtui manual. To read a page, run: etcdtui help TOPIC"]
+    for heading, topics in TOPIC_GROUPS.items():
+        lines += ["", heading]
+        lines += [f"  {topic:<{width}}  {read_page(topic).title}" for topic in topics]
+    lines += ["", "To see the options of a command, run: etcdtui COMMAND --help"]
+    return "\n".join(lines)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import ClassVar
 
+from rich.style import Style
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
-from etcdtui.manual.pages import find_page, list_pages
+from etcdtui.manual.pages import TOPIC_GROUPS, find_page, read_page
 from etcdtui.ui import keys
 from etcdtui.ui.documents.page_text import PageText
 from etcdtui.ui.page import BasePage
@@ -17,6 +18,31 @@ from etcdtui.ui.read_only import READ_ONLY_NOTICE
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, fit_to_width
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
+
+TOPIC_COLUMN_CELLS = 17
+
+
+class ManualIndex(ItemList):
+    """Lists the pages under the headings of their groups.
+
+    A heading belongs to the entry of the first page below it, so the cursor never stops on a heading.
+    """
+
+    def __init__(self) -> None:
+        super().__init__(classes="text")
+        entries: list[ListEntry] = []
+        self._heading_indexes: set[int] = set()
+        for heading, (first_topic, *other_topics) in TOPIC_GROUPS.items():
+            self._heading_indexes.add(sum(len(entry.paragraphs) for entry in entries))
+            heading_row = Paragraph(((heading, Role.STRONG),))
+            entries.append(ListEntry(first_topic, (heading_row, _make_page_row(first_topic))))
+            entries += [ListEntry(topic, (_make_page_row(topic),)) for topic in other_topics]
+        self.set_items(entries)
+
+    def get_paragraph_style(self, paragraph: int) -> Style:
+        if paragraph in self._heading_indexes:
+            return self.rich_style
+        return super().get_paragraph_style(paragraph)
 
 
 class ManualScreen(BasePage):
@@ -29,11 +55,7 @@ class ManualScreen(BasePage):
         self.title_bar.set_line(
             (("Manual", Role.STRONG), (" · press Enter to open a page, or use :help TOPIC", Role.PLAIN))
         )
-        page_list = ItemList(classes="text")
-        page_list.set_items(
-            [_make_page_entry(manual_page.topic, manual_page.title) for manual_page in list_pages()]
-        )
-        yield page_list
+        yield ManualIndex()
 
     @on(ItemList.Chosen)
     def _open_selected_page(self, event: ItemList.Chosen) -> None:
@@ -59,7 +81,8 @@ class ManualPageScreen(BasePage):
 
     def __init__(self, topic: str, section: str = "") -> None:
         super().__init__()
-        self.page, self.section = find_page(topic), section
+        self.page = find_page(topic)
+        self.section = section or self.page.section_anchor
 
     def compose_content(self) -> ComposeResult:
         notice = READ_ONLY_NOTICE if self.app.cluster.read_only else ()
@@ -95,6 +118,6 @@ class ManualPageScreen(BasePage):
         self.query_one(VerticalScroll).scroll_to(y=line, animate=False)
 
 
-def _make_page_entry(topic: str, title: str) -> ListEntry:
-    line = ((fit_to_width(topic, 14), Role.KEY), (title, Role.PLAIN))
-    return ListEntry(topic, (Paragraph(line, 14),))
+def _make_page_row(topic: str) -> Paragraph:
+    topic_cell = fit_to_width(f"  {topic}", TOPIC_COLUMN_CELLS)
+    return Paragraph(((topic_cell, Role.KEY), (read_page(topic).title, Role.PLAIN)), TOPIC_COLUMN_CELLS)
