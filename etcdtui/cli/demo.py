@@ -62,14 +62,14 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     demo.set_defaults(run=_run_demo_command)
 
     lab_parser = commands.add_parser("lab", add_help=False)
-    lab_parser.add_argument("words", nargs=argparse.REMAINDER)
+    lab_parser.add_argument("lab_args", nargs=argparse.REMAINDER)
     lab_parser.set_defaults(run=run_lab_command)
 
 
 def run_lab_command(options: argparse.Namespace) -> int:
     from etcdtui.lab.__main__ import main
 
-    return main(options.words, "etcdtui lab")
+    return main(options.lab_args, "etcdtui lab")
 
 
 def _run_demo_command(options: argparse.Namespace) -> int:

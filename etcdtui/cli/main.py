@@ -90,7 +90,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         options, lab_args = argparse.ArgumentParser.parse_known_args(
             log_parser, args[1:]
         )  # the rest is unchecked
-        vars(options).update(run=run_lab_command, error_exit_code=EXIT_ERROR, words=lab_args)
+        vars(options).update(run=run_lab_command, error_exit_code=EXIT_ERROR, lab_args=lab_args)
     else:
         options = build_parser(args).parse_args(args)
     with ExitStack() as cleanup:

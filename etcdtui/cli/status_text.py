@@ -31,7 +31,7 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
         "schema": SCHEMA_VERSION,
         "cluster": view.name,
         "at": view.now,
-        "verdict": health.level.label,
+        "verdict": health.level.json_value,
         "exit_code": int(health.level),
         "sentence": health.summary,
         "source": health.source,

@@ -15,9 +15,10 @@ from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.shell import load_script
 
 _READ_ONLY_SCRIPTS = (
-    *("backup/arrived", "backup/list", "backup/manifests", "backup/send", "backup/verify"),
-    *("jobs/forget", "jobs/look", "locks/lift", "locks/refresh", "locks/take"),  # etcdtui's own records
+    *("backup/upload_state", "backup/list", "backup/manifests", "backup/send", "backup/verify"),
+    *("jobs/remove", "jobs/poll", "locks/release", "locks/refresh", "locks/take"),  # etcdtui's own records
     *("probe/access", "probe/changes", "probe/endpoint", "probe/quick", "probe/host", "probe/member"),
+    *("probe/audit", "probe/load"),
     *("repair/disk_usage", "repair/host_state", "replace/etcd_state"),
     *("restore/api_ready", "restore/data", "restore/host_state", "restore/leftovers", "restore/page"),
     "restore/report",

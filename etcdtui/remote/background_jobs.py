@@ -112,7 +112,7 @@ def poll_job(
     files in matching directories. Raises CommandFailed, UnexpectedOutput and the errors of ``Runner.run``.
     """
     arguments = (str(stdout_offset), str(stderr_offset), str(MAX_POLL_OUTPUT_BYTES), measure_prefix or "")
-    result = _run_job_script(runner, job, "look", arguments, timeout)
+    result = _run_job_script(runner, job, "poll", arguments, timeout)
     fields, body = _parse_response(runner, job, result, f"the state of the job {job.id} cannot be read")
     try:
         state, status, start_field, now, end_field, stdout_length, stderr_length, more, measured = fields
@@ -158,7 +158,7 @@ def cancel_job(runner: Runner, job: Job, timeout: float, *, grace_seconds: int =
 
 def remove_job_record(runner: Runner, job: Job, timeout: float) -> None:
     """Remove the record of a job. Raises NotAllowed if it is still running, and CommandFailed."""
-    result = _run_job_script(runner, job, "forget", (), timeout)
+    result = _run_job_script(runner, job, "remove", (), timeout)
     (state,), _ = _parse_response(runner, job, result, f"the record of the job {job.id} cannot be removed")
     if state == "running":
         raise NotAllowed(

@@ -69,7 +69,7 @@ def refresh_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> Lo
 
 def release_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
     """Release the lock of ``run``. The result is GONE, or HELD if another run has it, whose lock stays."""
-    return _run_lock_script(runner, layout, load_script("locks/lift"), (run,), timeout)
+    return _run_lock_script(runner, layout, load_script("locks/release"), (run,), timeout)
 
 
 def take_over_lock(

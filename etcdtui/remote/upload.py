@@ -24,7 +24,7 @@ _COMMAND_TIMEOUT = 30.0  # seconds for a short command
 _STALL_TIMEOUT = 30.0  # seconds without progress after which the upload fails
 _EXIT_STATUS_TIMEOUT = 2.0  # seconds to wait for the exit code of a command that stopped reading
 
-_UPLOAD_STATE_SCRIPT = load_script("backup/arrived")
+_UPLOAD_STATE_SCRIPT = load_script("backup/upload_state")
 # Arguments: FILE BYTES. Appends that many bytes of standard input to the partial file.
 _APPEND_SCRIPT = 'exec head -c "$2" >>"$1.part"'
 _DISCARD_SCRIPT = 'rm -f -- "$1.part"'

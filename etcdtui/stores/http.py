@@ -15,7 +15,7 @@ from typing import Any
 from urllib.parse import SplitResult, unquote, urlsplit
 
 import urllib3
-from urllib3 import exceptions as failed
+import urllib3.exceptions
 
 from etcdtui.errors import (
     AuthFailed,
@@ -165,7 +165,7 @@ def convert_transport_errors(error_prefix: str, host: str) -> Iterator[None]:
     """Convert urllib3's exceptions into etcdtui errors whose messages start with ``error_prefix``."""
     try:
         yield
-    except (failed.HTTPError, OSError) as exc:
+    except (urllib3.exceptions.HTTPError, OSError) as exc:
         error = make_transport_error(error_prefix, host, exc)
         if error is None:
             raise
@@ -178,26 +178,28 @@ def convert_transport_errors(error_prefix: str, host: str) -> Iterator[None]:
 def make_transport_error(error_prefix: str, host: str, exc: Exception) -> EtcdTuiError | None:
     """Return the etcdtui error for an exception of urllib3, or None for an unrelated exception."""
     match exc:
-        case failed.NameResolutionError():
+        case urllib3.exceptions.NameResolutionError():
             return NameNotResolved(f"{error_prefix}: {host} does not resolve.", _LOCAL_COPY_HINT)
-        case failed.NewConnectionError():
+        case urllib3.exceptions.NewConnectionError():
             return ConnectionRefused(
                 f"{error_prefix}: the connection to {host} failed: {_describe_root_cause(exc)}.",
                 _LOCAL_COPY_HINT,
             )
-        case failed.ConnectTimeoutError() | failed.ReadTimeoutError() | TimeoutError():
+        case (
+            urllib3.exceptions.ConnectTimeoutError() | urllib3.exceptions.ReadTimeoutError() | TimeoutError()
+        ):
             return TimedOut(f"{error_prefix}: {host} does not answer.", _LOCAL_COPY_HINT)
-        case failed.ProxyError():
+        case urllib3.exceptions.ProxyError():
             return Unreachable(
                 f"{error_prefix}: the proxy connection failed: {_describe_root_cause(exc)}.", _LOCAL_COPY_HINT
             )
-        case failed.SSLError() | ssl.SSLError():
+        case urllib3.exceptions.SSLError() | ssl.SSLError():
             return _make_tls_error(error_prefix, host, exc)
-        case failed.ProtocolError() | failed.IncompleteRead() | ConnectionError():
+        case urllib3.exceptions.ProtocolError() | urllib3.exceptions.IncompleteRead() | ConnectionError():
             if isinstance(_find_root_cause(exc), TimeoutError):
                 return TimedOut(f"{error_prefix}: {host} stopped accepting data.", _LOCAL_COPY_HINT)
             return ConnectionDropped(f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT)
-        case failed.HTTPError():
+        case urllib3.exceptions.HTTPError():
             return Unreachable(f"{error_prefix}: {sanitize(str(exc), 200)}.", _LOCAL_COPY_HINT)
     return None
 

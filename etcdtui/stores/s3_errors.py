@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from botocore import exceptions as failed
+import botocore.exceptions
 from botocore.parsers import ResponseParserError
 
 from etcdtui.errors import (
@@ -63,42 +63,42 @@ def convert_s3_errors(store_name: str, host: str, error_prefix: str) -> Iterator
     """Convert botocore's exceptions into etcdtui errors whose messages start with ``error_prefix``."""
     try:
         yield
-    except failed.ClientError as exc:
+    except botocore.exceptions.ClientError as exc:
         raise make_client_error(store_name, error_prefix, exc.response) from exc
-    except (failed.NoCredentialsError, failed.PartialCredentialsError) as exc:
+    except (botocore.exceptions.NoCredentialsError, botocore.exceptions.PartialCredentialsError) as exc:
         raise AuthFailed(
             f"{error_prefix}: no credentials were found for {store_name}.", _CREDENTIALS_HINT
         ) from exc
-    except failed.ProfileNotFound as exc:
+    except botocore.exceptions.ProfileNotFound as exc:
         raise ConfigError(
             f"{error_prefix}: {sanitize(str(exc), 200)}.", "Check the profile of the store."
         ) from exc
     except (
-        failed.CredentialRetrievalError,
-        failed.TokenRetrievalError,
-        failed.UnauthorizedSSOTokenError,
-        failed.SSOError,
+        botocore.exceptions.CredentialRetrievalError,
+        botocore.exceptions.TokenRetrievalError,
+        botocore.exceptions.UnauthorizedSSOTokenError,
+        botocore.exceptions.SSOError,
     ) as exc:
         raise AuthFailed(
             f"{error_prefix}: {sanitize(str(exc), 200)}.", "Log in again, and check the profile."
         ) from exc
-    except failed.IncompleteReadError as exc:
+    except botocore.exceptions.IncompleteReadError as exc:
         raise ConnectionDropped(
             f"{error_prefix}: {host} closed the connection early.", _LOCAL_COPY_HINT
         ) from exc
-    except (failed.ReadTimeoutError, failed.ConnectTimeoutError) as exc:
+    except (botocore.exceptions.ReadTimeoutError, botocore.exceptions.ConnectTimeoutError) as exc:
         raise TimedOut(f"{error_prefix}: {host} does not answer.", _LOCAL_COPY_HINT) from exc
     except ResponseParserError as exc:
         raise UnexpectedOutput(
             f"{error_prefix}: {host} does not respond like S3.",
             "Check the endpoint and the proxy in front of it.",
         ) from exc
-    except (failed.HTTPClientError, failed.ConnectionError) as exc:
+    except (botocore.exceptions.HTTPClientError, botocore.exceptions.ConnectionError) as exc:
         inner = exc.kwargs.get("error")
         if not isinstance(inner, Exception):
             raise ConnectionDropped(f"{error_prefix}: {sanitize(str(exc), 200)}.", _LOCAL_COPY_HINT) from exc
         raise make_transport_error(error_prefix, host, inner) or inner from exc
-    except (failed.BotoCoreError, ValueError) as exc:  # ValueError: the endpoint is not a URL
+    except (botocore.exceptions.BotoCoreError, ValueError) as exc:  # ValueError: the endpoint is not a URL
         raise ConfigError(
             f"{error_prefix}: {sanitize(str(exc), 200)}.", "Check the store's settings."
         ) from exc

@@ -44,7 +44,12 @@ class HealthLevel(IntEnum):
 
     @property
     def label(self) -> str:
-        return {0: "HEALTHY", 1: "DEGRADED", 2: "NO QUORUM", 3: "CANNOT TELL"}[self.value]
+        return {0: "HEALTHY", 1: "DEGRADED", 2: "NO QUORUM", 3: "UNKNOWN"}[self.value]
+
+    @property
+    def json_value(self) -> str:
+        """The ``verdict`` in JSON, which keeps the wording with which it was released."""
+        return "CANNOT TELL" if self is HealthLevel.UNKNOWN else self.label
 
 
 @dataclass(frozen=True, slots=True)

@@ -79,9 +79,9 @@ class StartupPhase(StrEnum):
     """The phases that the container goes through before etcd serves requests."""
 
     FINISHED = ""
-    FETCHING_MEMBERS = "it asks the other members for the member list"
-    WAITING_FOR_PORTS = "it waits until its ports are free"
-    OPENING_DATABASE = "it waits to open its database"
+    FETCHING_MEMBERS = "it is fetching the member list from the other members"
+    WAITING_FOR_PORTS = "it is waiting for its ports to become free"
+    OPENING_DATABASE = "it is waiting to open its database"
 
 
 @dataclass(frozen=True, slots=True)

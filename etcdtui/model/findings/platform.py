@@ -137,7 +137,7 @@ def _check_operator_report(
     if discrepancy >= 0:
         step = "The operator's status may lag behind etcd."
     else:
-        step = "Trust etcd itself. If this lasts for minutes, read the operator's log."
+        step = "etcd's own count is current. If this lasts for minutes, read the operator's log."
     yield Finding(
         FindingCode.OPERATOR_DISAGREES,
         "operator-disagrees",

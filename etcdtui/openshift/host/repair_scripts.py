@@ -9,7 +9,8 @@ from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
 
-STATE_SCRIPT, _RESTORE_MANIFEST_SCRIPT = load_script("repair/host_state"), load_script("repair/put_back")
+STATE_SCRIPT = load_script("repair/host_state")
+_RESTORE_MANIFEST_SCRIPT = load_script("repair/restore_manifest")
 MANIFEST = "etcd-pod.yaml"
 UNIT = "kubelet.service"
 SHORT_ID_LENGTH = 13  # characters of a container ID, as crictl lists it

@@ -43,7 +43,7 @@ REHEARSAL_FAILED_MESSAGE: Final = (
     "a rehearsal could not restore it. Rehearse it again, or use another backup."
 )
 
-_WRITE_MANIFEST_SCRIPT = load_script("backup/place")
+_WRITE_MANIFEST_SCRIPT = load_script("backup/write_manifest")
 
 
 def build_manifest(

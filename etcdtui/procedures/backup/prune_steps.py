@@ -52,7 +52,7 @@ invalidated manifests, and partial versions of any of these.
 """
 EXIT_FILES_EXIST = 3  # the script found that the backup's files exist again
 BACKUPS_REMOVED: Final = StepChange("old backups are removed", "cannot be undone")
-_REMOVE_ORPHAN_SCRIPT = load_script("backup/orphan")
+_REMOVE_ORPHAN_SCRIPT = load_script("backup/remove_orphan_manifest")
 _BACKUP_FILE_PATTERN = re.compile(
     r"(?:snapshot_\d{4}-\d\d-\d\d_\d{6}(?:__POSSIBLY_DIRTY__)?(?:\.db|\.manifest\.json)"
     r"|static_kuberesources_\d{4}-\d\d-\d\d_\d{6}(?:__POSSIBLY_DIRTY__)?\.tar\.gz)(?:\.age|\.part)?\Z"

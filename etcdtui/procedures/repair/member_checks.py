@@ -95,7 +95,7 @@ def check_can_stop_etcd(view: ClusterView, member_id: int, cause: Cause) -> Chec
         [member_health.member.id for member_health in voting],
     )
     vote_summary = (
-        f"{len(voting)} of {remaining_quorum.voters} members vote without it "
+        f"{len(voting)} of {remaining_quorum.voters} members are voting without it "
         f"({remaining_quorum.needed} needed)"
     )
     if remaining_quorum.has_majority:

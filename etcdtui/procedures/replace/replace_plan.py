@@ -189,7 +189,7 @@ def _include_other_failed_members(
         raise NotAllowed(
             f"{names} is unhealthy too, and {refuser} adds no member while another is unhealthy. "
             f"{first.name} would be removed but could not be replaced.",
-            f"Bring {names} back first, or mark it as well (press x on its row).",
+            f"Bring {names} back first, or mark it too (press x on its row).",
             code=Refusal.QUORUM_AT_RISK,
         )
     order = [member_id for member_id in marked if member_id in rows]

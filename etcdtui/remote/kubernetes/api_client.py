@@ -16,9 +16,9 @@ from functools import partial
 from typing import Any, Protocol
 from urllib.parse import urlsplit
 
+import urllib3.exceptions
 from kubernetes import client, config
 from urllib3 import HTTPHeaderDict, disable_warnings
-from urllib3 import exceptions as http
 from yaml import YAMLError
 
 from etcdtui.errors import (
@@ -153,7 +153,7 @@ class ApiClient:
         settings.retries = False
         # The user chose this, and a warning would garble the screen
         if not settings.verify_ssl:
-            disable_warnings(http.InsecureRequestWarning)
+            disable_warnings(urllib3.exceptions.InsecureRequestWarning)
         new_client = client.ApiClient(configuration=settings)
         configure_tls_like_oc(new_client.rest_client.pool_manager)
         with self._lock:
@@ -430,7 +430,7 @@ class ApiClient:
                     response.close()
         except EtcdTuiError:
             raise
-        except (http.HTTPError, client.ApiException, OSError, ValueError) as exc:
+        except (urllib3.exceptions.HTTPError, client.ApiException, OSError, ValueError) as exc:
             raise api_errors.make_transport_error(self.server, request, exc, api.configuration.proxy) from exc
 
     def _make_incomplete_response_error(self, request: ApiRequest) -> EtcdTuiError:
@@ -446,7 +446,7 @@ def _send_with_reconnect(request: ApiRequest, send: Callable[[], Any]) -> Any:
     """
     try:
         return send()
-    except http.ProtocolError as exc:
+    except urllib3.exceptions.ProtocolError as exc:
         if request.is_write or not isinstance(exc.args[-1], ConnectionError):
             raise
         return send()

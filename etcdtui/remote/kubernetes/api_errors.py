@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
 
+import urllib3.exceptions
 from kubernetes import client
-from urllib3 import exceptions as http
 
 from etcdtui.errors import (
     AlreadyExists,
@@ -121,7 +121,7 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
     write_was_sent = request.is_write and not _is_connect_failure(exc, cause)
     write_note = " Nothing was written." if request.is_write else ""
     connect_timeout, response_timeout = request.timeout
-    if isinstance(exc, http.NameResolutionError):
+    if isinstance(exc, urllib3.exceptions.NameResolutionError):
         return NameNotResolved(
             f"{subject} has a host name that does not resolve.{write_note}", "Check the kubeconfig and DNS."
         )
@@ -130,12 +130,14 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
             f"{subject} refuses the connection: nothing is listening there.{write_note}",
             "Is the API server up?",
         )
-    if isinstance(exc, http.ConnectTimeoutError) and not isinstance(exc, http.NewConnectionError):
+    if isinstance(exc, urllib3.exceptions.ConnectTimeoutError) and not isinstance(
+        exc, urllib3.exceptions.NewConnectionError
+    ):
         return TimedOut(
             f"{subject} does not answer: no connection within {connect_timeout:g} s.{write_note}",
             "The host may be down, or a firewall may be dropping the packets.",
         )
-    if isinstance(exc, http.ReadTimeoutError):
+    if isinstance(exc, urllib3.exceptions.ReadTimeoutError):
         if write_was_sent:
             return make_unconfirmed_write_error(
                 server, request, f"gave no answer within {response_timeout:g} s"
@@ -248,10 +250,10 @@ def _make_forbidden_error(server: str, request: ApiRequest, reason: str) -> Forb
 def _is_connect_failure(exc: Exception, cause: BaseException) -> bool:
     """Return whether no connection was established, so that the server cannot have read the request."""
     connect_errors = (
-        http.ConnectTimeoutError,
-        http.NewConnectionError,
-        http.NameResolutionError,
-        http.ProxyError,
+        urllib3.exceptions.ConnectTimeoutError,
+        urllib3.exceptions.NewConnectionError,
+        urllib3.exceptions.NameResolutionError,
+        urllib3.exceptions.ProxyError,
     )
     if isinstance(exc, connect_errors) or isinstance(cause, ConnectionRefusedError):
         return True

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from urllib3 import exceptions as http
+import urllib3.exceptions
 
 from etcdtui.errors import (
     ConnectionDropped,
@@ -70,11 +70,11 @@ def start_exec(api: ApiClient, container: ExecTarget, argv: Sequence[str], deadl
         )
     except websocket.UpgradeRefused as exc:
         raise _make_handshake_error(api, container, request, exc) from exc
-    except http.ReadTimeoutError as exc:
+    except urllib3.exceptions.ReadTimeoutError as exc:
         raise RequestTimedOut(
             f"The API {api.server} did not start a command on {container.host} within {seconds:.2g} s."
         ) from exc
-    except (http.HTTPError, OSError, ValueError) as exc:
+    except (urllib3.exceptions.HTTPError, OSError, ValueError) as exc:
         raise api_errors.make_transport_error(api.server, request, exc, api.settings.proxy) from exc
 
 

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Arguments: maximum bytes of each file, files. Their lines start with "|". Symbolic links are not followed,
-# because root reads them in a folder that may belong to another user.
+# because root reads them in a directory that may belong to another user.
 
 LC_ALL=C; export LC_ALL
 most=$1; shift

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Arguments: DIRECTORY ID PATIENCE
-# Terminates the process group, and kills it after PATIENCE seconds. Prints the result.
+# Arguments: DIRECTORY ID GRACE_SECONDS
+# Terminates the process group, and kills it after GRACE_SECONDS seconds. Prints the result.
 . ./common.sh
 
 d=$1; id=$2; patience=$3

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Arguments: DIRECTORY
-# Could a job be started there? Writes nothing. A missing folder is judged by the one it would be made in.
+# Could a job be started there? Writes nothing. A missing directory is judged by the one it would be made in.
 . ./common.sh
 
 d=$1; near=$1

@@ -1,9 +1,10 @@
 # shellcheck shell=sh
-# ours: continues only if the folder $d is missing, or no unprivileged user can write to it. A single lstat
-# returns type, mode and owner, so that nothing can change in between. In a sticky parent folder others cannot
-# replace it. For a missing one $d becomes a path that cannot exist: anyone could make it the next moment.
-# trusts: whether user $1 is this one, or may run a shell as root anyway. Such a user keeps the folder, because
-# a job that runs under that ID has yet to write its exit code there.
+# ours: continues only if the directory $d is missing, or no unprivileged user can write to it. A single lstat
+# returns type, mode and owner, so that nothing can change in between. In a sticky parent directory others
+# cannot replace it. For a missing one $d becomes a path that cannot exist: anyone could make it the next
+# moment.
+# trusts: whether user $1 is this one, or may run a shell as root anyway. Such a user keeps the directory,
+# because a job that runs under that ID has yet to write its exit code there.
 . ./state.sh
 
 trusts() {

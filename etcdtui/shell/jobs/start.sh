@@ -13,7 +13,7 @@ case $d in ?*/*) (umask 077; mkdir -p "${d%/*}") || exit 1;; esac
 said=$(mkdir -m 700 "$d" 2>&1)
 ours
 if [ ! -d "$d" ]; then echo "$said" >&2; exit 1; fi
-# Two backups that begin in the same second write to one file, and both fail.
+# Two backups that start in the same second write to one file, and both fail.
 exec 8<"$d"
 if command -v flock >/dev/null 2>&1; then flock 8; fi
 [ -d "$d/$id" ] || for j in "$d"/*; do

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# state: sets the state of the job in $j. Its files are only parsed as numbers, because the folder may belong
-# to another user, and bash arithmetic would execute code in them.
+# state: sets the state of the job in $j. Its files are only parsed as numbers, because the directory may
+# belong to another user, and bash arithmetic would execute code in them.
 # token: distinguishes a process from a later one with the same ID by boot and start time; empty for an ended
 # one.
 

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # stamp: prints the present time, the lock's modification time, and its text in one line.
-# Symbolic links are not followed and pipes not opened, because root may read another user's folder.
+# Symbolic links are not followed and pipes not opened, because root may read another user's directory.
 
 stamp() {
   if [ -L "$f" ] || [ ! -f "$f" ]; then return 0; fi

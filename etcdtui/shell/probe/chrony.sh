@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 
-# chrony: what sets the clock, each question within $1 seconds. Under PTP phc2sys does, and chronyd is disabled.
+# chrony: what sets the clock, each question within $1 seconds. Under PTP phc2sys does, and chronyd is
+# disabled.
 chrony() {
   have chronyc || return 0
   said=$(timeout -k 1 "$1" chronyc -n tracking 2>&1)

@@ -6,7 +6,7 @@ nl='
 told() { sed "s/^/$1 /"; }
 have() { command -v "$1" >/dev/null 2>&1; }
 name() { hostname 2>/dev/null || uname -n; }
-# near: the folder $1, or the nearest one above it that exists.
+# near: the directory $1, or the nearest one above it that exists.
 near() {
   at=$1
   while [ ! -d "$at" ]; do

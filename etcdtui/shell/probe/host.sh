@@ -1,13 +1,14 @@
 # shellcheck shell=sh disable=SC2010
 # Arguments: data, backups, manifests, host certificates, backup script, jobs, client tools, node, maximum
-# number of certificates, maximum number of files, another folder of backups, the configuration of corosync.
+# number of certificates, maximum number of files, another directory of backups, the configuration of
+# corosync.
 . ./common.sh
 . ../jobs/state.sh
 . ../locks/stamp.sh
 . ../common/mount.sh
 . ./changes.sh
 . ./chrony.sh
-. ./working.sh
+. ./running_jobs.sh
 
 data=$1 backups=$2 manifests=$3 host=$4 script=$5 jobs=$6 tools=$7 node=$8 most=$9
 shift; files=$9; shift; also=$9; shift; corosync=$9
@@ -44,7 +45,8 @@ list() {
 }
 printf '%s\n' "$backups" | told backups
 printf '%s\n' "$backups" "$also" | told searched
-# Names start with the time. If there are too many, files in subfolders are skipped first, then the oldest.
+# Names start with the time. If there are too many, files in subdirectories are skipped first, then the
+# oldest.
 for pattern in snapshot_ static_kuberesources_; do
   # As text first: a shell copies all its arguments for each one that is added.
   found=$(for folder in "$also" "$backups"; do

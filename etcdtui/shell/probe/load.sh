@@ -1,6 +1,7 @@
 # shellcheck shell=sh
-# Arguments: timeout, seconds between the two readings, data folder. It only reads counters of the kernel, and
-# does without /proc/pressure, which OpenShift switches off. Command lines may hold secrets and are not read.
+# Arguments: timeout, seconds between the two readings, data directory. It only reads counters of the kernel,
+# and does without /proc/pressure, which OpenShift switches off. Command lines may hold secrets and are not
+# read.
 
 . ./common.sh
 

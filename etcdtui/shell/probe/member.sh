@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Arguments: timeout, manifest, data folder, number of log lines, number of log lines to search. Of a panic
+# Arguments: timeout, manifest, data directory, number of log lines, number of log lines to search. Of a panic
 # only the message is kept, not the stack. "logged" shows whether the log is complete: a truncated one would
 # end with old lines.
 

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Arguments: manifests, host certificates, backup script, backups, another folder of backups, jobs, and the
+# Arguments: manifests, host certificates, backup script, backups, another directory of backups, jobs, and the
 # mounts whose free space is needed.
 
 . ./common.sh
@@ -7,7 +7,7 @@
 . ../locks/stamp.sh
 . ./changes.sh
 . ./chrony.sh
-. ./working.sh
+. ./running_jobs.sh
 
 manifests=$1 host=$2 script=$3 backups=$4 also=$5 jobs=$6
 shift 6

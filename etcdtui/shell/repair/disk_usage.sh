@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Arguments: etcd's data folder, the folder to measure. If du exceeds its timeout, its partial results are
-# printed.
+# Arguments: etcd's data directory, the directory to measure. If du exceeds its timeout, its partial results
+# are printed.
 . ../common/begin.sh
 
 for old in "$1"-replaced-*; do

@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2012,SC2046
-# Arguments: folder of manifests, folder of revisions, then folders to which users move manifests. A moved
-# manifest must belong to root and be writable by nobody else, because it runs as root.
+# Arguments: directory of manifests, directory of revisions, then directories to which users move manifests. A
+# moved manifest must belong to root and be writable by nobody else, because it runs as root.
 . ../common/begin.sh
 
 manifests=$1 resources=$2; shift 2

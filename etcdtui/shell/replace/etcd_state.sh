@@ -8,7 +8,7 @@
 [ -e "$3" ] && echo data
 [ -e "$4" ] && echo data-kept
 data=${3%/*} aside=$4
-. ../common/apart.sh
+. ../common/same_filesystem.sh
 . ../common/runtime.sh
 
 ids=$(timeout -k 1 10 crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Arguments: file, folder. Copies within this host.
+# Arguments: file, directory. Copies within this host.
 
 umask 077
 mkdir -p -- "$2" || exit 1

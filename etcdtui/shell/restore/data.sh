@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Argument: etcd's data folder.
+# Argument: etcd's data directory.
 
 LC_ALL=C; export LC_ALL
 printf 'etcdtui database\n'

@@ -1,6 +1,6 @@
 # shellcheck shell=sh disable=SC2010
-# Arguments: data folder, moved data, safety copy, folder of the script's own copy, then pairs of manifest and
-# its target, "--", containers. Every output line starts with a keyword.
+# Arguments: data directory, moved data, safety copy, directory of the script's own copy, then pairs of
+# manifest and its target, "--", containers. Every output line starts with a keyword.
 . ../common/begin.sh
 . ../common/mount.sh
 
@@ -9,7 +9,7 @@ data=$1 aside=$2 safe=$3 kept=$4; shift 4
 [ -e "$aside" ] && echo data-aside
 [ -d "$safe/member" ] && echo safe
 [ -e "$kept/member" ] && echo kept
-. ../common/apart.sh
+. ../common/same_filesystem.sh
 
 ls -A "$data" 2>/dev/null | grep -vx member | sed 's/^/stray /'
 while [ "$1" != -- ]; do

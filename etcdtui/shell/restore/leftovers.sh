@@ -1,10 +1,10 @@
 # shellcheck shell=sh
-# Arguments: data folder, then the entries to move out of it.
+# Arguments: data directory, then the entries to move out of it.
 . ../common/begin.sh
 . ../common/mount.sh
 
 data=$1 aside=$1-; shift
-. ../common/apart.sh
+. ../common/same_filesystem.sh
 
 for one; do [ ! -e "$one" ] || echo left; done
 . ../common/end.sh

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Arguments: restore script, common tools, data, backup folder, host certificates, node, its address, the
+# Arguments: restore script, common tools, data, backup directory, host certificates, node, its address, the
 # configuration of corosync.
 
 . ../probe/common.sh

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# Arguments: data folder, safety copy, folder of the script's own single copy, file that stays. Safe to
+# Arguments: data directory, safety copy, directory of the script's own single copy, file that stays. Safe to
 # repeat: only complete copies get their final name. Files that are not the member's (archives) are moved
-# away, because the restore pod requires an empty folder. The copy of an earlier restore is moved away,
+# away, because the restore pod requires an empty directory. The copy of an earlier restore is moved away,
 # because the script would delete it.
 
 set -eu

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# Arguments: folder of the stopped manifests, the kubelet's folder, manifests. They are copied, so that an
-# undo finds the originals where every script leaves them. The kubelet ignores hidden files, so it sees only
-# complete manifests. Nothing is overwritten.
+# Arguments: directory of the stopped manifests, the kubelet's directory, manifests. They are copied, so that
+# an undo finds the originals where every script leaves them. The kubelet ignores hidden files, so it sees
+# only complete manifests. Nothing is overwritten.
 
 from=$1 to=$2; shift 2
 for pod; do

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Arguments: cluster-backup.sh, folder. Since 4.6 it refuses while the API does not report the state of
+# Arguments: cluster-backup.sh, directory. Since 4.6 it refuses while the API does not report the state of
 # operators.
 
 umask 077

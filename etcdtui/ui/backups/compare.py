@@ -160,7 +160,7 @@ class CompareScreen(RecoveryPage):
         self._run_comparison = run_comparison
         self._comparison_task: BackgroundTask[Differences] | None = None
         self._open_group: DifferenceGroup | None = None
-        self.message_bar = Bar(classes="said", max_lines=6)
+        self.message_bar = Bar(classes="message", max_lines=6)
         self.groups, self.objects = GroupTable(), ObjectTable()
         self.filter_input = Input(
             compact=True, placeholder="filter by part of the key (Enter to keep, Esc to clear)"

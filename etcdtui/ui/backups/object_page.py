@@ -54,7 +54,7 @@ class ObjectScreen(RecoveryPage, TextPage):
         self._stored_objects: dict[Backup, StoredObject | None] = {}  # filled by the threads
         self._show_difference = self._secrets_revealed = False
         self._read_task: BackgroundTask[ObjectText] | None = None
-        self.message_bar = Bar(classes="said", max_lines=8)
+        self.message_bar = Bar(classes="message", max_lines=8)
 
     def compose_content(self) -> ComposeResult:
         return self.message_bar, self.body, self.progress_bar

@@ -94,7 +94,7 @@ class SearchScreen(RecoveryPage):
         self._search_task: BackgroundTask[None] | None = None
         self._results: dict[str, SearchResult] = {}  # filled by the search thread; replaced for every search
         self._cursor_on_match = False  # whether the cursor has been moved to the newest match
-        self.message_bar = Bar(classes="said", max_lines=4)
+        self.message_bar = Bar(classes="message", max_lines=4)
         self.query_input = Input(self._query_text, compact=True, placeholder="deployment prod/web")
         self.table = SearchResultTable()
 

@@ -47,13 +47,13 @@ class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
 
     def compose(self) -> ComposeResult:
         with Vertical(id="line"):
-            yield Bar(id="said")
+            yield Bar(id="message")
             with Horizontal():
                 yield Label(":")
                 yield self.field
 
     def on_mount(self) -> None:
-        self.query_one("#said").display = False
+        self.query_one("#message").display = False
 
     def action_complete(self) -> None:
         command = find_command_by_name(self.field.value)
@@ -63,7 +63,7 @@ class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
 
     @on(Input.Changed)
     def _clear_error(self) -> None:
-        self.query_one("#said", Bar).set_line(())
+        self.query_one("#message", Bar).set_line(())
 
     @on(Input.Submitted)
     def _submit_command(self, event: Input.Submitted) -> None:
@@ -76,5 +76,5 @@ class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
             self.dismiss(command)
             return
         message = describe_unknown_command(event.value, self._commands)
-        self.query_one("#said", Bar).set_line((("✗ ", Role.BAD), (message, Role.PLAIN)))
+        self.query_one("#message", Bar).set_line((("✗ ", Role.BAD), (message, Role.PLAIN)))
         self.field.action_select_all()  # the next typed command replaces it

@@ -68,7 +68,7 @@ class CommandLogScreen(BasePage):
     def __init__(self) -> None:
         super().__init__()
         self.table = CommandLogTable()
-        self.failure_bar = Bar(classes="said", max_lines=4)
+        self.failure_bar = Bar(classes="message", max_lines=4)
         self._include_reads = False
         self._visible_records: tuple[CommandRecord, ...] | None = None
 

@@ -98,7 +98,7 @@ class JournalScreen(BasePage):
         super().__init__()
         self._is_reading = False
         self.table = JournalTable()
-        self.message_bar = Bar(classes="said", max_lines=6)
+        self.message_bar = Bar(classes="message", max_lines=6)
 
     def compose_content(self) -> ComposeResult:
         return self.table, self.message_bar

@@ -41,7 +41,7 @@ class RestorePage(BasePage):
         super().__init__()
         self.survey_result = survey_result
         self.last_plan: Procedure | None = None
-        self.message_bar = Bar(classes="said", max_lines=7)
+        self.message_bar = Bar(classes="message", max_lines=7)
 
     def on_mount(self) -> None:  # Textual also calls the subclass's own on_mount
         self.set_interval(1.0, self.refresh_survey_status)

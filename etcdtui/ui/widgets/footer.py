@@ -41,7 +41,7 @@ class KeyFooter(Widget, can_focus=False):
     """
 
     ALLOW_SELECT = False
-    COMPONENT_CLASSES: ClassVar[set[str]] = {"keys--name", "keys--words", "keys--border"}
+    COMPONENT_CLASSES: ClassVar[set[str]] = {"keys--name", "keys--label", "keys--border"}
     DEFAULT_CSS = """
     KeyFooter {
         dock: bottom;
@@ -49,7 +49,7 @@ class KeyFooter(Widget, can_focus=False):
         background: $surface;
 
         & > .keys--name { color: $footer-key-foreground; text-style: bold; }
-        & > .keys--words { color: $footer-description-foreground; }
+        & > .keys--label { color: $footer-description-foreground; }
         & > .keys--border { color: $foreground 20%; }
     }
     """
@@ -102,7 +102,7 @@ class KeyFooter(Widget, can_focus=False):
 
     def render_line(self, y: int) -> Strip:
         name_style, label_style, border_style = (
-            self.get_component_rich_style(f"keys--{component}") for component in ("name", "words", "border")
+            self.get_component_rich_style(f"keys--{component}") for component in ("name", "label", "border")
         )
         left: list[Segment] = []
         right: list[Segment] = []

@@ -25,7 +25,7 @@ from etcdtui.shell import load_script
 
 HOST_QUERY_TIMEOUT = 20.0  # seconds for one request to a host
 
-_MOVE_BACK_SCRIPT = load_script("restore/put_back")
+_MOVE_BACK_SCRIPT = load_script("restore/move_back")
 _RETURN_FILE_SCRIPT = load_script("restore/return_file")
 _PATH_STATE_SCRIPT = """
 if [ -e "$2" ]; then echo part; elif [ -e "$1" ]; then echo whole; else echo none; fi

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 
-# Running jobs and the lock in the folder $jobs.
+# Running jobs and the lock in the directory $jobs.
 working() {
   for job in "$jobs"/*; do
     case $job in *"$nl"*) continue;; esac
