@@ -142,7 +142,7 @@ def advise_quorum_recovery(view: ClusterView, health: ClusterHealth) -> NextStep
             Prospect.RESPONDING
         )
         message = choose_wording(
-            "Press Enter on each member to diagnose it.", f"Find the cause with {ReadKey.DIAGNOSE}."
+            "Press Enter to diagnose each member.", f"Find the cause with {ReadKey.DIAGNOSE}."
         )
         return NextStep(NextStepKind.DIAGNOSE, f"{message} {fallback}", running[0].member.id)
     rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]

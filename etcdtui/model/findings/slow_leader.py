@@ -31,7 +31,5 @@ def offer_leadership_transfer(view: ClusterView, health: ClusterHealth, finding:
         return finding
     step = advise_repair("transfer leadership", view.read_only, leader.member.label)
     action = NextStep(NextStepKind.REPAIR, step, leader.member.id)
-    diagnose_hint = choose_wording(
-        " Press Enter to diagnose it.", f". {advise_diagnosis(leader.member.label)}"
-    )
+    diagnose_hint = choose_wording(" Press Enter to diagnose.", f". {advise_diagnosis(leader.member.label)}")
     return replace(finding, next_step=step if view.read_only else f"{step}{diagnose_hint}", action=action)
