@@ -14,7 +14,21 @@ from etcdtui.lab.faults import actions
 from etcdtui.lab.faults.nodes import HIGHLY_AVAILABLE, NODE_COUNT_BY_TOPOLOGY
 from etcdtui.lab.hosts import sshd
 
-_EXIT_CODES_HELP = "Exit codes: 0 success, 1 failure, 64 invalid arguments or no lab in that directory."
+_INTRODUCTION = """\
+Run a simulated OpenShift control plane with real etcd in a directory, and
+inject faults into it.
+
+examples:
+  {program} up /tmp/lab
+  {program} do /tmp/lab stop masternode3
+
+"""
+_EXIT_CODES_HELP = """\
+exit codes:
+  0   success
+  1   failure
+  64  bad arguments, or no lab in that directory
+"""
 
 
 def main(args: Sequence[str] | None = None, program_name: str = "python -m etcdtui.lab") -> int:
@@ -46,6 +60,12 @@ def main(args: Sequence[str] | None = None, program_name: str = "python -m etcdt
 class _LabArgumentParser(argparse.ArgumentParser):
     """Exits with 64 on invalid arguments, because argparse's 2 is also a result of ``etcdtui status``."""
 
+    introduction = ""  # what the command does, with examples
+
+    def format_help(self) -> str:
+        """Return the help, with the introduction above the usage."""
+        return self.introduction + super().format_help()
+
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
         self.exit(up.EXIT_USAGE, f"{self.prog}: {message}\n")
@@ -53,11 +73,13 @@ class _LabArgumentParser(argparse.ArgumentParser):
 
 def build_lab_parser(program_name: str) -> argparse.ArgumentParser:
     parser = _LabArgumentParser(
-        prog=program_name, description=f"Run a simulated control plane in a directory. {_EXIT_CODES_HELP}"
+        prog=program_name, epilog=_EXIT_CODES_HELP, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    subparsers = parser.add_subparsers(dest="verb", metavar="COMMAND", required=True)
+    parser.introduction = _INTRODUCTION.format(program=program_name)
+    subparsers = parser.add_subparsers(title="commands", dest="verb", metavar="COMMAND", required=True)
     up_parser = subparsers.add_parser("up", help="start a lab and run it until Ctrl-C")
-    up_parser.add_argument("directory", type=Path, metavar="DIR")
+    up_parser.introduction = "Start a lab in a directory, and run it until Ctrl-C.\n\n"
+    up_parser.add_argument("directory", type=Path, metavar="DIR", help="directory for the files of the lab")
     up_parser.add_argument(
         "--nodes", type=int, metavar="N", help="number of nodes (default: 3, or what the topology needs)"
     )
@@ -69,7 +91,12 @@ def build_lab_parser(program_name: str) -> argparse.ArgumentParser:
     )
     up_parser.add_argument("--etcd-dir", type=Path, metavar="DIR", help="directory with the etcd binaries")
     up_parser.add_argument(
-        "--ssh-server", "--ssh", dest="ssh", default="auto", choices=(*sshd.SSH_KINDS, sshd.NO_SSH)
+        "--ssh-server",
+        "--ssh",
+        dest="ssh",
+        default="auto",
+        choices=(*sshd.SSH_KINDS, sshd.NO_SSH),
+        help="SSH server of the simulated nodes (default: auto)",
     )
     up_parser.add_argument(
         "--no-ssh",
@@ -114,9 +141,10 @@ def build_lab_parser(program_name: str) -> argparse.ArgumentParser:
         epilog=f"actions:\n{action_list}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    do_parser.add_argument("directory", type=Path, metavar="DIR")
-    do_parser.add_argument("action", metavar="ACTION")
-    do_parser.add_argument("node", nargs="?", metavar="NODE")
+    do_parser.introduction = "Inject or undo a fault in a running lab, or show its state.\n\n"
+    do_parser.add_argument("directory", type=Path, metavar="DIR", help="directory of the running lab")
+    do_parser.add_argument("action", metavar="ACTION", help="one of the actions below")
+    do_parser.add_argument("node", nargs="?", metavar="NODE", help="the node to act on, such as masternode3")
     return parser
 
 
