@@ -1,4 +1,4 @@
-"""Recorded output of real programs, and text that must not cause errors."""
+"""Recorded output of real programs, and hostile strings that must not cause errors."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ NASTY = (
 
 @dataclass(frozen=True)
 class Recorded:
-    """A recorded run. ``raw``: bytes of an HTTP response."""
+    """The output of a recorded run. ``raw`` holds the bytes of an HTTP response."""
 
     status: int
     stdout: str

@@ -1,4 +1,4 @@
-"""Local backups for tests: recorded snapshots in folders with their manifests."""
+"""Local backups for tests: recorded snapshots in directories, with their manifests."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ TAKEN = datetime(2026, 11, 23, 2, 0, 4, tzinfo=UTC)
 
 
 def packed() -> bytes:
-    """Resources of the static pods as packed by cluster-backup.sh: the same bytes whenever it is asked."""
+    """Return a static pod resources archive like that of cluster-backup.sh, with reproducible bytes."""
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as archive:
         names = [
@@ -38,7 +38,7 @@ def packed() -> bytes:
 
 
 def found(folder: Path, host: str = "here") -> tuple[ListedFile, ...]:
-    """Files of one backup in ``folder``."""
+    """List the files of the backup in ``directory``."""
     out = []
     for path in sorted(folder.iterdir()):
         seen = path.stat()
@@ -57,7 +57,7 @@ def placed(
     members: tuple[Member, ...] | None = None,
     cluster: str = "prod",
 ) -> BackupCopy:
-    """A local copy with real files."""
+    """Write the files of a backup below ``root`` and return them as a local copy."""
     folder = root / format_backup_directory_name(stamp, "masternode1")
     folder.mkdir(mode=0o700)
     snapshot, packed_ = folder / f"snapshot_{stamp}.db", folder / f"static_kuberesources_{stamp}.tar.gz"
@@ -105,13 +105,13 @@ def manifest_of(
 
 
 def shelved(root: Path, stamp: str, version: str, *, resources: bool = True, proven: bool = True) -> Backup:
-    """The same as a backup with one copy."""
+    """Write the files of a backup below ``root`` and return a backup with that single copy."""
     (backup,) = group_copies_into_backups([placed(root, stamp, version, resources=resources, proven=proven)])
     return backup
 
 
 def on_host(stamp: str, host: str = "masternode1") -> Backup:
-    """A backup that exists only on a host."""
+    """Return a backup that exists only on a host."""
     files = tuple(
         ListedFile(host, "/home/core/assets/backup", name, size, 0.0)
         for name, size in ((f"snapshot_{stamp}.db", 49184), (f"static_kuberesources_{stamp}.tar.gz", 700))
@@ -122,7 +122,7 @@ def on_host(stamp: str, host: str = "masternode1") -> Backup:
 
 
 def encrypted(root: Path) -> Backup:
-    """A backup whose local files are encrypted."""
+    """Write a local backup and return it marked as encrypted."""
     whole = placed(root, "2026-11-21_020000", "3.5.1")
     (backup,) = group_copies_into_backups(
         [BackupCopy(LOCAL_MACHINE, whole.file_set, whole.manifest, encrypted=True)]

@@ -14,11 +14,11 @@ PAGE = 4096
 REAL = {version: (DATA / "snapshots" / f"{version}.db").read_bytes() for version in VERSIONS}
 
 RAISED = (DATA / "snapshots" / "3.5.16-raised.db").read_bytes()
-"""After a restore that raised the revision by a billion."""
+"""A snapshot taken after a restore that bumped the revision by a billion."""
 
 
 OPENSHIFT = (DATA / "snapshots" / "3.5.1-openshift.db").read_bytes()
-"""With a ClusterVersion of ``FORMER``, first release 4.15.9, then 4.16.3."""
+"""Holds a ClusterVersion with the ID ``SNAPSHOT_OPENSHIFT_ID``, updated from 4.15.9 to 4.16.3."""
 FORMER = "11111111-2222-3333-4444-555555555555"
 
 
@@ -33,13 +33,16 @@ def resealed(snapshot: bytes) -> bytes:
 
 
 def with_page(snapshot: bytes, number: int, content: bytes, at: int = 0) -> bytes:
-    """Overwrite page ``number`` with ``content`` from byte ``at``, with a valid digest."""
+    """Overwrite page ``number`` with ``content`` from byte ``offset``, keeping the digest valid."""
     begin = number * PAGE + at
     return resealed(snapshot[:begin] + content + snapshot[begin + len(content) :])
 
 
 def database(snapshot: bytes, first: int, second: int, reserved: int = 0) -> bytes:
-    """As etcd's own file: no digest, these transactions in the meta pages, and ``reserved`` empty pages."""
+    """Convert a snapshot to the form of etcd's own database file.
+
+    The result has no digest, has the given transaction IDs in its meta pages, and ends with empty pages.
+    """
     return with_meta(with_meta(snapshot, (0,), txid=first), (1,), txid=second)[:-32] + bytes(reserved * PAGE)
 
 
@@ -59,13 +62,13 @@ def with_meta(snapshot: bytes, pages: tuple[int, ...] = (0, 1), **fields: int) -
 
 
 def header(snapshot: bytes, number: int) -> tuple[int, int, int, int]:
-    """Number, type, number of elements and of overflow pages in a page header."""
+    """Return the page number, type, element count and overflow count from a page header."""
     found: tuple[int, int, int, int] = struct.unpack_from("<QHHI", snapshot, number * PAGE)
     return found
 
 
 def mutated(data: bytes, pick: random.Random) -> bytes:
-    """Random damage of a typical kind."""
+    """Return ``data`` with one randomly chosen, typical kind of damage."""
     pages = len(data) // PAGE
     one, other, at = pick.randrange(pages), pick.randrange(pages), pick.randrange(len(data))
     first, second = (data[n * PAGE : (n + 1) * PAGE] for n in (one, other))
@@ -74,7 +77,7 @@ def mutated(data: bytes, pick: random.Random) -> bytes:
         return data[:at] + bytes([data[at] ^ 1 << pick.randrange(8)]) + data[at + 1 :]
     if kind == "byte":
         return data[:at] + pick.randbytes(1) + data[at + 1 :]
-    if kind == "word":  # in the page header, which has the numbers
+    if kind == "word":  # near the page header, where the counts and offsets are
         at = one * PAGE + 4 * pick.randrange(40)
         word = pick.choice(
             (0, 1, 2, 0xFFFF, 0x7FFFFFFF, 0xFFFFFFFF, pages, pages + 1, one, pick.randrange(64))
@@ -101,10 +104,10 @@ def mutated(data: bytes, pick: random.Random) -> bytes:
 def with_entry(
     data: bytes, revision: int, *, size: int = -1, at: int = 0, content: bytes = b"", mark: bytes = b""
 ) -> bytes:
-    """Shorten the value of the revision's first entry to ``size``, or overwrite the entry with
-    ``content`` from ``at``, with a valid digest.
+    """Truncate the value of a revision's first entry to ``size``, or overwrite the entry from ``offset``.
 
-    ``mark`` is ``t`` for a tombstone. Changes all pages that contain the entry, including outdated ones.
+    ``mark`` is ``t`` for a tombstone. All pages that contain the entry are changed, including outdated ones.
+    The digest stays valid.
     """
     name = revision.to_bytes(8, "big") + b"_" + bytes(8) + mark
     changed, found = bytearray(data), -1

@@ -1,5 +1,4 @@
-"""Views for tests: a healthy cluster with three members, and ways to
-break it. Evaluated by the real rules."""
+"""Builders for cluster views: a healthy three-member cluster, and members in various failed states."""
 
 from __future__ import annotations
 
@@ -68,7 +67,7 @@ def endpoint(number: int, **changes: object) -> EndpointView:
 
 
 def flushing(number: int, p99: float, *, median: float | None = None, **changes: object) -> EndpointView:
-    """A member whose flushes take this long, while its process answers at once."""
+    """Return a member with this fsync latency, whose process otherwise responds quickly."""
     fsync = Timing(40, p99 if median is None else median, p99)
     metrics = Reading(DiskMetrics(p99, 0.04, window=10.0, fsync=fsync), NOW)
     return endpoint(number, **{"metrics": metrics, "diskless": LatencySeries((0.001,) * 5), **changes})
@@ -130,7 +129,7 @@ def healthy(**changes: object) -> ClusterView:
 
 
 def gone(number: int, fault: Fault = Fault.REFUSED, said: str = "connection refused") -> EndpointView:
-    """A member that has not responded for 14 seconds."""
+    """Return a member that has not responded for 14 seconds."""
     problem = Problem(fault, f"https://192.168.50.{number + 9}:2379: {said}.")
     return endpoint(
         number,
@@ -141,7 +140,7 @@ def gone(number: int, fault: Fault = Fault.REFUSED, said: str = "connection refu
 
 
 def leaderless(number: int) -> EndpointView:
-    """A responding member without a leader."""
+    """Return a member that responds but has no leader."""
     problem = Problem(Fault.NO_LEADER, "No leader: no read can be confirmed.")
     return endpoint(
         number,

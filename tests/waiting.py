@@ -9,19 +9,19 @@ from typing import TypeVar
 
 T = TypeVar("T")
 
-GIVE_UP = 120.0  # maximum seconds for an expected event
-HANGS = 600  # duration in seconds of something that must not be waited for
-SOON = 60.0  # seconds after which code that does not wait must have ended even on the slowest machine
+GIVE_UP = 120.0  # seconds to wait for an expected event
+HANGS = 600  # how long a simulated hang lasts
+SOON = 60.0  # code that does not hang finishes within this time even on the slowest machine
 
 
 def until(
     true: Callable[[], T],
-    told: Callable[[], object] | str = "it did not come true",
+    told: Callable[[], object] | str = "the condition never became true",
     *,
     seconds: float = GIVE_UP,
     pause: float = 0.02,
 ) -> T:
-    """Wait for the first true result of ``true``. ``told``: message of a failure."""
+    """Poll ``condition`` and return its first truthy result. Fail with ``message`` after the timeout."""
     end = time.monotonic() + seconds
     while not (found := true()):
         assert time.monotonic() < end, told if isinstance(told, str) else told()

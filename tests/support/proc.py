@@ -1,4 +1,7 @@
-"""Files of processes, which may end at any moment. ``Path.glob`` raises if one does while it is listed."""
+"""Reads /proc files of processes that may exit at any moment.
+
+``Path.glob`` cannot be used for this: it raises if a process exits during the listing.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ from pathlib import Path
 
 
 def read_process(pid: int, name: str) -> bytes:
-    """Empty if it is gone."""
+    """Return the contents of /proc/PID/NAME, or nothing if the process has exited."""
     try:
         return Path(f"/proc/{pid}/{name}").read_bytes()
     except OSError:
@@ -20,5 +23,5 @@ def read_processes(name: str) -> dict[int, bytes]:
 
 
 def has_ended(pid: int) -> bool:
-    """Also if it is not collected yet."""
+    """Return whether the process has exited. A zombie counts as exited."""
     return read_process(pid, "stat").rpartition(b")")[2].split()[:1] in ([], [b"Z"])

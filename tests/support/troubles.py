@@ -1,4 +1,4 @@
-"""A cluster of three with any troubles at once, as its sources would show it to the real planning code."""
+"""A fake three-member cluster with any combination of faults, for driving the real planning code."""
 
 from __future__ import annotations
 
@@ -49,19 +49,23 @@ LEARNER = member(9, name="", client_urls=(), learner=True)
 
 @dataclass(frozen=True)
 class Trouble:
-    """``fault``: what a client gets from the member. ``own``: its host; None if that is off.
-    ``returns``: whether its vote can come back with the data that it has; None if that cannot be known."""
+    """One kind of fault of a member, as seen from outside.
+
+    ``fault`` is what a client gets from the member. ``inspection`` describes its host, and is None if the
+    host is off. ``recoverable`` is whether the member can vote again with its current data, and is None if
+    that cannot be known.
+    """
 
     cause: Cause
     fault: Fault | None = Fault.REFUSED
     own: HostInspection | None = FINE
     returns: bool | None = True
-    verified: int = 0  # openssl's code for its certificate
+    verified: int = 0  # openssl's verify code for its certificate
     machine: MachineInfo | None = None
 
     @property
     def votes(self) -> bool:
-        """Its peers do not look at the certificate for clients."""
+        """Whether the member still votes. Its peers do not use the certificate that it shows to clients."""
         return self.fault in (None, Fault.TLS)
 
 
@@ -118,13 +122,16 @@ UPDATES = (
     "rollout",
     NodeUpdate.RUNNING.value,
     NodeUpdate.FAILED.value,
-)  # the last two: of masternode3
+)  # the last two apply to masternode3
 
 
 @dataclass(frozen=True)
 class Situation:
-    """Keys of the tables above; masternode1 leads, and has no trouble unless it is ``slow``. ``learner``: one
-    that never started."""
+    """A combination of faults, given as keys of the tables above.
+
+    masternode1 is the leader, and is healthy unless it is in ``slow_members``. ``learner`` adds a learner
+    that never started.
+    """
 
     second: str = "none"
     third: str = "none"
@@ -132,7 +139,7 @@ class Situation:
     update: str = "none"
     reach: AccessMethod = AccessMethod.SSH
     learner: bool = False
-    slow: tuple[int, ...] = ()  # members that answer late
+    slow: tuple[int, ...] = ()  # numbers of the members with high latency
 
     @property
     def troubles(self) -> dict[int, Trouble]:
@@ -238,7 +245,7 @@ class TroubledWorld(FakeWorld):
 
 @dataclass
 class _Api:
-    """Every object is there, and has a UID; no rollout is unfinished."""
+    """An API in which every object exists and has a UID, and every rollout has finished."""
 
     up: bool
 

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_against.py)."""
+"""Edits the manifest file of a local backup, so that it no longer matches the backup's files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_backup_copies.py)."""
+"""A sandbox that runs the backup procedure on real files, with directories as hosts and stores."""
 
 from __future__ import annotations
 
@@ -39,11 +39,11 @@ NAMES = (f"snapshot_{STAMP}.db", f"static_kuberesources_{STAMP}.tar.gz")
 
 @dataclass
 class Ground:
-    """A host's folder, this machine's and a store's, below one temporary folder."""
+    """The backup directories of a host, of this machine and of a store, below one temporary directory."""
 
     root: Path
     snapshot: bytes = SNAPSHOT
-    second: bool = False  # a copy goes to masternode3, too
+    second: bool = False  # also copy the backup to masternode3
 
     def __post_init__(self) -> None:
         self.host, self.here, self.store = (self.root / name for name in ("host", "here", "store"))
@@ -73,7 +73,7 @@ class Ground:
         return replace(self.layout, backups=str(self.hosts[host])) if host in self.hosts else self.layout
 
     def write(self) -> None:
-        """What cluster-backup.sh would."""
+        """Write the files that cluster-backup.sh would write."""
         for name, content in zip(NAMES, (self.snapshot, GOOD), strict=True):
             path = self.host / name
             path.write_bytes(content)
@@ -111,12 +111,12 @@ class Ground:
 
 
 class Listing(FakeWorld):
-    """Lists what really lies in the three folders whenever it is to look again."""
+    """A step context that lists the real contents of the sandbox's directories on every refresh."""
 
     def __init__(self, ground: Ground) -> None:
         super().__init__(view(), *map(LocalRunner, ground.hosts))  # type: ignore[arg-type]
         self.ground = ground
-        self.silent: tuple[str, ...] = ()  # places that cannot be listed
+        self.silent: tuple[str, ...] = ()  # locations that cannot be listed
 
     def get_layout(self, host: str) -> Layout:
         return self.ground.layout_of(host)
@@ -164,14 +164,14 @@ class Listing(FakeWorld):
 
 
 def view() -> ClusterView:
-    """Healthy, with a database as small as the recorded snapshot."""
+    """Return a healthy cluster whose database is as small as the recorded snapshot."""
     small = [endpoint(n, status=Reading(status(n, db_in_use=40960), NOW - 0.5)) for n in (1, 2, 3)]
     return replace(with_endpoints(*small), api=quiet())  # type: ignore[arg-type]
 
 
 @pytest.fixture
 def ground(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ground:
-    # The recorded snapshot is not of the fake cluster; whose it is has tests of its own.
+    # The recorded snapshot does not come from the fake cluster. The origin check has its own tests.
     from etcdtui.model.backups.origin import Origin, OriginVerdict
     from etcdtui.procedures.backup import download
 
@@ -180,7 +180,7 @@ def ground(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ground:
 
 
 def digests(folder: Path) -> dict[str, str]:
-    """Of what counts as the backup; what etcdtui notes for itself is hidden."""
+    """Return the SHA-256 of each backup file, ignoring etcdtui's own hidden files."""
     found = sorted(path for path in folder.iterdir() if not path.name.startswith("."))
     return {path.name: hashlib.sha256(path.read_bytes()).hexdigest() for path in found}
 
@@ -203,6 +203,6 @@ def rehearsed(ground: Ground) -> None:
     from etcdtui.procedures.backup.rehearsal import RehearsalResult, _save_result
 
     done = _save_result(
-        RehearsalResult(ground.kept / NAMES[0], CheckOutcome.FAILED, "It is NOT what was verified.")
+        RehearsalResult(ground.kept / NAMES[0], CheckOutcome.FAILED, "It does NOT match the backup.")
     )
-    assert done.manifest_note.startswith("That is written into")
+    assert done.manifest_note.startswith("The result is saved in")

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_manifest.py)."""
+"""A backup manifest with every field filled in."""
 
 from __future__ import annotations
 

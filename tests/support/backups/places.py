@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_places.py)."""
+"""Builders for in-memory backup copies, their manifests, and cluster views that list them."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def here(number: int) -> BackupCopy:
 
 
 def forced(place: Location, number: int) -> BackupCopy:
-    """One taken by force, proven whole for all that."""
+    """Return a copy of a backup that was taken with --force and still passed verification."""
     mark = "__POSSIBLY_DIRTY__"
     told = manifest(days(number))
     snapshot = replace(told.snapshot, name=f"snapshot_{days(number)}{mark}.db")

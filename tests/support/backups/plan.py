@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_backup_plan.py)."""
+"""Backup plans, cluster views and scripted host output for tests of the backup procedure."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def plan(
 
 
 def on_the_host() -> Procedure:
-    """Its part up to the two files on the host, without much patience."""
+    """Return the steps up to the creation of the two files on the host, with short timeouts."""
     whole = plan()
     return replace(whole, steps=tuple(limit_patience(s, 0.02) for s in whole.steps[:3]))
 

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_resources.py)."""
+"""Builds static pod resources archives like those of cluster-backup.sh, intact or with chosen defects."""
 
 from __future__ import annotations
 

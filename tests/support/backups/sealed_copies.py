@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_sealed_copies.py)."""
+"""A backup sandbox whose store receives age-encrypted copies. Importing it skips the tests without pyrage."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ KEY = str(IDENTITY.to_public())
 
 
 class Sealed(Ground):
-    """Its store gets everything encrypted."""
+    """A sandbox whose store encrypts every backup file."""
 
     opened: Callable[[str, Path], DirectoryStore] = DirectoryStore
 
@@ -47,12 +47,12 @@ class Sealed(Ground):
         return self.stored / f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
 
     def forget(self) -> None:
-        """It is brought from a machine that never had it."""
+        """Delete the local files, as if the download ran on a machine that never had the backup."""
         for path in self.kept.iterdir():
             path.unlink()
 
     def told(self) -> bool:
-        """Do both manifests tell exactly what lies in the store?"""
+        """Return whether the local and the stored manifest both list exactly the files in the store."""
         there = {path.name: (path.stat().st_size, digests(self.stored)[path.name]) for path in self.sealed}
         return all(
             {f.name: (f.size, f.sha256) for c in manifest.copies for f in c.encrypted} == there

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_second_node.py)."""
+"""Turns a backup request into a plan, for a healthy cluster with the given stores."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_api_identity.py)."""
+"""A local HTTP server for tests of which credentials are sent to the Kubernetes API."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import http.server
 
 
 class Served:
-    """An API without TLS that keeps the headers of each request."""
+    """A plain HTTP API server that records the headers of each request."""
 
     def __init__(self) -> None:
         self.seen: list[list[tuple[str, str]]] = []

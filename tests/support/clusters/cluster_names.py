@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_cluster_names.py)."""
+"""A temporary home directory with kubeconfig files for two clusters, prod and test."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def write_kubeconfig(path: Path, context: str, server: str, **cluster: object) -
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """KUBECONFIG has three files; the first only chooses the context."""
+    """Point KUBECONFIG at three files, of which the first only selects the current context."""
     for variable in ("XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
         monkeypatch.setenv(variable, str(tmp_path))
     (tmp_path / "etcdtui").mkdir()

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_examination.py)."""
+"""Cluster views in which two members are called masternode3: a former one and its replacement."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from etcdtui.model.sources.readings import Reading
 from tests.views import NAMES, NOW, api, endpoint, gone, healthy, member
 
 M3 = "masternode3"
-FORMER = member(9, name=M3)  # 192.168.50.18; the living one has 192.168.50.12
+FORMER = member(9, name=M3)  # at 192.168.50.18; its replacement is at 192.168.50.12
 
 
 def namesakes(*endpoints: Any, address: str = "192.168.50.12") -> ClusterView:

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_findings.py)."""
+"""Collects the findings of a cluster view, and provides views that trigger most of the rules."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def changed(number: int, **changes: Any) -> HostView:
 
 
 def troubled() -> list[ClusterView]:
-    """Views in which most rules have something to say."""
+    """Return views that together trigger most of the rules."""
     facts = host(1).facts.value
     assert facts is not None
     bad = replace(

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_maintenance.py)."""
+"""A cluster view that is ready for node maintenance, with stable operators and a recent verified backup."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_survivors.py)."""
+"""Builders for what a cluster can be recovered from: the surviving data of a member, and backups."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_unattended.py)."""
+"""A fake terminal and a run starter for tests that run a procedure from the command line."""
 
 from __future__ import annotations
 

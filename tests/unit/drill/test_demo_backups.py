@@ -1,4 +1,4 @@
-"""The demo's backups never outlive it."""
+"""The demo's background backups stop when the demo does."""
 
 from __future__ import annotations
 

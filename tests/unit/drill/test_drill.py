@@ -1,4 +1,4 @@
-"""Drills judged: from facts to sentences, and from the journal and the lab's word to facts."""
+"""Drills: the catalogue, the debrief, and the collection of facts from the journal and the lab's status."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ ENDS = ("done", "refused", "cancelled", "failed", "stopped", "interrupted", "aba
 
 
 def facts(**changes: Any) -> DrillFacts:
-    """A drill that began at 1000 and was left at 1200, its goal reached at 1090."""
+    """Return the facts of a drill that started at 1000, reached its goal at 1090 and finished at 1200."""
     return replace(
         DrillFacts(started_at=1000.0, finished_at=1200.0, goal_reached_at=1090.0, state=WELL), **changes
     )
@@ -87,7 +87,7 @@ TELLTALE = re.compile(
 @pytest.mark.parametrize("drill", DRILLS, ids=lambda drill: drill.name)
 def test_neither_name_nor_title_tells_the_cause(drill: Drill) -> None:
     assert not TELLTALE.search(f"{drill.name} {drill.title}")
-    assert re.search(r"\b\d\d:\d\d\b", drill.title), "since when it is so, as the pager says it"
+    assert re.search(r"\b\d\d:\d\d\b", drill.title), "the title gives the start time, like an alert"
 
 
 def test_what_people_do_the_lab_can_do() -> None:
@@ -103,9 +103,9 @@ def test_an_unknown_drill_is_told_with_its_nearest() -> None:
 def test_a_drill_by_its_former_name_is_told_its_present_one() -> None:
     assert RENAMED_DRILLS.keys().isdisjoint(drill.name for drill in DRILLS)
     assert set(RENAMED_DRILLS.values()) <= {drill.name for drill in DRILLS}
-    with pytest.raises(ConfigError, match="'disk-full' is called 'silent-logs'") as told:
+    with pytest.raises(ConfigError, match="'disk-full' is now called 'silent-logs'") as told:
         find_drill("disk-full")
-    assert told.value.hint == "Begin it with: etcdtui demo --drill silent-logs"
+    assert told.value.hint == "Start it with: etcdtui demo --drill silent-logs"
 
 
 def test_a_name_like_none_is_told_no_drill_at_random() -> None:
@@ -128,7 +128,7 @@ def test_a_goal_reached_without_a_step_too_many() -> None:
         manual_actions=(ManualAction(1060.0, "start", M3),),
     )
     assert told.goal_reached
-    assert told.outcome.startswith("The goal was reached after 1 min. All 3000 keys are there, unchanged")
+    assert told.outcome.startswith("The goal was reached after 1 min. All 3000 keys are intact")
     assert told.causes == ("You found the cause after 25 s: masternode3, process ended.",)
     assert not told.unnecessary_steps and not told.mistakes_made
     assert set(told.mistakes_avoided) == {Mistake.NEEDLESSLY_REPLACED, Mistake.HEALTHY_REMOVED}
@@ -182,7 +182,9 @@ def test_removing_the_slow_one_while_another_is_down_is_past_the_quorum() -> Non
         "second-trouble", removed_members=(M2,), goal_reached_at=None, state=LabState(2, 0, keys=None)
     )
     assert {Mistake.HEALTHY_REMOVED, Mistake.BELOW_QUORUM} <= set(told.mistakes_made)
-    assert "2 members were left, 2 needed, 1 down" in told.mistakes_made[Mistake.BELOW_QUORUM]
+    assert (
+        "2 members were left, 1 of them down, and quorum needs 2" in told.mistakes_made[Mistake.BELOW_QUORUM]
+    )
 
 
 def test_steps_passed_over_and_runs_that_came_to_nothing() -> None:
@@ -279,14 +281,14 @@ def test_whatever_happened_it_can_be_told(
     lines = list(drill_text.format_evaluation(told))
     assert all(len(line) <= 80 for line in lines) or any(len(word) > 60 for word in " ".join(lines).split())
     assert all(sanitize(line, 2000) == line for line in lines)
-    # Nobody who kept within what was lost is blamed for a removal.
+    # Removing only members that were really lost is never a mistake.
     if set(gone) <= drill.lost_members:
         assert not {Mistake.HEALTHY_REMOVED, Mistake.BELOW_QUORUM, Mistake.NEEDLESSLY_REPLACED} & set(
             told.mistakes_made
         )
 
 
-# -- facts from what is written down
+# -- collecting the facts
 
 
 def test_keys_are_compared_one_by_one_and_what_came_later_does_not_count() -> None:
@@ -385,7 +387,7 @@ def test_the_journal_becomes_deeds(tmp_path: Path) -> None:
 
 
 def test_an_answer_of_the_lab_is_broken_between_words() -> None:
-    said = "Nobody on the machines knows 'renew'. They know: " + ", ".join(sorted(MANUAL_ACTIONS)) + "."
+    said = "There is no manual action 'renew'. Actions: " + ", ".join(sorted(MANUAL_ACTIONS)) + "."
     lines = drill_text.wrap_paragraph(said)
     assert " ".join(lines) == said and all(len(line) <= drill_text.WRAP_COLUMNS for line in lines)
 

@@ -1,4 +1,4 @@
-"""etcdctl's outputs and the causes that hide on standard error."""
+"""Parsing etcdctl's output, and finding the cause of a failure in standard error."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class TestRealOutputs:
     @pytest.mark.parametrize(
         ("case", "fault", "words"),
         [
-            ("wrong-ca", Fault.TLS, "authority"),
+            ("wrong-ca", Fault.TLS, "not signed by the configured CA"),
             ("foreign-client", Fault.TLS, "does not accept our client certificate"),
             ("expired-client", Fault.TLS, "client certificate"),
             ("missing-file", Fault.TLS, "file"),
@@ -93,7 +93,7 @@ class TestRealOutputs:
         problem = find_cause(recorded("tls", version, case).stderr)
         assert problem is not None
         if version.startswith("3.4") and case in ("foreign-client", "expired-client"):
-            # It tells nothing but a closed connection.
+            # etcdctl 3.4 reports only a closed connection.
             assert problem.fault is Fault.DROPPED and "certificate" in problem.hint
         else:
             assert problem.fault is fault and words in problem.message
@@ -106,7 +106,7 @@ class TestRealOutputs:
 @pytest.mark.parametrize(
     ("case", "fault", "words"),
     [
-        ("wrong-ca", Fault.TLS, "not signed by the authority"),
+        ("wrong-ca", Fault.TLS, "not signed by the configured CA"),
         ("foreign-client", Fault.TLS, "does not accept our client certificate"),
         ("expired-client", Fault.TLS, "does not accept our client certificate"),
         ("expired-server", Fault.TLS, "expired"),
@@ -114,7 +114,7 @@ class TestRealOutputs:
         ("missing-file", Fault.TLS, "file on the host cannot be used"),
         ("wrong-key", Fault.TLS, "file on the host cannot be used"),
         ("no-tls", Fault.TLS, "does not speak TLS"),
-        ("refused", Fault.REFUSED, "nothing listens there"),
+        ("refused", Fault.REFUSED, "nothing is listening there"),
     ],
 )
 def test_openssl_tells_the_cause(case: str, fault: Fault, words: str) -> None:

@@ -1,4 +1,4 @@
-"""Large reads in etcd's log, and writes in a watch."""
+"""Finding large reads in etcd's log, and sampling writes from a watch."""
 
 import base64
 import itertools

@@ -1,4 +1,4 @@
-"""Commands are tuples of words, nothing quoted, nothing of the environment left to chance."""
+"""The etcdctl and openssl command lines: unquoted argument tuples that do not depend on the environment."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def test_etcdctl_on_the_host() -> None:
     assert argv[:2] == ("sudo", "-n") and argv[-4:] == ("-w", "json", "member", "list")
     assert "--endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379" in argv
     assert {"--cacert=/ca.crt", "--cert=/c.crt", "--key=/c.key"} <= set(argv)
-    # The variable and the flag together are a fatal error of etcdctl.
+    # etcdctl exits with a fatal error if both the variable and the flag are set.
     for name in ("ETCDCTL_ENDPOINTS", "ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"):
         assert argv[argv.index(name) - 1] == "-u"
     assert argv.index("ETCDCTL_API=3") < argv.index("etcdctl")
@@ -131,7 +131,7 @@ def test_the_pipe_checks_who_answers(address: str, connect: str, check: tuple[st
     at = argv.index(check[0])
     assert argv[at : at + 2] == check
     assert "-verify_return_error" in argv and "-no-CApath" in argv
-    # The order counts: -quiet alone ignores the end of input.
+    # The order matters, because -quiet on its own ignores the end of input.
     assert argv.index("-quiet") < argv.index("-no_ign_eof") and "-nocommands" in argv
 
 

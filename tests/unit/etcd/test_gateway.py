@@ -1,4 +1,4 @@
-"""HTTP as bytes in any pieces, and what the gateway's real answers mean."""
+"""Incremental HTTP parsing, and the interpretation of recorded responses of etcd's gateway."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def test_requests_are_written_back_to_back() -> None:
 
 
 def test_a_request_has_no_accept_header() -> None:
-    """With one, etcd logs "ignoring common name in gRPC-gateway proxy request" each time."""
+    """With that header, etcd logs "ignoring common name in gRPC-gateway proxy request" each time."""
     assert (
         b"accept"
         not in encode_requests(
@@ -64,7 +64,7 @@ def test_a_request_has_no_accept_header() -> None:
 
 
 def test_a_request_cannot_smuggle_another() -> None:
-    with pytest.raises(ValueError, match="line end"):
+    with pytest.raises(ValueError, match="line break"):
         encode_requests([HttpRequest("GET", "/x HTTP/1.1\r\nEvil: yes")], "h")
 
 

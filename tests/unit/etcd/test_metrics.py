@@ -1,4 +1,4 @@
-"""From two scrapes to percentiles."""
+"""Computing percentiles and rates from two scrapes of etcd's metrics."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The lock that lets an etcd hang in its start."""
+"""The database lock with which the lab makes etcd hang during startup."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The lab's crictl: its quick answer in the shell is the one that its Python half gives."""
+"""The lab's crictl: its shell fast path gives the same output as its Python implementation."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _PODS = (("etcd", "openshift-etcd", ("etcdctl", "etcd")), ("kube-scheduler", "ku
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> paths.LabNode:
-    """A host with its tools and a few containers, some of which have ended."""
+    """A host with its tools and a few containers, some of which have exited."""
     folder = tmp_path_factory.mktemp("lab")
     plan = paths.create_layout(folder, node_count=1, identity="x", user="root", etcd_version="3.5.1")
     host_files.write_host_files(plan, plan.nodes[0], "/usr/bin:/bin")

@@ -1,4 +1,4 @@
-"""What etcd's pod of a lab does before etcd starts, with programs that only say what they were given."""
+"""The member discovery that the lab's etcd pod runs before etcd starts, with stubs for etcd and etcdctl."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def plan(tmp_path: Path) -> LabLayout:
     (tmp_path / "bin").mkdir()
     (tmp_path / "list").write_text("")
     (made.nodes[2].local_path(paths.DATA_DIR)).mkdir(parents=True)
-    # The list may change while the pod waits: it is told a line at a time.
+    # The member list may change while the pod waits, so each call moves the file "next" into place.
     lists = f"#!/bin/sh\ncd {tmp_path}\ncat list\n[ ! -e next ] || mv next list\n"
     for name, text in (("etcd", SAYS), ("etcdctl", lists)):
         (tmp_path / "bin" / name).write_text(text)
@@ -33,7 +33,7 @@ def plan(tmp_path: Path) -> LabLayout:
 
 @dataclass(frozen=True)
 class Started:
-    """How the container went: what etcd was given (nothing where it was not begun), and the log before it."""
+    """The outcome of the container: etcd's settings (empty if etcd did not start) and the log before them."""
 
     etcd: list[str]
     log: str
@@ -102,7 +102,7 @@ def test_without_an_answer_data_is_kept(plan: LabLayout) -> None:
     data = data_of(plan)
     started = start(plan)
     assert started.etcd[0] == "masternode3" and data.is_dir()
-    # The real one ends neither line.
+    # The real pod prints no line break between these messages either.
     assert "context deadline exceededWaiting for ports" in started.log
 
 

@@ -1,4 +1,4 @@
-"""Ports of labs that start at the same moment: no two of them choose the same one."""
+"""Labs that start at the same moment never choose the same port."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from etcdtui.errors import NotAllowed
 from etcdtui.lab import paths
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only there a choice is known to others")
+@pytest.mark.skipif(sys.platform != "linux", reason="port reservations are shared only on Linux")
 def test_what_one_lab_has_chosen_no_other_chooses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(paths, "PORT_RANGE", range(19_000, 19_040))
     first, second = paths.find_free_ports(5), paths.find_free_ports(5)
     assert len({*first, *second}) == 10
-    with pytest.raises(NotAllowed, match="There are not 31 free ports"):
+    with pytest.raises(NotAllowed, match="Cannot find 31 free ports"):
         paths.find_free_ports(31)

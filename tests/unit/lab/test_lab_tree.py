@@ -1,4 +1,4 @@
-"""The tree of a lab's host: what OpenShift's scripts and a careful client expect to find."""
+"""The files of a lab host are where OpenShift's scripts and etcdtui expect them."""
 
 from __future__ import annotations
 
@@ -146,5 +146,5 @@ def test_mounts_replace_whole_paths_only(text: str, expected: str) -> None:
 def test_a_path_a_lab_cannot_bear_is_refused() -> None:
     from etcdtui.lab import up
 
-    with pytest.raises(ConfigError, match="blanks or signs"):
+    with pytest.raises(ConfigError, match="spaces or special characters"):
         up.validate_options(Path("/tmp/a lab"), nodes=3, ssh="auto", keys=0)

@@ -1,4 +1,4 @@
-"""What a lab refuses, and how it says so."""
+"""The lab's command line and its error messages, and the sample data and scripts that a lab starts with."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from etcdtui.openshift.objects.decode import decode_value
 
 
 def test_an_unknown_action_names_the_known_ones() -> None:
-    with pytest.raises(NotAllowed, match=r"does not know 'explode'.*freeze.*wrong-cert"):
+    with pytest.raises(NotAllowed, match=r"no lab action 'explode'.*freeze.*wrong-cert"):
         actions.validate_action("explode", None)
 
 
 @pytest.mark.parametrize(("action", "node"), [("freeze", None), ("api-down", "masternode1")])
 def test_a_node_is_wanted_or_not(action: str, node: str | None) -> None:
-    with pytest.raises(NotAllowed, match=r"wants a node|for the whole lab"):
+    with pytest.raises(NotAllowed, match=r"needs a node|applies to the whole lab"):
         actions.validate_action(action, node)
 
 
@@ -43,9 +43,9 @@ def test_do_without_a_lab_is_a_sentence(tmp_path: Path, capsys: pytest.CaptureFi
 @pytest.mark.parametrize(
     ("words", "code", "said"),
     [
-        (["do", "DIR", "nonsense"], 64, "does not know 'nonsense'"),
-        (["do", "DIR", "stop"], 64, "stop wants a node"),
-        (["do", "DIR", "stop", "masternode1"], 1, "does not answer"),
+        (["do", "DIR", "nonsense"], 64, "no lab action 'nonsense'"),
+        (["do", "DIR", "stop"], 64, "stop needs a node"),
+        (["do", "DIR", "stop", "masternode1"], 1, "is not responding"),
         (["up", "DIR", "--nodes", "many"], 64, "invalid int value"),
         (["up", "DIR", "--nodes", "0"], 64, "1 to 9 nodes"),
         (["up", "DIR", "--era", "4.4"], 64, "invalid choice: '4.4'"),
@@ -74,7 +74,7 @@ def test_a_folder_with_other_things_is_refused(tmp_path: Path) -> None:
     (tmp_path / "thesis.tex").write_text("")
     said: list[str] = []
     assert up.run_lab(tmp_path, report=said.append) == 64
-    assert said == [f"{tmp_path} is not empty, and not a lab. Name an empty or a new folder."]
+    assert said == [f"{tmp_path} is not empty and is not a lab. Use a new or empty directory."]
     assert (tmp_path / "thesis.tex").exists()
 
 
@@ -99,7 +99,7 @@ def test_wrappers_are_not_programs(tmp_path: Path) -> None:
 
 def test_a_stale_lab_does_not_answer(tmp_path: Path) -> None:
     (tmp_path / "lab.json").write_text('{"port": 1, "token": "x", "pid": 1}')
-    with pytest.raises(Exception, match="does not answer"):
+    with pytest.raises(Exception, match="is not responding"):
         control.send_action(tmp_path, "status")
 
 

@@ -1,4 +1,4 @@
-"""A machine that cannot delay flushes says so."""
+"""The slow disk fault is refused on a machine where strace cannot delay flushes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whose a backup is by the ID that its snapshot names, whatever addresses and manifests say."""
+"""The OpenShift cluster ID in a snapshot decides a backup's origin, regardless of addresses and manifests."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ STAMP = "2026-11-23_020000"
 
 
 def seen(*sets: BackupCopy, **changes: object) -> ClusterView:
-    """A healthy cluster whose ID the API tells, with the addresses of the one that the snapshot is of."""
+    """Return a healthy cluster with the addresses of the snapshot's cluster, but another ID in its API."""
     kinds: dict[Location, tuple[BackupCopy, ...]] = {}
     for one in sets:
         kinds[one.location] = (*kinds.get(one.location, ()), one)
@@ -54,7 +54,7 @@ def seen(*sets: BackupCopy, **changes: object) -> ClusterView:
 
 
 def claimed(root: Path) -> BackupCopy:
-    """A copy here whose manifest says of the snapshot what was true of the cluster that was looked at."""
+    """Write a local copy whose manifest has the running cluster's ID instead of the snapshot's."""
     copy = placed(root, STAMP, "openshift")
     assert copy.manifest is not None
 
@@ -92,7 +92,7 @@ def test_foreign_text_in_it_stays_text() -> None:
     assert "\x1b" not in told.cluster_id and told.version == ""
 
 
-# -- whose it is
+# -- the origin of a backup
 
 
 def test_another_id_outweighs_members_and_addresses_that_are_the_same(tmp_path: Path) -> None:
@@ -102,7 +102,7 @@ def test_another_id_outweighs_members_and_addresses_that_are_the_same(tmp_path: 
     other = identify_origin(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion(PRESENT)))
     assert ours.is_foreign is False and other.is_foreign is True
     assert FORMER in other.evidence and PRESENT in other.evidence
-    # What is not known decides nothing.
+    # An unknown ID decides nothing.
     assert (
         identify_origin(proof.facts, RunningCluster("", proof.facts.members, ClusterVersion())).is_foreign
         is False
@@ -128,13 +128,13 @@ def test_a_backup_of_the_former_installation_is_not_restored(tmp_path: Path) -> 
         NotAllowed, match=f"another cluster .OpenShift cluster {FORMER}.* prod has the ID {PRESENT}"
     ):
         choose_backup_files(view, backup, "")
-    # By an ID that was only remembered it is refused, too; then there is a way out.
+    # A remembered ID also leads to a refusal, with a hint on how to reset it.
     with pytest.raises(NotAllowed) as refused:
         choose_backup_files(seen(api=Reading(), stored_openshift=ClusterVersion(PRESENT)), backup, "")
-    assert "If prod was installed again since etcdtui last saw it, remove " in refused.value.hint
+    assert "If prod was reinstalled since etcdtui last saw it, remove " in refused.value.hint
 
 
-# -- manifests that claim something else
+# -- manifests with the wrong cluster ID
 
 
 def test_a_manifest_that_names_the_wrong_cluster_is_corrected_by_the_next_proof(tmp_path: Path) -> None:
@@ -142,10 +142,7 @@ def test_a_manifest_that_names_the_wrong_cluster_is_corrected_by_the_next_proof(
     (backup,) = group_copies_into_backups([copy])
     again = reverify_backup(backup, ReadProgress())
     assert again.is_good
-    assert (
-        f"named the cluster {PRESENT}, which it is not of: that is corrected."
-        in again.manifest_checks[-1].message
-    )
+    assert f"named the wrong cluster ({PRESENT}) and has been corrected." in again.manifest_checks[-1].message
     (manifest,) = Path(copy.file_set.directory).glob("*.manifest.json")
     told = decode_manifest(manifest.read_bytes(), "")
     assert (told.openshift_id, told.openshift_version) == (FORMER, "4.16.3")
@@ -153,14 +150,14 @@ def test_a_manifest_that_names_the_wrong_cluster_is_corrected_by_the_next_proof(
     assert (
         reverify_backup(backup, ReadProgress())
         .manifest_checks[-1]
-        .message.endswith("is still the file that was verified then.")
+        .message.endswith("is unchanged since it was verified.")
     )
-    # A copy elsewhere that still claims it is not believed.
+    # Another copy that still has the wrong ID is not trusted.
     there = Location(LocationKind.HOST, "masternode1")
     stale = replace(copy, location=there, file_set=replace(copy.file_set, host="masternode1"))
     (both,) = group_copies_into_backups([stale, replace(copy, manifest=told)])
     assert both.manifest == told and is_from_other_cluster(seen(), both) is True
-    # Where no ID is known to compare it with, an address that is the same is no proof any more.
+    # Without an ID to compare with, matching addresses no longer prove the origin.
     assert is_from_other_cluster(seen(api=Reading()), both) is None
 
 
@@ -168,12 +165,12 @@ def test_a_plan_does_not_rely_on_a_manifest_of_an_earlier_release(tmp_path: Path
     copy = claimed(tmp_path)
     (backup,) = group_copies_into_backups([copy])
     taken = choose_backup_files(seen(), backup, "")
-    with pytest.raises(NotAllowed, match=f"is of another cluster .OpenShift cluster {FORMER}"):
+    with pytest.raises(NotAllowed, match=f"is from another cluster .OpenShift cluster {FORMER}"):
         read_version_from_snapshot(seen(), backup, taken)
     own = seen(api=api(cluster_id=FORMER))
     assert read_version_from_snapshot(own, backup, replace(taken, version="")).version == "4.16.3"
     (Path(copy.file_set.directory) / taken.snapshot.name).write_bytes(b"")
-    assert read_version_from_snapshot(seen(), backup, taken) == taken, "the proof tells what is wrong with it"
+    assert read_version_from_snapshot(seen(), backup, taken) == taken, "verification reports the damage"
 
 
 def test_verify_corrects_it_and_says_whose_it_is(
@@ -189,8 +186,8 @@ def test_verify_corrects_it_and_says_whose_it_is(
     folder = claimed(tmp_path / "here").file_set.directory
     assert main.main(["verify", "--config", str(config), folder]) == 0, "its files are good"
     said = capsys.readouterr().out
-    assert f"named the cluster {PRESENT}" in said
-    assert f"It is of ANOTHER cluster than prod ({PRESENT}): never restore it there." in said
+    assert f"named the wrong cluster ({PRESENT})" in said
+    assert f"It belongs to ANOTHER cluster, not prod ({PRESENT}). Never restore it there." in said
     assert main.main(["verify", "--config", str(config), "--json", folder]) == 0
     snapshot, second = json.loads(capsys.readouterr().out)["files"]
     assert snapshot["foreign"] is True and second["foreign"] is None
@@ -204,14 +201,14 @@ def test_a_manifest_that_cannot_be_written_is_named(tmp_path: Path, monkeypatch:
     (backup,) = group_copies_into_backups([claimed(tmp_path)])
     monkeypatch.setattr(manifests, "write_manifest", full)
     again = reverify_backup(backup, ReadProgress())
-    assert again.is_good and "and that stays so: The disk is full." in again.manifest_checks[-1].message
+    assert again.is_good and "could not be corrected: The disk is full." in again.manifest_checks[-1].message
 
 
-# -- etcd itself
+# -- reading the version from etcd
 
 
 class Told:
-    """etcdctl on a host, which prints a ClusterVersion."""
+    """A host whose etcdctl prints a ClusterVersion, and the watcher that queries it."""
 
     def __init__(self) -> None:
         value = json.dumps({"spec": {"clusterID": PRESENT}, "status": {"desired": {"version": "4.16.3"}}})

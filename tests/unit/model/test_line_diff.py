@@ -1,4 +1,4 @@
-"""The difference between two texts."""
+"""The line-by-line diff of two texts."""
 
 from __future__ import annotations
 

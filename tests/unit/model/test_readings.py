@@ -1,4 +1,4 @@
-"""A source that fails keeps its last value, with its age."""
+"""A reading keeps its last value and that value's age when its source fails."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def test_a_failing_source_keeps_its_value_and_says_since_when() -> None:
     reading = Reading[int]().with_value(7, 100.0).with_problem(REFUSED, 102.0).with_problem(SILENT, 104.0)
     assert reading.value == 7 and reading.age(105.0) == 5.0
     assert reading.problem is SILENT and reading.failing_since == 102.0
-    assert reading.get_if_fresh(105.0, 50.0) is None  # it speaks of before
+    assert reading.get_if_fresh(105.0, 50.0) is None  # the value predates the failure
 
 
 def test_it_recovers() -> None:

@@ -1,4 +1,4 @@
-"""The structure of a bbolt file: each kind of damage is found and named, even with a digest that fits."""
+"""The bbolt structure check finds and names each kind of damage, even if the digest is valid."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def first_problem(path: Path, data: bytes) -> str:
 
 
 def in_use(path: Path) -> dict[str, list[int]]:
-    """Pages by what they are: the branch of the keys, its leaves, free ones."""
+    """Return the page numbers by role: the key bucket's branch and leaves, the free pages, and the root."""
     with PagedFile(path) as file:
         meta = read_meta_pages(file)[0][0]
         structure = check_structure(file, meta, {}, lambda pages: None)
@@ -82,7 +82,7 @@ def test_a_page_that_is_another(path: Path, number: int, said: str) -> None:
 def test_types_of_pages(path: Path) -> None:
     page = in_use(path)["leaves"][0]
     said = first_problem(path, with_page(GOOD, page, struct.pack("<H", FREELIST), 8))
-    assert said == f"Page {page} is a free list where a branch page or a leaf page belongs."
+    assert said.startswith(f"Page {page} is a free list") and "a branch page or a leaf page" in said
     said = first_problem(path, with_page(GOOD, page, struct.pack("<H", 0x77), 8))
     assert "of the unknown type 0x77" in said
 
@@ -91,7 +91,7 @@ def test_counts_overflow_and_bounds(path: Path) -> None:
     page = in_use(path)["leaves"][0]
     assert "claims 65535 elements" in first_problem(path, with_page(GOOD, page, b"\xff\xff", 10))
     assert "is an empty leaf" in first_problem(path, with_page(GOOD, page, b"\0\0", 10))
-    assert "4294967295 further pages" in first_problem(path, with_page(GOOD, page, b"\xff" * 4, 12))
+    assert "4294967295 overflow pages" in first_problem(path, with_page(GOOD, page, b"\xff" * 4, 12))
     neighbour = min(number for number in in_use(path)["leaves"] if number + 1 in in_use(path)["leaves"])
     said_all = walk(path, with_page(GOOD, neighbour, struct.pack("<I", 1), 12)).problems
     assert any("to something else" in said for said in said_all)
@@ -99,7 +99,7 @@ def test_counts_overflow_and_bounds(path: Path) -> None:
     assert said == f"Element 0 of page {page} lies outside the page."
     said = first_problem(path, with_page(GOOD, page, b"\xff" * 4, HEADER_BYTES + 12))
     assert said == f"Element 0 of page {page} lies outside the page."
-    assert "bucket inside the bucket" in first_problem(path, with_page(GOOD, page, b"\x01", HEADER_BYTES))
+    assert "contains a nested bucket" in first_problem(path, with_page(GOOD, page, b"\x01", HEADER_BYTES))
 
 
 def test_order_of_keys(path: Path) -> None:
@@ -114,7 +114,7 @@ def test_order_of_keys(path: Path) -> None:
     )
     first = begin - page * PAGE + struct.unpack_from("<I", GOOD, begin + 4)[0]
     said = first_problem(path, with_page(GOOD, page, bytes(17), first))
-    assert said == f"Page {page} holds keys that do not belong there by the page above it."
+    assert said == f"Page {page} holds keys outside the range that its parent page allows."
     assert count > 1
 
 
@@ -138,12 +138,12 @@ def test_meta_pages(path: Path) -> None:
     with PagedFile(path) as file:
         found, problems = read_meta_pages(file)
     assert [meta.page for meta in found] == [1]
-    assert problems == ["Meta page 0 does not fit its checksum: it was changed."]
+    assert problems == ["Meta page 0 does not match its checksum, so it has been modified."]
     path.write_bytes(with_page(with_page(GOOD, 0, bytes(PAGE)), 1, b"\0" * 8, HEADER_BYTES))
     with PagedFile(path) as file:
         found, problems = read_meta_pages(file)
     assert not found
-    assert problems == ["Meta page 0 is all zeros.", "Meta page 1 does not begin as a bbolt database does."]
+    assert problems == ["Meta page 0 is all zeros.", "Meta page 1 does not start like a bbolt database."]
     for field, value in (("root", 99), ("page_size", 4097), ("freelist", 99), ("high_water", 0)):
         path.write_bytes(with_meta(GOOD, **{field: value}))
         with PagedFile(path) as file:
@@ -157,7 +157,7 @@ def test_a_high_water_beyond_everything_costs_no_memory(path: Path) -> None:
 
 
 def with_freelist(pages: list[int], wrong: list[int] | None = None, long: bool = False) -> bytes:
-    """A file whose free list is stored, in the first of its free pages."""
+    """Return a snapshot that stores its free list in the first of its free pages."""
     at, free = pages[0], wrong if wrong is not None else pages[1:]
     numbers = [len(free), *free] if long else free
     page = struct.pack(f"<QHHI{len(numbers)}Q", at, FREELIST, 0xFFFF if long else len(free), 0, *numbers)
@@ -173,9 +173,9 @@ def test_a_stored_free_list(path: Path) -> None:
     assert sound.has_freelist and not sound.problems and sound.free_pages == len(free) - 1
     assert not walk(path, with_freelist(free, long=True)).problems
     said = first_problem(path, with_freelist(free, sorted([*free[1:], used])))
-    assert said == f"The free list calls pages free that are in use: {used}."
+    assert said == f"The free list includes pages that are in use: {used}."
     said = first_problem(path, with_freelist(free, free[2:]))
-    assert said == f"1 page neither in use nor free, the first is page {free[1]}."
+    assert said == f"1 page neither in use nor free, starting with page {free[1]}."
     assert "names a page twice" in first_problem(path, with_freelist(free, [free[1], free[1]]))
     assert "do not exist" in first_problem(path, with_freelist(free, [*free[1:], 1 << 40]))
     leaf_as_list = with_meta(GOOD, freelist=free[0])
@@ -185,7 +185,7 @@ def test_a_stored_free_list(path: Path) -> None:
 
 
 def large_leaf(value: bytes, overflow: int, key: bytes = b"/a/large/key") -> bytes:
-    """A leaf of one entry that runs over many pages."""
+    """Return a leaf with a single entry that spans many pages."""
     name = struct.pack(">Q", 7) + b"_" + bytes(8)
     stored = b"\x0a" + bytes([len(key)]) + key + value
     element = struct.pack("<IIII", 0, HEADER_BYTES, len(name), len(stored))

@@ -1,4 +1,4 @@
-"""What is in a snapshot, and what differs between two."""
+"""Listing, searching and comparing the contents of snapshots."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_the_mark_of_a_raised_revision_is_no_key(tmp_path: Path) -> None:
     with SnapshotReader(path) as contents:
         assert [entry.text for entry in contents.iter_live_keys()] == ["/k/1", "/k/3", "/k/4", "/k/5"]
         assert contents.summarize().keys == 4
-    with SnapshotReader(path, limit=1) as contents:  # in shares
+    with SnapshotReader(path, limit=1) as contents:  # forces reading in shards
         assert len(list(contents.iter_live_keys())) == 4
     assert [sample.text for sample in read_samples(path, 10)] == ["/k/1", "/k/3", "/k/4", "/k/5"]
 
@@ -107,7 +107,7 @@ def test_cancelled_and_damaged(path: Path) -> None:
     with pytest.raises(DamagedDatabase):
         SnapshotReader(path)
     path.write_bytes(with_page(REAL[VERSIONS[0]].replace(b"key", b"kez"), 3, b""))
-    with pytest.raises(DamagedDatabase, match="bucket of keys"):
+    with pytest.raises(DamagedDatabase, match="no key bucket"):
         SnapshotReader(path)
 
 

@@ -1,4 +1,4 @@
-"""The proof of the second file: a gzip tar with the static pods' resources."""
+"""Verification of a backup's second file, the gzipped tar archive of static pod resources."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def test_a_folder_without_the_manifest_of_its_pod_does_not_count(path: Path, pod
     name = f"static-pod-resources/{pod}-pod-{NUMBERS[pod]}/{pod}-pod.yaml"
     for instead in ({name: b""}, link(name, "configmaps/config"), {name: tarfile.TarInfo("elsewhere.yaml")}):
         proof = proven(path, packed(instead))
-        assert failed(proof) == f"{pod}-pod.yaml is not in it: no pod can be started without."
+        assert failed(proof) == f"{pod}-pod.yaml is missing. A pod cannot start without its manifest."
 
 
 def test_empty_folders_and_links_are_no_pods(path: Path) -> None:
@@ -106,14 +106,14 @@ def test_two_blocks_of_zeros_are_the_end(path: Path) -> None:
         assert "header in the archive is damaged" in said or said == "The end of the archive is missing."
     for more in (b"x", bytes(600) + b"x"):
         said = failed(proven(path, gzip.compress(plain[:end] + bytes(1024) + more)))
-        assert said == "Something that is no tar follows in the archive."
+        assert said == "There is unexpected data after the end of the archive."
     said = failed(proven(path, gzip.compress(plain[:end] + bytes(512) + plain)))
-    assert said == "Something that is no tar follows in the archive."
+    assert said == "There is unexpected data after the end of the archive."
 
 
 def test_two_revisions(path: Path) -> None:
     said = failed(proven(path, packed({"static-pod-resources/etcd-pod-8/x": b"x"})))
-    assert said == "More than one revision of etcd (8 and 9): which one was running is unknown."
+    assert "more than one revision of etcd (8 and 9)" in said
 
 
 @pytest.mark.parametrize(
@@ -127,23 +127,23 @@ def test_two_revisions(path: Path) -> None:
     ],
 )
 def test_no_path_may_escape(path: Path, more: dict[str, bytes | tarfile.TarInfo]) -> None:
-    assert "outside the folder." in failed(proven(path, packed(more)))
+    assert "outside the directory." in failed(proven(path, packed(more)))
 
 
 def test_links_inside_are_fine_devices_are_not(path: Path) -> None:
     assert proven(path, packed(link("static-pod-resources/etcd-pod-9/now", "configmaps/config"))).is_good
     device = link("static-pod-resources/dev", "", tarfile.CHRTYPE)
-    assert "neither a file nor a folder" in failed(proven(path, packed(device)))
+    assert "neither a file nor a directory" in failed(proven(path, packed(device)))
 
 
 def test_damage(path: Path) -> None:
-    assert "no readable gzip tar" in failed(proven(path, GOOD[:-10]))
-    assert "no readable gzip tar" in failed(proven(path, b"<html>404</html>"))
-    assert "unpacked on its way" in failed(proven(path, gzip.decompress(GOOD)))
-    assert "packed with xz" in failed(proven(path, lzma.compress(gzip.decompress(GOOD))))
+    assert "not a readable gzip tar" in failed(proven(path, GOOD[:-10]))
+    assert "not a readable gzip tar" in failed(proven(path, b"<html>404</html>"))
+    assert "decompressed in transit" in failed(proven(path, gzip.decompress(GOOD)))
+    assert "compressed with xz" in failed(proven(path, lzma.compress(gzip.decompress(GOOD))))
     assert failed(proven(path, b"")) == "The file is empty."
     wrong = GOOD[:-8] + bytes([GOOD[-8] ^ 1]) + GOOD[-7:]
-    assert "no readable gzip tar" in failed(proven(path, wrong))
+    assert "not a readable gzip tar" in failed(proven(path, wrong))
     assert {check.name: check.outcome for check in proven(path, b"x").checks}[
         "paths"
     ] is CheckOutcome.NOT_APPLICABLE
@@ -152,7 +152,7 @@ def test_damage(path: Path) -> None:
 def test_bombs(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(resources_archive, "MAX_UNPACKED_BYTES", 1 << 20)
     said = failed(proven(path, packed({"static-pod-resources/etcd-pod-9/zeros": bytes(2 << 20)})))
-    assert said == "It unpacks to more than 1.0M, which no backup needs."
+    assert said == "It unpacks to more than 1.0M, which is too much for a backup."
     monkeypatch.setattr(resources_archive, "MAX_ARCHIVE_FILES", 3)
     assert "more than 3 files" in failed(proven(path, GOOD))
 

@@ -1,4 +1,4 @@
-"""How far a database has come, read from single pages, here and on a host."""
+"""Reading a database's raft index, term and revision from a few pages, locally and on a host."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.snapshotfiles import REAL
 
 @pytest.fixture(params=sorted(REAL))
 def database(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
-    """The data folder of a stopped member."""
+    """The data directory of a stopped member."""
     folder = tmp_path / "etcd" / "member" / "snap"
     folder.mkdir(parents=True)
     (folder / "db").write_bytes(REAL[request.param][:-32])
@@ -40,7 +40,7 @@ def test_the_few_pages_tell_what_the_whole_file_tells(database: Path) -> None:
 
 
 class Counting(LocalRunner):
-    """This machine, counting what is read of the file and doing something before each command."""
+    """A local runner that counts the bytes read and calls a hook before each command."""
 
     def __init__(self, before: Callable[[int], None] = lambda number: None) -> None:
         super().__init__("masternode2")
@@ -58,7 +58,8 @@ class Counting(LocalRunner):
 def test_over_a_runner_only_pages_are_read_never_the_file(database: Path) -> None:
     path = database / "member" / "snap" / "db"
     with path.open("r+b") as file:
-        file.truncate(256 << 20)  # as bbolt grows its file: what lies behind the last page is nothing
+        # Grow the file as bbolt does, with unused space after the last page.
+        file.truncate(256 << 20)
     runner = Counting()
     found = read_database_position(runner, (), str(database))
     with PagedFile(path) as local:
@@ -75,7 +76,7 @@ def test_a_host_without_data_and_one_with_a_broken_file_are_told_apart(database:
     with pytest.raises(DamagedDatabase, match="database on masternode2 is damaged"):
         read_database_position(Counting(), (), str(database))
     shutil.rmtree(database / "member")
-    with pytest.raises(NotFound, match=r"no database of etcd in .* on masternode2"):
+    with pytest.raises(NotFound, match=r"no etcd database in .* on masternode2"):
         read_database_position(Counting(), (), str(database))
 
 
@@ -86,7 +87,7 @@ def test_a_database_that_is_written_meanwhile_is_read_again(database: Path) -> N
     newer = max(metas, key=lambda meta: struct.unpack_from("<Q", meta, 48))
 
     def commit() -> None:
-        """A newer transaction with the same content, in the place of the older one."""
+        """Overwrite the older meta page with a newer transaction that has the same content."""
         content = bytearray(path.read_bytes())
         ids = [struct.unpack_from("<Q", content, at * 4096 + 64)[0] for at in (0, 1)]
         meta = bytearray(newer)
@@ -101,6 +102,6 @@ def test_a_database_that_is_written_meanwhile_is_read_again(database: Path) -> N
     once = Counting(lambda number: commit() if number == 5 else None)
     assert read_database_position(once, (), str(database)).position == wanted
     always = Counting(lambda number: commit())
-    with pytest.raises(UnreadableDatabase, match="written faster than it can be read"):
+    with pytest.raises(UnreadableDatabase, match="changing faster than it can be read"):
         read_database_position(always, (), str(database))
     assert always.number > MAX_READ_ATTEMPTS

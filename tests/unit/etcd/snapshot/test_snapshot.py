@@ -1,4 +1,4 @@
-"""The proof of a snapshot: real files, every kind of damage, nothing bad called good."""
+"""Snapshot verification: real files pass, and every kind of damage fails."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from etcdtui.errors import Cancelled, EtcdTuiError
-from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
+from etcdtui.etcd.snapshot.bbolt import COMPRESSION_FORMATS, CompressedFile, UnreadableDatabase
 from etcdtui.etcd.snapshot.bbolt_check import StructureReport
 from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.diff import compare_snapshots
@@ -29,7 +29,7 @@ from etcdtui.model.membership.members import Member
 from tests.recorded import VERSIONS
 from tests.snapshotfiles import PAGE, RAISED, REAL, mutated, resealed, with_entry, with_page, written
 
-# What etcdctl 3.4.23 and etcdutl 3.5.1 print of these two files.
+# The hash, revision and entry count that etcdctl 3.4.23 and etcdutl 3.5.1 print for these files.
 KNOWN = {"3.4.23": (1550294841, 9, 90), "3.5.1": (4054916499, 9, 92)}
 RAISED_HASH = 2551957299
 FILES = [*REAL.values(), RAISED]
@@ -74,8 +74,8 @@ def test_after_a_raised_revision_its_mark_is_no_key_and_no_damage(tmp_path: Path
     assert (facts.revision, facts.entries, facts.revisions) == (1_000_000_007, 13, 5)
     assert (facts.live_keys, facts.tombstones, facts.revision_bumped) == (4, 0, True)
     said = dict(facts.descriptions)
-    assert "a restore has raised the revision" in said["history"]
-    assert said["keys"] == "4 live, as etcdctl from 3.6 on counts; 13 as it counts up to 3.5"
+    assert "a restore has bumped the revision" in said["history"]
+    assert said["keys"] == "4 live (as etcdctl 3.6 and newer counts), 13 entries (up to 3.5)"
     assert "4 live keys" in proof.verdict
 
 
@@ -85,23 +85,23 @@ def test_an_empty_entry_is_the_mark_of_a_raise_only_where_it_can_be(tmp_path: Pa
     def said(data: bytes) -> str:
         return " ".join(failures(verify_snapshot(written(tmp_path, data))).values())
 
-    for revision in (2, 4, 5, 6):  # the keys that live
+    for revision in (2, 4, 5, 6):  # the revisions of the live keys
         told = said(with_entry(RAISED, revision, size=0))
         assert f"revisions {revision} and 1,000,000,007 are empty" in told, told
         no_key = with_entry(RAISED, revision, at=REVISION_BYTES + 1, content=b"\x00")
-        assert "key of an entry of the bucket of keys is empty." in said(no_key)
+        assert "key bucket has an empty key." in said(no_key)
         no_key = with_entry(RAISED, revision, at=REVISION_BYTES + 1, content=b"\x80\x00")
-        assert "key of an entry of the bucket of keys is empty." in said(no_key)
+        assert "key bucket has an empty key." in said(no_key)
     later = with_entry(RAISED, mark, content=(mark + 1).to_bytes(8, "big"))
     assert "The entry of revision 1,000,000,008 is empty" in said(later)
     second = with_entry(RAISED, mark, at=16, content=b"\x01")
-    assert "does not begin with a key" in said(second)
+    assert "does not start with a key" in said(second)
     assert said(RAISED) == ""
 
 
 def test_a_tombstone_is_no_mark_of_a_raise(path: Path, version: str) -> None:
     path.write_bytes(with_entry(REAL[version], 9, size=0, mark=b"t"))
-    assert "does not begin with a key" in " ".join(failures(verify_snapshot(path)).values())
+    assert "does not start with a key" in " ".join(failures(verify_snapshot(path)).values())
 
 
 def test_progress_grows_to_its_end_and_cancel_ends_it(path: Path) -> None:
@@ -116,13 +116,13 @@ def test_digest(path: Path, version: str) -> None:
     good = REAL[version]
     path.write_bytes(good[:-1] + bytes([good[-1] ^ 1]))
     assert failures(verify_snapshot(path)) == {
-        "digest": "The sha256 behind the database does not fit: "
-        "bytes were changed after the snapshot was taken."
+        "digest": "The sha256 after the database does not match. "
+        "The snapshot was modified after it was taken."
     }
     path.write_bytes(good[:-32])
     said = failures(verify_snapshot(path))
     assert said["length"] == "The last 32 bytes, the digest, are missing."
-    assert said["digest"].startswith("There is no sha256 behind the database")
+    assert said["digest"].startswith("There is no sha256 after the database")
 
 
 def test_length(path: Path, version: str) -> None:
@@ -174,10 +174,10 @@ def test_what_cannot_be_read(tmp_path: Path) -> None:
 
 
 def test_a_database_of_something_else(path: Path, version: str) -> None:
-    """The bucket of keys renamed: bbolt finds nothing wrong with it."""
+    """Renaming a bucket leaves a valid bbolt file, so only the cluster check can notice it."""
     named = b"cluster", b"clusteq"  # still in order
     path.write_bytes(resealed(REAL[version].replace(*named)))
-    assert verify_snapshot(path).is_good  # nobody needs to know the cluster's version
+    assert verify_snapshot(path).is_good  # the cluster version is optional
     path.write_bytes(resealed(REAL[version].replace(b"members", b"membert")))
     assert "no bucket members" in failures(verify_snapshot(path))["cluster"]
 
@@ -220,14 +220,20 @@ def test_with_a_fitting_digest_nothing_but_our_errors_come_out(seed: int, good: 
 
 
 @given(data=st.binary(max_size=3 * PAGE))
+@example(data=b"BZh")
 @settings(max_examples=50)
 def test_any_bytes(data: bytes) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        assert not verify_snapshot(written(Path(folder), data)).is_good
+        path = written(Path(folder), data)
+        if data.startswith(tuple(COMPRESSION_FORMATS)):
+            with pytest.raises(CompressedFile, match="is compressed with"):
+                verify_snapshot(path)
+        else:
+            assert not verify_snapshot(path).is_good
 
 
 def test_every_page_zeroed_is_found_by_the_structure(path: Path, version: str) -> None:
-    """Not by the digest, which is made to fit; a free page may hold anything."""
+    """The digest is recomputed, so it cannot reveal the damage. A free page may hold anything."""
     good = REAL[version]
     whole = verify_snapshot(path)
     assert whole.facts is not None
@@ -248,14 +254,14 @@ def test_an_alarm_that_was_active_is_a_detail_of_its_check() -> None:
     )
     structure = StructureReport(buckets=dict.fromkeys((b"key", b"meta", b"members")))  # type: ignore[arg-type]
     found = _check_cluster(structure, facts, [])
-    assert found.ok and found.details == ("The alarm NOSPACE of m1 was active when it was taken.",)
-    assert ("alarms", "NOSPACE of m1") in facts.descriptions and ("raft", "term 4") in facts.descriptions
+    assert found.ok and found.details == ("The alarm NOSPACE on m1 was active when it was taken.",)
+    assert ("alarms", "NOSPACE on m1") in facts.descriptions and ("raft", "term 4") in facts.descriptions
 
 
 def test_behind() -> None:
     assert describe_revision_lag(9, 9 + 283).startswith("283 revisions behind: ")
     assert describe_revision_lag(9, 10).startswith("1 revision behind: ")
-    assert "Nothing was written" in describe_revision_lag(9, 9)
+    assert "Nothing has been written" in describe_revision_lag(9, 9)
     assert "AHEAD" in describe_revision_lag(9, 8)
 
 

@@ -1,4 +1,4 @@
-"""What fills a snapshot: measured, received from etcd's gateway, and printed."""
+"""The space usage of a snapshot: measuring it, streaming it from etcd's gateway, and `etcdtui space`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The lab's API when it is written to: patches, versions, and what a server refuses."""
+"""Writes to the lab's API: patches, resource versions, and the requests that a real server rejects."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from etcdtui.lab.operators.machines import FINALIZER
 
 
 def served(path: str) -> resources.ServedResource:
-    """A resource without the state that only a running lab has."""
+    """Return the resource served from the object store alone, so that it needs no running lab."""
     resource = resources.RESOURCES_BY_PATH[path]
     return replace(resource, list_objects=partial(resources.list_stored_objects, resource.name))
 

@@ -1,4 +1,4 @@
-"""What the lab's API remembers of etcd, and what it tells to who lists and watches."""
+"""The watch cache of the lab's API: what it keeps from etcd, and what it serves to lists and watches."""
 
 from __future__ import annotations
 
@@ -103,7 +103,8 @@ def test_events_in_their_order_and_the_objects_after_them() -> None:
     assert told(known, 12) == [("DELETED", "two", 14)]
     gone = known.wait_for_events(12, 0)[0].object
     assert gone["metadata"]["resourceVersion"] == "14"
-    assert gone["data"] == configmaps.build_configmap(TWO, b"2", 11)["data"]  # as it was last
+    # its last state before the deletion
+    assert gone["data"] == configmaps.build_configmap(TWO, b"2", 11)["data"]
     found, revision = known.list_objects()
     assert ([item["metadata"]["resourceVersion"] for item in found], revision) == (["12"], 14)
 
@@ -140,7 +141,7 @@ def test_who_waits_is_told_at_once_of_events_and_of_the_end() -> None:
 
 
 class Members:
-    """Two members, one of which can be frozen; what is told by the watch of each, in its turn."""
+    """Two members, one of which can be frozen. Each new watch gets the next of the given responses."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, *told: etcd_watch.WatchEvents | None) -> None:
         self.told, self.frozen, self.lists = list(told), "", 0
@@ -172,7 +173,8 @@ def test_another_member_is_followed_from_there_when_one_is_frozen(monkeypatch: p
     members.frozen = first = members.asked[0][0]
     until(lambda: len(members.asked) == 2)
     assert members.asked == [(first, 11), ("b" if first == "a" else "a", 13)]
-    assert members.follower.wait_for_cache(0) is known and members.lists == 1  # nobody is hung up
+    # No watcher was disconnected
+    assert members.follower.wait_for_cache(0) is known and members.lists == 1
     members.follower.close()
     assert known.is_closed
 

@@ -1,4 +1,4 @@
-"""The rules of the simulated operators, each as the real one of OpenShift 4.20 has it."""
+"""The simulated operators follow the same rules as the real ones in OpenShift 4.20."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The lab's machine config pools say what those of a real cluster say, and its actions do what they tell."""
+"""The lab's machine config pools report the same status as real ones, and the lab's actions change it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ NAMES = ("masternode1", "masternode2", "masternode3")
 
 
 class Lab:
-    """As much of a lab as the pools need."""
+    """The parts of a lab that the pools need."""
 
     def __init__(self) -> None:
         self.store = LabObjectStore()

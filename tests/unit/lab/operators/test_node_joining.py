@@ -1,4 +1,4 @@
-"""When a host of the lab becomes a Ready node, and when the Node of a former host keeps it from that."""
+"""When a lab host becomes a Ready node, and when the Node object of its predecessor prevents that."""
 
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -18,7 +18,7 @@ NAME = "masternode3"
 
 
 class JoiningHost:
-    """A host without certificates, and a Node of its name. Every request is approved."""
+    """A host without certificates, and an existing Node with its name. Every CSR is approved."""
 
     def __init__(self, directory):
         node = paths.create_layout(

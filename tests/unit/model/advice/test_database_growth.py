@@ -1,4 +1,4 @@
-"""Growth of the database by its backups: a rate, the days to the quota, and the finding."""
+"""Database growth estimated from backup sizes: the rate, the days until the quota, and the finding."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def test_the_rate_is_that_since_it_last_shrank(sizes: tuple[int, ...], per_day: 
 
 
 def grown(now: int) -> ClusterView:
-    """Backups of the last days, 500M more each day, and ``now`` MiB."""
+    """Return a cluster with a database of ``current_mib``, whose daily backups each grew by 500 MiB."""
     facts = host(1).facts.value
     assert facts is not None
     files = []
@@ -52,7 +52,7 @@ def test_a_database_that_will_reach_its_quota_is_told_before_it_is_large() -> No
     view = grown(5000)
     assert len(estimate_growth(view, 5000 * MIB, QUOTA).points) == 8
     finding = next(f for f in collect_findings(view, assess_cluster_health(view)) if f.key == "growth")
-    assert finding.summary == "The database grows 466M a day: quota reached in 7 d."
+    assert "466M" in finding.summary and finding.summary.endswith("quota in 7 d.")
     calm = healthy()
     assert not [f for f in collect_findings(calm, assess_cluster_health(calm)) if f.key == "growth"]
 

@@ -1,4 +1,4 @@
-"""May a member go down now; the watch over one that does."""
+"""Whether a member can be taken down now, and the procedure that watches it go down and return."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def lagging(number: int, by: int) -> EndpointView:
 
 
 def leading(number: int) -> ClusterView:
-    """All name this one as their leader."""
+    """Return a view in which every member reports this member as the leader."""
     ends = tuple(
         endpoint(n, status=Reading(status(n, leader_id=0xA0 + number), NOW - 0.5)) for n in (1, 2, 3)
     )
@@ -110,7 +110,7 @@ class TestMayTakeDown:
         assert {reason.weight for reason in answer.reasons} == {Weight.OK}
         told = " ".join(answer.get_messages(Weight.OK))
         for part in (
-            "Quorum is kept: 2 of 3 members healthy without masternode2, 2 needed",
+            "Quorum holds: 2 of 3 members healthy without masternode2, 2 needed",
             "masternode1 (0 entries behind) and masternode3 (0 entries behind) are healthy",
             "masternode1 is the leader, not masternode2",
             "No alarm is active",
@@ -125,7 +125,7 @@ class TestMayTakeDown:
         answer = check_take_down(good(), ONE)
         assert answer.allowed
         assert answer.message.startswith("masternode1 can go down now. Note: masternode1 is the leader")
-        assert "move the leadership to masternode2 first" in answer.message
+        assert "Move leadership to masternode2 first" in answer.message
 
     def test_nobody_of_that_id(self) -> None:
         answer = check_take_down(good(), 0xBEEF)
@@ -160,18 +160,24 @@ class TestMayTakeDown:
             ({"api": seen(pods=())}, "etcd pod on masternode1 is not known"),
             ({"api": replace(seen(), problem=DOWN)}, "the API is not responding: connection refused"),
             ({"api": replace(seen(), read_at=NOW - 60)}, "the API is not responding"),
-            ({"api": Reading()}, "the API has not answered yet"),
-            ({"places": ()}, "No verified backup off the cluster: take one first"),
-            ({"places": (place(placed(30)),)}, "30 h old (here), the limit is 24 h"),
-            ({"places": (place(replace(placed(), manifest=None)),)}, "No verified backup off the cluster"),
+            ({"api": Reading()}, "the API has not responded yet"),
+            ({"locations": ()}, "No verified backup is stored off the cluster. Take one first"),
+            ({"locations": (place(placed(30)),)}, "30 h old (here), but the limit is 24 h"),
             (
-                {"places": (place(placed(place=NEXUS), where=NEXUS, problem=DOWN),)},
-                "on nexus only. nexus cannot be listed now",
+                {"locations": (place(replace(placed(), manifest=None)),)},
+                "No verified backup is stored off the cluster",
             ),
-            ({"writing": frozenset({("masternode1", "2026-09-21_020000")})}, "running on masternode1"),
+            (
+                {"locations": (place(placed(place=NEXUS), where=NEXUS, problem=DOWN),)},
+                "only on nexus. nexus cannot be listed now",
+            ),
+            (
+                {"backups_in_progress": frozenset({("masternode1", "2026-09-21_020000")})},
+                "running on masternode1",
+            ),
             ({"hosts": hosts(busy(3, "backup-1"))}, "running on masternode3"),
-            ({"hosts": hosts(busy(2, "restore-1"))}, "A job of etcdtui runs on masternode2 (restore-1)"),
-            ({"hosts": hosts(host(2, facts=Reading()))}, "its host is unreachable"),
+            ({"hosts": hosts(busy(2, "restore-1"))}, "An etcdtui job is running on masternode2 (restore-1)"),
+            ({"hosts": hosts(host(2, facts=Reading()))}, "host of masternode2 is unreachable"),
             (
                 {"members": Reading(MemberList(0xC1, tuple(member(n) for n in (1, 2, 3))), NOW - 60)},
                 "The member list is 1 min old",
@@ -186,13 +192,13 @@ class TestMayTakeDown:
     @pytest.mark.parametrize(
         ("changed", "part"),
         [
-            (endpoint(3, status=Reading(status(3), NOW - 30)), "masternode3 has not answered yet"),
+            (endpoint(3, status=Reading(status(3), NOW - 30)), "masternode3 has not responded yet"),
             (endpoint(3, reads=Reading(None, NOW - 30)), "masternode3 cannot reach the quorum"),
             (leaderless(3), "masternode3 has no leader"),
             (lagging(3, 1001), "masternode3 is 1,001 entries behind"),
             (
                 endpoint(3, status=Reading(status(3, errors=("memberID:1 alarm:NOSPACE ",)), NOW - 0.5)),
-                "Alarm NOSPACE is active",
+                "NOSPACE alarm is active",
             ),
             (
                 endpoint(3, status=Reading(status(3, leader_id=THREE), NOW - 0.5)),
@@ -248,13 +254,15 @@ class TestMayTakeDown:
 
     def test_no_backup_is_ruled_out_on_a_host_that_was_not_seen(self) -> None:
         answer = check_take_down(good(hosts=hosts(host(3, facts=Reading()))), TWO)
-        assert "Running backups on masternode3" in " ".join(answer.get_messages(Weight.WARNING))
-        assert not any("backup is being taken" in said for said in answer.get_messages(Weight.OK))
+        assert "masternode3 is unreachable, so it was not checked for running backups" in " ".join(
+            answer.get_messages(Weight.WARNING)
+        )
+        assert not any("No backup is running" in said for said in answer.get_messages(Weight.OK))
 
     def test_a_backup_from_the_future_will_not_do(self) -> None:
         assert "dated in the future" in nos(check_take_down(good(locations=(place(placed(-48)),)), TWO))
         both = check_take_down(good(locations=(place(placed(-48), placed(30)),)), TWO)
-        assert "30 h old (here), the limit is 24 h" in nos(both)
+        assert "30 h old (here), but the limit is 24 h" in nos(both)
 
     def test_a_backup_taken_by_force_will_not_do(self) -> None:
         clean = placed()
@@ -270,7 +278,7 @@ class TestMayTakeDown:
         (found,) = group_files_into_sets(files)
         dirty = BackupCopy(LOCAL_MACHINE, found, told)
         assert dirty.is_verified and found.dirty
-        assert "No verified backup off the cluster" in nos(
+        assert "No verified backup is stored off the cluster" in nos(
             check_take_down(good(locations=(place(dirty),)), TWO)
         )
 
@@ -279,7 +287,7 @@ class TestMayTakeDown:
 
 
 def changed(number: int, **changes: object) -> dict[str, object]:
-    """Where something is done to one node."""
+    """Return the API facts with one node changed."""
     one = replace(nodes()[number - 1], **changes)  # type: ignore[arg-type]
     return {"nodes": tuple(one if n.name == one.name else n for n in nodes())}
 
@@ -289,7 +297,7 @@ def pool(updated: int = 3, **changes: object) -> PoolFacts:
 
 
 class TestOnTheWayDown:
-    """Nodes that still answer, and will not for long."""
+    """Nodes that still respond but are about to go down."""
 
     @pytest.mark.parametrize(
         ("facts", "part"),
@@ -298,7 +306,7 @@ class TestOnTheWayDown:
             (changed(3, update=NodeUpdate.RUNNING), "masternode3 is being updated by the machine-config"),
             (changed(3, update=NodeUpdate.FAILED), "masternode3 could not be updated and may be drained"),
             (changed(3, deleting=True), "masternode3 is being deleted. Wait"),
-            ({"pools": (pool(1),)}, "The master machine config pool is updating, 1 of 3 nodes done. Wait"),
+            ({"pools": (pool(1),)}, "The master machine config pool is updating (1 of 3 nodes done). Wait"),
             ({"pools": (pool(updating=True),)}, "is about to update its nodes"),
             (changed(2, cordoned=True) | {"pools": (pool(0),)}, "Uncordon masternode2, then wait"),
         ],
@@ -314,17 +322,20 @@ class TestOnTheWayDown:
         ("facts", "minded"),
         [
             (changed(2, cordoned=True), ""),
-            # The pool says so of a node that is only cordoned, too.
+            # A pool also reports "updating" for a node that is only cordoned.
             (changed(2, cordoned=True) | {"pools": (pool(updating=True),)}, ""),
             (changed(2, deleting=True), "masternode2 is being deleted"),
             (
                 changed(2, cordoned=True, update=NodeUpdate.RUNNING) | {"pools": (pool(0),)},
-                "reboots it itself",
+                "will reboot it",
             ),
-            (changed(2, update=NodeUpdate.FAILED) | {"pools": (pool(2, degraded=True),)}, "tries again"),
-            ({"pools": (pool(1, paused=True),)}, "An update waits in the paused master machine config pool"),
+            (changed(2, update=NodeUpdate.FAILED) | {"pools": (pool(2, degraded=True),)}, "will try again"),
+            (
+                {"pools": (pool(1, paused=True),)},
+                "An update is pending in the paused master machine config pool",
+            ),
             ({"pools": (pool(degraded=True),)}, "pool is degraded"),
-            ({"pools": None}, "about to update nodes could not be read"),
+            ({"pools": None}, "unknown whether the machine-config operator is about to update"),
             # Between the last rollout of an operator and the first node that is drained.
             ({"updating": True}, "OpenShift is being updated to 4.16.3"),
         ],
@@ -381,7 +392,9 @@ class TestOneOfAll:
 
     def test_says_what_forbids_all(self) -> None:
         answer = check_take_down_any(good(locations=()))
-        assert answer.message.startswith("No member can go down now: no verified backup off the cluster")
+        assert answer.message.startswith(
+            "No member can go down now: no verified backup is stored off the cluster"
+        )
         assert not answer.allowed
 
     def test_what_must_be_minded_with_each(self) -> None:
@@ -406,17 +419,17 @@ class TestOneOfAll:
 # -- every mix of states
 
 STATES: dict[str, tuple[Callable[[int], EndpointView], bool]] = {
-    "well": (endpoint, True),
+    "healthy": (endpoint, True),
     "slow": (lambda n: endpoint(n, serializable=LatencySeries((0.3,) * 10)), True),
     "lagging": (lambda n: lagging(n, 2000), False),
     "refused": (gone, False),
     "silent": (lambda n: gone(n, Fault.SILENT), False),
     "tls": (lambda n: gone(n, Fault.TLS), False),
-    "not asked": (lambda n: gone(n, Fault.NOT_QUERIED), False),
+    "not queried": (lambda n: gone(n, Fault.NOT_QUERIED), False),
     "stale": (lambda n: endpoint(n, status=Reading(status(n), NOW - 20)), False),
     "no reads": (lambda n: endpoint(n, reads=Reading(None, NOW - 20)), False),
     "leaderless": (leaderless, False),
-    "never asked": (lambda n: EndpointView(endpoint(n).url), False),
+    "never queried": (lambda n: EndpointView(endpoint(n).url), False),
     "alarm": (
         lambda n: endpoint(n, status=Reading(status(n, errors=("alarm:CORRUPT",)), NOW - 0.5)),
         False,
@@ -427,9 +440,9 @@ STALE: dict[str, dict[str, object]] = {
     "": {},
     "members": {"members": "stale"},
     "api": {"api": Reading(None, None, DOWN)},
-    "backup": {"places": ()},
+    "backup": {"locations": ()},
     "hosts": {"hosts": "stale"},
-    "old backup": {"places": (place(placed(30)),)},
+    "old backup": {"locations": (place(placed(30)),)},
 }
 
 
@@ -457,7 +470,7 @@ def test_what_may_be_half_done_is_minded(silent: float, over: str) -> None:
     answer = check_take_down(locked(silent, over), 0xA1)
     assert answer.allowed
     assert any(
-        "An interrupted procedure: ann@laptop" in words for words in answer.get_messages(Weight.WARNING)
+        "A procedure was interrupted: ann@laptop" in words for words in answer.get_messages(Weight.WARNING)
     )
 
 
@@ -493,7 +506,7 @@ def everyone(states: list[str], learners: int, stale: str) -> ClusterView:
 
 @settings(max_examples=300)
 @given(
-    st.lists(st.sampled_from([*STATES, *["well"] * 12]), min_size=1, max_size=9),
+    st.lists(st.sampled_from([*STATES, *["healthy"] * 12]), min_size=1, max_size=9),
     st.integers(0, 2),
     st.sampled_from([*STALE, *[""] * 5]),
     st.data(),
@@ -516,8 +529,8 @@ def test_never_allowed_without_a_sure_quorum_of_the_rest(
     one = check_take_down_any(view)
     each = [check_take_down(view, 0xA1 + n).allowed for n in range(voters)]
     assert one.allowed == any(each)
-    # The other way round: it is not simply always refused.
-    if stale == "" and set(states) == {"well"} and voters >= 3:
+    # Conversely, a healthy cluster must not be refused.
+    if stale == "" and set(states) == {"healthy"} and voters >= 3:
         assert answer.allowed
 
 
@@ -533,7 +546,7 @@ def plan(number: int = 2, view: ClusterView | None = None) -> Procedure:
 
 
 class Emptied(FakeWorld):
-    """What was known of backups is no longer true, which only a new look tells."""
+    """A context whose backups have been deleted, which only a refreshed listing reveals."""
 
     def refresh_backup_listings(self, timeout: float) -> ClusterView:
         return replace(self.shown, locations=(place(),))
@@ -543,13 +556,13 @@ def test_backups_are_looked_for_anew_before_anybody_may_go() -> None:
     check = plan().steps[0].prechecks[0]
     assert check(FakeWorld(good(), FakeRunner())).allowed  # type: ignore[arg-type]
     seen = check(Emptied(good(), FakeRunner()))  # type: ignore[arg-type]
-    assert not seen.allowed and "no verified backup off the cluster" in seen.reason
+    assert not seen.allowed and "no verified backup is stored off the cluster" in seen.reason
     next_one = plan().steps[-1].prechecks[0]
     assert "No member can go down now" in next_one(Emptied(good(), FakeRunner())).reason  # type: ignore[arg-type]
 
 
 def later(view: ClusterView, seconds: float) -> ClusterView:
-    """The same, seen later by as much, all of it as fresh as before."""
+    """Return the same view ``seconds`` later, with all readings as fresh as before."""
 
     def shift(reading: Reading[object]) -> Reading[object]:
         at = None if reading.read_at is None else reading.read_at + seconds
@@ -567,7 +580,7 @@ def later(view: ClusterView, seconds: float) -> ClusterView:
 
 
 class Scripted(FakeWorld):
-    """Shows the next view at each look, the last one for ever, and lets time go on with it."""
+    """A context that shows the next view on each refresh, then repeats the last one as time advances."""
 
     def __init__(self, *views: ClusterView, runner: FakeRunner | None = None) -> None:
         super().__init__(views[0], runner or FakeRunner())
@@ -599,7 +612,7 @@ class TestProcedure:
         context = Scripted(good(), good(), good(), good(), later(away(), 20), later(good(), 46))
         finished, human = run(made, Journal(tmp_path), context=context)
         assert finished.ending is Ending.DONE, finished.message
-        # Away since 14 s before NOW, well again 46 s after it.
+        # It went down 14 s before NOW and is healthy again 46 s after NOW.
         assert "masternode2 is back after 1 min." in finished.message
         assert "One member can go down now: masternode3; masternode1 last (leader)." in finished.message
         back_in = next(e for e in human.events if getattr(e, "step", "") == "back" and "pod 4/4" in str(e))
@@ -616,7 +629,7 @@ class TestProcedure:
     @pytest.mark.parametrize(
         ("changes", "said"),
         [
-            ({"api": seen(pods=pods(2))}, "its pod is not ready yet: 3/4 ready"),
+            ({"api": seen(pods=pods(2))}, "its pod is not ready (3/4"),
             ({"api": seen(nodes=nodes(2))}, "its node is not Ready yet"),
         ],
     )
@@ -631,14 +644,14 @@ class TestProcedure:
         made = plan(2, view)
         assert made.reasons[0].startswith("Do not take masternode2 down")
         assert "operator is rolling out" in made.reasons[0] and "(1 more reason.)" in made.reasons[0]
-        assert made.reasons[1].startswith("No: No verified backup off the cluster")
+        assert made.reasons[1].startswith("No: No verified backup is stored off the cluster")
         finished, human = run(made, Journal(tmp_path), context=FakeWorld(view))
         assert finished.ending is Ending.REFUSED
         assert "rolling out" in finished.message and "No verified backup" in finished.message
         assert human.questions == []
 
     def test_a_member_nobody_knows(self) -> None:
-        with pytest.raises(NotAllowed, match="no member beef"):
+        with pytest.raises(NotAllowed, match="no known member beef"):
             maintenance.plan_maintenance(good(), 0xBEEF, etcdctl, procedure_id=ID)
 
     def test_the_leadership_is_moved_first(self, tmp_path: Path) -> None:
@@ -662,7 +675,7 @@ class TestProcedure:
         assert ("move", StepState.DONE) in human.states
 
     def test_in_a_container_etcdctl_is_given_its_environment_as_flags(self) -> None:
-        """Older ones take their own environment for a conflict when the leadership is moved."""
+        """Older versions of etcdctl report a conflict with their own environment in move-leader."""
         inside = ClientAccess(container="abc")
         made = maintenance.plan_maintenance(good(), ONE, lambda: ("masternode3", inside), procedure_id=ID)
         argv = made.get_step("move").argv
@@ -693,7 +706,7 @@ class TestProcedure:
 
     def test_no_move_without_etcdctl_or_when_read_only(self) -> None:
         def nowhere() -> tuple[str, ClientAccess]:
-            raise Unreachable("No control plane host with an etcdctl can be reached.")
+            raise Unreachable("No control plane host with etcdctl can be reached.")
 
         made = maintenance.plan_maintenance(good(), ONE, nowhere, procedure_id=ID)
         assert "move" not in [s.key for s in made.steps] and "No control plane host" in made.reasons[-1]
@@ -701,7 +714,7 @@ class TestProcedure:
         assert "move" not in [s.key for s in made.steps] and "read-only" in made.reasons[-1]
 
     def test_one_that_goes_while_it_is_being_checked_is_watched(self, tmp_path: Path) -> None:
-        """Between the look that finds it there and the check before the step."""
+        """It goes down between the poll that finds it healthy and the precheck of the step."""
         context = Scripted(good(), good(), good(), away(), away(), later(good(), 30))
         finished, human = run(plan(), Journal(tmp_path), context=context)
         assert finished.ending is Ending.DONE and human.questions
@@ -773,7 +786,7 @@ def test_what_is_said_of_the_others() -> None:
 
 
 def test_a_single_late_answer_is_no_reboot() -> None:
-    """While a node is drained, its etcd may miss one."""
+    """While a node is being drained, its etcd may miss a response."""
     silent = gone(2, Fault.SILENT)
     late = replace(silent, status=replace(silent.status, failing_since=NOW - 2))
     assert member_return.find_down_member(with_endpoint(2, silent), TWO) is not None
@@ -803,7 +816,7 @@ def test_etcdctl_is_run_where_it_is_on_the_chosen_host_if_it_can_be() -> None:
     runner, sudo = FakeRunner(), ("sudo", "-n")
     identity = {"ca": "/ca", "certificate": "/c", "key": "/k"}
     selector.add_candidate("a", runner, HostAccess(**identity, openssl="openssl"), sudo)
-    with pytest.raises(Unreachable, match="with an etcdctl"):
+    with pytest.raises(Unreachable, match="with etcdctl"):
         selector.find_etcdctl()
     selector.add_candidate("c", runner, HostAccess(container="abc"), sudo)
     host_name, access = selector.find_etcdctl()

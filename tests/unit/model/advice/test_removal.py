@@ -1,4 +1,4 @@
-"""The verdicts beside a mark: every cluster of one to nine members in every mix of states."""
+"""Whether a member can be removed or added, for clusters of one to nine members in any mix of states."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
 from tests.views import NOW, api, endpoint, gone, leaderless, member, status
 
-STATES = ("healthy", "slow", "alarm", "down", "silent", "not asked", "unstarted", "leaderless", "learner")
+STATES = ("healthy", "slow", "alarm", "down", "silent", "not queried", "unstarted", "leaderless", "learner")
 WELL = {"healthy", "slow", "alarm"}
 
 
 def cluster(*states: str, **changes: object) -> ClusterView:
-    """Member n (ID 0xA0 + n) in the nth of these states."""
+    """Return a cluster in which member n (ID 0xA0 + n) is in the nth of these states."""
     members: list[Member] = []
     endpoints: list[EndpointView] = []
     for number, state in enumerate(states, 1):
@@ -39,8 +39,8 @@ def cluster(*states: str, **changes: object) -> ClusterView:
             told = gone(number)
         elif state == "silent":
             told = gone(number, Fault.SILENT, "no answer")
-        elif state == "not asked":
-            told = gone(number, Fault.NOT_QUERIED, "no host to ask it through")
+        elif state == "not queried":
+            told = gone(number, Fault.NOT_QUERIED, "no host to query it through")
         elif state == "leaderless":
             told = leaderless(number)
         elif state == "back":
@@ -62,7 +62,7 @@ CLUSTERS = st.lists(st.sampled_from(STATES), min_size=1, max_size=9)
 
 
 def counted(states: list[str], without: int | None = None) -> tuple[int, int, bool]:
-    """Voters, well voters, quorum: by counting, not by the code under test."""
+    """Return the number of voters and of healthy voters, and whether there is quorum, by plain counting."""
     rest = [s for n, s in enumerate(states) if n != without]
     voters = [s for s in rest if s != "learner"]
     well = [s for s in voters if s in WELL]
@@ -77,19 +77,19 @@ def test_every_mix_of_states(states: list[str], data: st.DataObject) -> None:
     left, left_well, after = counted(states, target)
     if verdict.allowed:
         assert before and after, "what remains has a quorum of healthy voters"
-        assert states[target] != "not asked", "nobody knows whether it is dead"
+        assert states[target] != "not queried", "its state is unknown"
         assert states[target] == "learner" or "learner" not in states, "one at a time"
         others = [s for n, s in enumerate(states) if n != target and s != "learner"]
         if states[target] in WELL:
-            assert all(s in WELL for s in others), "never one that is well while another is not"
-    elif before and after and states[target] != "not asked":
+            assert all(s in WELL for s in others), "a healthy member stays while another is unhealthy"
+    elif before and after and states[target] != "not queried":
         needed = states[target] in WELL and left_well < left
         assert needed or "learner" in states, "refused for a reason"
-    sums = f"{left_well} of {left} healthy after it" if left else "no voting member is left"
-    assert sums in verdict.reason, "the arithmetic is always told"
+    sums = f"{left_well} of {left} healthy afterwards" if left else "no voting member is left"
+    assert sums in verdict.reason, "the member counts are always given"
     assert f"now {well} of {voters}" in verdict.reason or not left
     assert verdict.reason.endswith(".") and ".." not in verdict.reason
-    assert verdict.reason.startswith(("Cannot remove ", "Waits: ")) != verdict.allowed
+    assert verdict.reason.startswith(("Cannot remove ", "Waiting: ")) != verdict.allowed
 
 
 @given(CLUSTERS, st.lists(st.integers(0, 8), unique=True, max_size=4), st.data())
@@ -107,13 +107,13 @@ def test_of_several_marked_only_the_first_can_be_allowed(
         first = next(r for r in assess_cluster_health(view).members if r.member.id == marked[0])
         if lost:
             assert "the cluster has no quorum" in verdict.reason and "R" in verdict.hint
-        elif {one, marked[0]} <= failed:  # etcd 3.5.14, or one that nobody could ask
+        elif {one, marked[0]} <= failed:  # etcd 3.5.14, or an unknown version
             assert f"is removed right after {first.member.label}" in verdict.reason
             assert "is replaced" not in verdict.reason
         else:
-            assert f"after {first.member.label} is replaced" in verdict.reason
+            assert f"once {first.member.label} is replaced" in verdict.reason
         assert "Members: " in verdict.reason
-    if marked:  # what is not marked yet would come after them
+    if marked:  # an unmarked member would come after the marked ones
         unmarked = data.draw(st.integers(0, len(states) - 1)) + 0xA1
         if unmarked not in marked:
             assert not assess_member_removal(view, unmarked, marked).allowed
@@ -146,7 +146,7 @@ def test_the_failed_one_of_three_may_go() -> None:
     verdict = assess_member_removal(cluster("healthy", "healthy", "down"), 0xA3)
     assert verdict.allowed
     assert verdict.reason == (
-        "Safe to remove masternode3: quorum is kept. Members: 2 of 2 healthy after it, 2 needed; now 2 of 3."
+        "Safe to remove masternode3: quorum holds. Members: 2 of 2 healthy afterwards, 2 needed; now 2 of 3."
     )
 
 
@@ -154,7 +154,7 @@ def test_a_healthy_one_may_not_while_another_is_down_or_never_started() -> None:
     for other, told in (("down", "masternode3 is down"), ("unstarted", "never started")):
         verdict = assess_member_removal(cluster("healthy", "healthy", other), 0xA2)
         assert not verdict.allowed and told in verdict.reason
-    # What etcd itself allows: four voters, three well, one that never started, and the healthy leader goes.
+    # etcd itself would allow this: removing the healthy leader of four voters, one of them unstarted.
     verdict = assess_member_removal(cluster("healthy", "healthy", "healthy", "unstarted"), 0xA1)
     assert not verdict.allowed and "it is healthy. Replace unstarted" in verdict.reason
 
@@ -167,13 +167,13 @@ def test_a_member_that_came_back_is_not_counted_for_five_seconds() -> None:
     )  # type: ignore[union-attr]
     verdict = assess_member_removal(view, 0xA2)
     assert not verdict.allowed and "masternode3 came back less than 5 s ago" in verdict.reason
-    # One that is gone may go at any time.
+    # A member that is down can be removed at any time.
     assert assess_member_removal(cluster("healthy", "back", "healthy", "down"), 0xA4).allowed
     assert not check_member_addition(view, version="3.5.14").allowed
 
 
 def five(version: str, **changes: object) -> ClusterView:
-    """The fourth and the fifth have failed; all ran this etcd."""
+    """Return five members that run this etcd version, of which the fourth and the fifth have failed."""
     down = cluster("healthy", "healthy", "healthy", "down", "down")
     told = [
         replace(one, status=replace(one.status, value=replace(status(n), version=version)))
@@ -190,7 +190,7 @@ def test_two_failed_of_five_wait_for_each_other_where_etcd_adds_beside_a_failed_
         first = assess_member_removal(five(version), 0xA4, BOTH)
         assert first.allowed and "Then replace masternode5." in first.reason
         second = assess_member_removal(five(version), 0xA5, BOTH)
-        assert not second.allowed and "comes after masternode4 is replaced" in second.reason
+        assert not second.allowed and "follows once masternode4 is replaced" in second.reason
 
 
 @pytest.mark.parametrize(
@@ -210,16 +210,16 @@ def test_two_failed_of_five_leave_the_list_together_where_nobody_is_added_beside
     first = assess_member_removal(view, 0xA4, BOTH)
     assert first.allowed
     after = "masternode5 is removed right after it"
-    assert f"{after}: {because}." in first.reason
+    assert f"{after}, because {because}." in first.reason
     second = assess_member_removal(view, 0xA5, BOTH)
     assert second.reason == (
-        "Waits: masternode5 is removed right after masternode4 in the same procedure, because "
-        f"{because}. Members: 3 of 4 healthy after it, 3 needed; now 3 of 5."
+        "Waiting: masternode5 is removed right after masternode4 in the same procedure, because "
+        f"{because}. Members: 3 of 4 healthy afterwards, 3 needed; now 3 of 5."
     )
     alone = assess_member_removal(view, 0xA4, (0xA4,))
-    assert alone.allowed and f"Mark masternode5, too: {because}." in alone.reason
-    # One that is well waits in any case.
-    assert "comes after masternode4 is replaced" in assess_member_removal(view, 0xA1, (0xA4, 0xA1)).reason
+    assert alone.allowed and f"Also mark masternode5, because {because}." in alone.reason
+    # A healthy member has to wait in any case.
+    assert "follows once masternode4 is replaced" in assess_member_removal(view, 0xA1, (0xA4, 0xA1)).reason
 
 
 def test_three_failed_of_seven_go_in_the_order_of_their_marks() -> None:
@@ -232,15 +232,15 @@ def test_three_failed_of_seven_go_in_the_order_of_their_marks() -> None:
 
 def test_while_the_api_has_not_told_who_adds_members_nothing_is_promised() -> None:
     said = assess_member_removal(five("3.5.30", api_configured=True), 0xA5, BOTH).reason
-    assert "the API has not answered yet, which decides" in said
-    assert "is replaced;" not in said
+    assert "depends on the API, which has not responded yet" in said
+    assert "is replaced" not in said
 
 
 def test_the_next_goes_only_once_the_newcomer_votes() -> None:
-    """The fourth of five is out and its successor catches up: the fifth, which failed too, must wait."""
+    """The fourth member's replacement is still catching up, so the fifth, which also failed, must wait."""
     refused = assess_member_removal(cluster("healthy", "healthy", "healthy", "learner", "down"), 0xA5)
-    assert not refused.allowed and "masternode4 is a learner, wait until it votes" in refused.reason
-    assert "3 of 3 healthy after it" in refused.reason
+    assert not refused.allowed and "wait until the learner masternode4 is promoted" in refused.reason
+    assert "3 of 3 healthy afterwards" in refused.reason
     assert assess_member_removal(cluster("healthy", "healthy", "healthy", "healthy", "down"), 0xA5).allowed
 
 
@@ -273,7 +273,7 @@ def test_a_learner_may_go_and_the_leader_with_a_warning() -> None:
     learner = assess_member_removal(cluster("healthy", "healthy", "learner"), 0xA3)
     assert learner.allowed and "does not vote" in learner.reason
     leads = assess_member_removal(cluster("healthy", "healthy", "healthy"), 0xA1)
-    assert leads.allowed and "move the leadership first" in leads.reason
+    assert leads.allowed and "move leadership first" in leads.reason
 
 
 @pytest.mark.parametrize("way", [EndpointTransport.PIPE, EndpointTransport.ETCDCTL])
@@ -287,9 +287,9 @@ def test_reads_older_than_five_seconds_refuse_whichever_way_they_came(way: Endpo
 
 def test_the_version_that_was_not_given_is_the_oldest_told() -> None:
     view = cluster("healthy", "healthy", "down")
-    assert "etcd 3.5.14 adds no member while masternode3" in check_member_addition(view).reason
+    assert "etcd 3.5.14 adds no member until masternode3" in check_member_addition(view).reason
     refused = check_member_addition(view, version="3.5.30")
-    assert "2 members are connected for 5 s, 3 needed" in refused.reason and not refused.allowed
+    assert "2 members have been connected for 5 s, 3 needed" in refused.reason and not refused.allowed
     more = cluster("healthy", "healthy", "healthy", "healthy", "down")
     assert (
         check_member_addition(more, version="3.5.30").allowed

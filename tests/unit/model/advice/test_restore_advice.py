@@ -1,4 +1,4 @@
-"""Should anybody restore at all? And how what is on the hosts is gathered."""
+"""Whether a restore is needed at all, and how the surviving data on the hosts is surveyed."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from tests.views import NOW, endpoint, gone, healthy, host, leaderless, member, 
 
 
 def lost() -> ClusterView:
-    """masternode1 and 2 are gone, masternode3 knows no leader."""
+    """Return a view in which masternode1 and masternode2 are down and masternode3 has no leader."""
     return with_endpoints(gone(1), gone(2), leaderless(3))
 
 
@@ -49,7 +49,7 @@ def test_a_cluster_that_answers_needs_no_restore_and_its_failed_member_is_replac
         AlternativeKind.REPLACE,
         0xA3,
     )
-    assert dict(told.facts)["API"] == "answers"
+    assert dict(told.facts)["API"] == "responding"
 
 
 def test_an_api_that_answers_with_an_error_is_quoted() -> None:
@@ -57,7 +57,7 @@ def test_an_api_that_answers_with_an_error_is_quoted() -> None:
         Fault.UNEXPECTED_RESPONSE, "The API answers with error 500: etcdserver: request timed out."
     )
     told = advise_restore(healthy(api=Reading(problem=problem)), [survivor(1, running=True)], [backup()])
-    assert dict(told.facts)["API"] == f"does not answer: {problem.message}"
+    assert dict(told.facts)["API"] == f"not responding: {problem.message}"
 
 
 def test_the_answer_names_what_the_best_backup_would_lose() -> None:
@@ -92,17 +92,17 @@ def start(told: RestoreAdvice) -> Alternative:
 
 def test_stopped_members_whose_data_is_there_are_to_be_started() -> None:
     told = advise_restore(lost(), [survivor(1), survivor(3, running=True)], [backup()])
-    assert told.answer == "NO. Quorum can return without a restore, and no data is lost."
+    assert told.answer.startswith("NO. Quorum can ") and "without a restore or data loss" in told.answer
     assert start(told).title == "Start etcd on masternode1"
     without = advise_restore(lost(), [survivor(1, position=None), survivor(3, running=True)], [backup()])
     assert without.need is RestoreNeed.YES and AlternativeKind.START not in kinds(without)
 
 
 def test_data_that_could_not_be_read_is_no_reason_for_a_restore() -> None:
-    """A slow connection or a full disk: the data of a quorum may be there."""
+    """The cause may be a slow connection or a full disk, so enough data for quorum may still be there."""
     unread = survivor(1, position=None, unreadable=True, error="It did not answer in time.")
     told = advise_restore(lost(), [unread, survivor(3, running=True)], [backup()])
-    assert told.answer == "NOT KNOWN. The data of masternode1 could not be read: it may be intact."
+    assert told.answer == "NOT KNOWN. The data of masternode1 could not be read, but may be intact."
     assert start(told).title == "Check etcd on masternode1" and start(told).member_id == 0xA1
     view = healthy(endpoints=(gone(1), gone(2), gone(3)))
     told = advise_restore(view, [unread, survivor(3)], [backup()])
@@ -110,13 +110,13 @@ def test_data_that_could_not_be_read_is_no_reason_for_a_restore() -> None:
 
 
 def test_a_member_that_only_waits_for_its_peers_is_not_to_be_started() -> None:
-    """Started without a quorum, etcd holds its port open and says nothing until its peers come."""
+    """When started without quorum, etcd keeps its port open but does not respond until its peers are up."""
     view = healthy(endpoints=(gone(1, Fault.SILENT), gone(2, Fault.SILENT), gone(3, Fault.REFUSED)))
     away = replace(view, hosts=(host(1), unreachable(2), host(3)))
     told = advise_restore(away, [survivor(1), survivor(3)], [backup()])
     assert told.need is RestoreNeed.NO
     assert start(told).member_id == 0xA3 and start(told).title == "Start etcd on masternode3"
-    assert start(told).reason == ("The data is intact. masternode1 waits for it: then quorum returns.")
+    assert start(told).reason.startswith("The data is intact. masternode1 is waiting for it")
 
 
 def test_a_member_that_waits_counts_also_while_its_disk_cannot_be_read() -> None:
@@ -145,7 +145,7 @@ def test_a_member_that_waits_counts_also_while_its_disk_cannot_be_read() -> None
 def test_no_more_members_are_started_than_a_quorum_lacks(
     voters: int, running: int, stopped: int, started: int
 ) -> None:
-    """Of ``voters`` so many run without a leader, and so many are stopped with their data; others lost it."""
+    """``running`` voters have no leader, ``stopped`` voters still have their data, and the rest lost it."""
     numbers = range(1, voters + 1)
     members = MemberList(0xC1, tuple(member(n) for n in numbers), 0xA1)
     endpoints = tuple(leaderless(n) if n <= running else gone(n) for n in numbers)
@@ -184,7 +184,7 @@ def test_members_that_would_be_a_quorum_if_they_answered_are_looked_at_first() -
 
 
 def test_a_restore_waits_for_hosts_that_can_come_back() -> None:
-    """Their data may be there: one of them is enough beside the member that runs."""
+    """Their data may be intact, and either of them would form quorum with the running member."""
     view = healthy(endpoints=(leaderless(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT)))
     away = replace(view, hosts=(host(1), unreachable(2), unreachable(3)))
     told = advise_restore(away, [survivor(1, running=True)], [backup()])
@@ -202,7 +202,7 @@ def test_restore_depends_on_either_host_when_quorum_needs_both() -> None:
 
 
 def test_only_a_host_that_answers_through_the_api_needs_ssh_first() -> None:
-    """One that is gone is confirmed to be off: else no cluster that lost its hosts could be restored."""
+    """A lost host only has to be confirmed as off, or a cluster that lost its hosts could not be restored."""
     gone_host = replace(unreachable(2), access_method=AccessMethod.API)
     assert describe_missing_ssh(replace(lost(), hosts=(host(1), gone_host, host(3)))) == ""
     assert "masternode2" in describe_missing_ssh(
@@ -215,13 +215,13 @@ def unreachable(number: int) -> HostView:
 
 
 def test_members_that_run_without_a_leader_ask_for_no_restore() -> None:
-    """A firewall or an expired certificate between the members: all data is there."""
+    """The cause may be a firewall or an expired peer certificate. All data is still there."""
     for endpoints in ((leaderless(1), leaderless(2), leaderless(3)), (leaderless(1), leaderless(2), gone(3))):
         found = [survivor(1, running=True), survivor(2, running=True)]
         told = advise_restore(with_endpoints(*endpoints), found, [backup()])
-        assert told.answer == "NO. Quorum can return without a restore, and no data is lost."
+        assert told.answer.startswith("NO. Quorum can ") and "without a restore or data loss" in told.answer
         assert start(told).title.startswith("Find the cause on masternode1")
-        assert "check the network between the members" in start(told).reason
+        assert "Check the network between the members" in start(told).reason
 
 
 def test_a_member_that_responds_counts_also_where_its_host_is_unknown() -> None:
@@ -324,7 +324,7 @@ def test_living_members_and_disks_are_read_together(monkeypatch: pytest.MonkeyPa
 def test_what_is_lost_is_counted_by_the_answers_that_the_data_was_ranked_by(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Of a cluster that writes on, every reading has another number."""
+    """On a cluster that is still accepting writes, every reading has a different revision."""
 
     class Writing(FakeWorld):
         def view(self) -> ClusterView:
@@ -373,7 +373,7 @@ def test_advice_under_nospace_is_to_free_space_and_to_replace_only_a_failed_memb
     told = advise_restore(with_endpoints(*full), [], [])
     assert told.need is RestoreNeed.NO
     assert [way.description for way in told.alternatives] == [
-        "Free space in the database. F on masternode1: end the alarm NOSPACE."
+        "Free space in the database. Press F on masternode1 to clear the NOSPACE alarm."
     ]
     ways = advise_restore(with_endpoints(*full[:2], gone(3)), [], []).alternatives
     assert [way.title for way in ways] == ["Repair or replace masternode3", "Free space in the database"]

@@ -1,4 +1,4 @@
-"""Whose data is the newest, and what another choice loses."""
+"""Which member has the newest data, and what choosing another member or a backup would lose."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def test_term_comes_before_index_and_index_before_revision() -> None:
 
 
 def test_where_one_does_not_tell_its_term_nobodys_counts() -> None:
-    """etcd 3.4 does not store it; applied entries are in the same order everywhere all the same."""
+    """etcd 3.4 does not store the term, but all members apply entries in the same order."""
     old = survivor(1, position=DataPosition(120, 90, None))
     new = survivor(2, position=DataPosition(110, 80, 6))
     assert [s.name for s in rank_survivors([new, old])] == ["masternode1", "masternode2"]
@@ -61,14 +61,14 @@ def test_what_each_choice_loses_is_said() -> None:
     newest, older = survivor(1, 900), survivor(2, 850)
     assert describe_survivor(newest, newest, NOW).endswith("Newest data.")
     assert "50 revisions behind masternode1." in describe_survivor(older, newest, NOW)
-    assert "As new." in describe_survivor(survivor(3, 900), newest, NOW)
+    assert "Equally new." in describe_survivor(survivor(3, 900), newest, NOW)
     assert "written 1 min ago" in describe_survivor(newest, newest, NOW)
 
 
 def test_a_backup_is_so_long_and_so_many_revisions_behind() -> None:
     newest = survivor(2, 42_133, last_write_time=NOW)
     found = measure_backup_gap(backup(3 * 3600 + 720, 900), newest, foreign=False, now=NOW)
-    assert "loses 41,233 revisions (3 h 12 m) that masternode2 has." in found.description
+    assert "lacks 41,233 revisions (3 h 12 m) that masternode2 has." in found.description
     assert found.is_behind and found.revisions == 41_233 and found.seconds == pytest.approx(3 * 3600 + 720)
 
 
@@ -89,7 +89,7 @@ def test_a_backup_with_everything_is_not_behind() -> None:
 
 
 def test_revisions_from_before_an_earlier_restore_are_not_compared() -> None:
-    """The restored cluster counts on from the older backup, or from a raised revision."""
+    """A restored cluster continues from the revision of the older backup, or from a bumped revision."""
     restored = survivor(2, last_write_time=NOW, position=DataPosition(1000, 900, 7, members=(0xB1, 0xB2)))
     for revision in (700, 1500):
         found = measure_backup_gap(backup(7200, revision), restored, foreign=False, now=NOW)

@@ -1,4 +1,4 @@
-"""Which member is only to be removed, because no control plane node needs it."""
+"""A surplus member is removed without a replacement, because no control plane node needs it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def listed(*members: Member) -> Reading[MemberList]:
 
 
 def with_one_more(extra: Member, **changes: object) -> ClusterView:
-    """Three nodes with a living member each, and one member more, which is dead."""
+    """Return three nodes with a healthy member each, plus an extra member that is down."""
     members = listed(*(member(n) for n in (1, 2, 3)), extra)
     endpoints = tuple(endpoint(n) for n in (1, 2, 3))
     return healthy(members=members, endpoints=(*endpoints, *((gone(9),) if extra.name else ())), **changes)
@@ -38,7 +38,7 @@ def nodes(*names: str) -> tuple[NodeFacts, ...]:
     return tuple(NodeFacts(name, "192.168.50.1", True) for name in names)
 
 
-@pytest.mark.parametrize("extra", [BOOTSTRAP, UNSTARTED, FORMER], ids=["bootstrap", "unstarted", "namesake"])
+@pytest.mark.parametrize("extra", [BOOTSTRAP, UNSTARTED, FORMER], ids=["bootstrap", "unstarted", "same name"])
 @pytest.mark.parametrize("replicas", [0, 3])
 def test_who_is_left_over(extra: Member, replicas: int) -> None:
     view = with_one_more(extra, api=api(replicas=replicas))

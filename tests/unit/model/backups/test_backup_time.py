@@ -1,4 +1,4 @@
-"""How old a backup is, whatever time zones and clocks its host and this machine have."""
+"""The age of a backup is correct whatever the time zones and clocks of its host and this machine."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def laptop(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> I
 def files(
     name: str, taken: float, zone: ZoneInfo, *, modified: float | None = None, ahead: float = 0.0
 ) -> tuple[ListedFile, ...]:
-    """A backup of ``taken``, as a host in ``zone`` names and dates it; copied since where ``modified``."""
+    """Return a backup's files as a host in ``zone`` names and dates them. ``modified`` dates a later copy."""
     stamp = f"{datetime.fromtimestamp(taken + ahead, zone):%Y-%m-%d_%H%M%S}"
     written = (taken + 4 if modified is None else modified) + ahead
     kinds = ((f"snapshot_{stamp}.db", 92 * MIB + 32), (f"static_kuberesources_{stamp}.tar.gz", 70_000))
@@ -57,12 +57,12 @@ def on(number: int, found: tuple[ListedFile, ...], zone: ZoneInfo | None, ahead:
 
 
 def ages(view: ClusterView) -> list[int]:
-    """Minutes, newest first."""
+    """Return the age of each backup in minutes, newest first."""
     return [round((backup.age(NOW) or 0.0) / 60) for backup in view.known_backups]
 
 
 @pytest.mark.parametrize("zone", [TAIPEI, KATHMANDU, NEW_YORK])
-@pytest.mark.parametrize("told", [True, False], ids=["zone told", "zone not told"])
+@pytest.mark.parametrize("told", [True, False], ids=["zone known", "zone unknown"])
 @pytest.mark.parametrize("ahead", [0.0, -5400.0])
 def test_a_backup_is_as_old_as_it_is(zone: ZoneInfo, told: bool, ahead: float) -> None:
     found = files("masternode1", NOW - HOUR, zone, ahead=ahead)
@@ -100,7 +100,7 @@ def test_a_backup_of_the_summer_is_dated_in_winter() -> None:
 
 
 def test_what_a_host_of_another_zone_lost_is_told_rightly() -> None:
-    """What a restore would lose: the backup is an hour older than the data, not fifteen hours younger."""
+    """The backup is an hour older than the data, not fifteen hours newer."""
     view = healthy(hosts=(on(1, files("masternode1", NOW - HOUR, TAIPEI), TAIPEI),))
     (backup,) = view.known_backups
     found = measure_backup_gap(

@@ -1,4 +1,4 @@
-"""Files to sets: what is a backup, and what only looks like one."""
+"""Grouping files into backup sets, and telling complete sets from incomplete ones."""
 
 from __future__ import annotations
 

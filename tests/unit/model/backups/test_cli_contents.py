@@ -1,4 +1,4 @@
-"""What is in a snapshot, told without the screen."""
+"""`etcdtui verify --contents` summarizes what a snapshot holds."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_it_is_told_when_it_is_asked_for(folder: Path, capsys: pytest.CaptureFix
     as_ever = capsys.readouterr().out.splitlines()
     more = [line.strip() for line in told.splitlines() if line not in as_ever]
     assert [line for line in told.splitlines() if line in as_ever] == as_ever
-    assert more[:2] == ["· what is in it", "Live keys: 74, 10K of values"]
+    assert more[:2] == ["· contents", "Live keys: 74, 10K of values"]
     assert "Newest change: plain, revision 8" in more and "Tombstones: 1" in more
     for title, row in (
         ("By API group and kind", "1     74B  config.openshift.io/clusterversions"),
@@ -68,7 +68,7 @@ def test_of_a_broken_snapshot_nothing_is_told(folder: Path, capsys: pytest.Captu
 
 
 def test_of_another_file_under_that_name_it_is_told(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """It is whole; what is in it helps to find out whose it is."""
+    """Its contents help to find out which cluster it came from."""
     (folder / SNAPSHOT).write_bytes(REAL[NEW])
     assert main.main(["verify", "--contents", str(folder / SNAPSHOT)]) == 1
     told = capsys.readouterr().out
@@ -83,10 +83,11 @@ def test_what_cannot_be_looked_into_any_more_keeps_its_proof(
 
     monkeypatch.setattr("etcdtui.procedures.backup.local_backups.summarise_snapshot", gone)
     assert main.main(["verify", "--contents", str(folder)]) == 2
-    assert "is good: checksum and structure are right" in (told := capsys.readouterr().out)
-    assert "members m1. What is in it could not be told: The disk is gone." in told
+    assert "is good: checksum and structure are valid" in (told := capsys.readouterr().out)
+    assert "members m1. Its contents could not be listed: The disk is gone." in told
     (folder / MANIFEST).write_text((folder / MANIFEST).read_text().replace('"live": 74', '"live": 7'))
-    assert main.main(["verify", "--contents", str(folder)]) == 1  # not good stays not good
+    # A failed verification still exits with 1
+    assert main.main(["verify", "--contents", str(folder)]) == 1
 
 
 def test_long_lists_are_cut_for_people_and_foreign_names_are_harmless() -> None:

@@ -1,4 +1,4 @@
-"""The manifest: there and back, and strictly read."""
+"""The backup manifest survives a JSON round trip and is parsed strictly."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ def test_there_and_back() -> None:
         (["schema"], 2, "has schema 2"),
         (["schema"], "1", "schema must be a whole number"),
         (["taken"], "yesterday", "taken must be a time"),
-        (["taken"], "2026-11-23T02:00:04", "taken must name its time zone"),
+        (["taken"], "2026-11-23T02:00:04", "taken must include a time zone"),
         (["snapshot", "sha256"], "A" * 64, "snapshot.sha256 must be 64 hexadecimal digits"),
         (["snapshot", "size"], -1, "snapshot.size must be a whole number"),
         (["snapshot", "size"], True, "snapshot.size must be a whole number"),
-        (["snapshot", "name"], "../x", "snapshot.name must be the name of a file"),
+        (["snapshot", "name"], "../x", "snapshot.name must be a file name"),
         (["snapshot"], None, "snapshot must be an object"),
         (["cluster", "members"], {}, "cluster.members must be a list"),
         (["cluster", "members", 0, "id"], "", "cluster.members[0].id is empty"),
@@ -46,11 +46,11 @@ def test_there_and_back() -> None:
         (["cluster", "cluster_id"], "xyz", "cluster.cluster_id must be up to 16 hexadecimal digits"),
         (["checks", 0, "outcome"], "good", "checks[0].outcome must be one of ok, failed"),
         (["resource_revisions", "etcd"], "9", "resource_revisions.etcd must be a whole number"),
-        (["versions", "etcd"], 3.5, "versions.etcd must be text"),
+        (["versions", "etcd"], 3.5, "versions.etcd must be a string"),
         (["copies", 1, "encrypted"], {}, "copies[1].encrypted must be a list"),
         (["copies", 1, "encrypted", 0, "sha256"], "x", "copies[1].encrypted[0].sha256 must be 64"),
-        (["surprise"], 1, "surprise is not known"),
-        (["keys", "dead"], 1, "keys.dead is not known"),
+        (["surprise"], 1, "surprise is not a known field"),
+        (["keys", "dead"], 1, "keys.dead is not a known field"),
     ],
 )
 def test_what_is_wrong_is_named(place: list[str | int], value: object, said: str) -> None:

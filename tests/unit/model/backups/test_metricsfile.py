@@ -1,4 +1,4 @@
-"""The metrics of the last verified backups, as Prometheus reads them."""
+"""The Prometheus metrics file that reports the latest verified backups."""
 
 from __future__ import annotations
 

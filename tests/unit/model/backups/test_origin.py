@@ -1,4 +1,4 @@
-"""Which cluster a backup was taken from, and what that means for its removal."""
+"""Which cluster a backup was taken from, and what that means for pruning it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ from tests.shelved import TAKEN
 THEN = Member(1, "m1", ("https://10.0.0.1:2380",), ("https://10.0.0.1:2379",))
 RESTORED = replace(THEN, id=7)
 MOVED = Member(7, "m1", ("https://10.0.0.9:2380",))
-SILENT = Member(1, "", client_urls=THEN.client_urls, listed=False)  # its number is no ID
+# Not from a member list, so its ID is a placeholder
+SILENT = Member(1, "", client_urls=THEN.client_urls, listed=False)
 SILENT_ELSEWHERE = replace(SILENT, client_urls=("https://10.0.0.9:2379",))
 FACTS = SnapshotFacts(1, 1, 1, 4096, members=(THEN,), removed=(3,), openshift=ClusterVersion("a"))
 MANIFEST = Manifest(

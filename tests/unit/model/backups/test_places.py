@@ -1,4 +1,4 @@
-"""The same backup in several places is one; what is proven, what is off the cluster, what a store is owed."""
+"""Grouping copies from several locations into backups, and finding verified backups and pending uploads."""
 
 from __future__ import annotations
 

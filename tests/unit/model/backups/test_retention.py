@@ -1,4 +1,4 @@
-"""Which backups go: what the rule says, and what no rule may do."""
+"""Retention rules: which backups they keep and delete, and which backups no rule may delete."""
 
 from __future__ import annotations
 
@@ -36,14 +36,14 @@ def test_a_rule_in_words(text: str, rule: RetentionRule) -> None:
     assert parse_retention_rule(text) == rule
 
 
-# As the configuration takes them: counts are any whole numbers, days any number at all.
+# The values that the configuration accepts: any whole number for counts, and any number for days.
 counts = st.integers(0, 10**6) | st.floats(0, allow_infinity=False).map(int)
 days = st.none() | st.floats(0, 400) | st.floats(0, allow_infinity=False) | st.integers(0, 400)
 rules = st.builds(RetentionRule, st.none() | counts, days, counts, counts, counts)
 
 
 @given(rules)
-@example(RetentionRule(2, 1.9))  # one that says 1.9 days is not to become one of 1 day: backups would go
+@example(RetentionRule(2, 1.9))  # Rounding 1.9 days down to 1 would delete backups.
 @example(RetentionRule(days=0.25))
 @example(RetentionRule(days=1e-7))
 @example(RetentionRule(days=1e23))
@@ -54,17 +54,17 @@ def test_a_rule_is_the_same_after_it_was_written_down(rule: RetentionRule) -> No
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("", "'' is no part of a rule"),
-        ("²", "'²' is no part of a rule"),
-        ("last=²", "'last=²' is no part of a rule"),
-        ("last=٣", "'last=٣' is no part of a rule"),
-        ("last=" + "9" * 5000, "is no part of a rule"),
+        ("", "'' is not a valid rule"),
+        ("²", "'²' is not a valid rule"),
+        ("last=²", "'last=²' is not a valid rule"),
+        ("last=٣", "'last=٣' is not a valid rule"),
+        ("last=" + "9" * 5000, "is not a valid rule"),
         ("last=1.5", "last must be a whole number"),
-        ("days=1e3", "'days=1e3' is no part of a rule"),
-        ("days=" + "9" * 400, "is no part of a rule"),
-        ("last=-1", "'last=-1' is no part of a rule"),
-        ("last=1,last=2", "last is said twice"),
-        ("hourly=3", "'hourly' is no part of a rule; known are last, days"),
+        ("days=1e3", "'days=1e3' is not a valid rule"),
+        ("days=" + "9" * 400, "is not a valid rule"),
+        ("last=-1", "'last=-1' is not a valid rule"),
+        ("last=1,last=2", "last is given more than once"),
+        ("hourly=3", "'hourly' is not a retention setting; choose from last, days"),
     ],
 )
 def test_words_that_are_no_rule(text: str, said: str) -> None:
@@ -73,7 +73,7 @@ def test_words_that_are_no_rule(text: str, said: str) -> None:
 
 
 def daily(count: int, **changes: object) -> list[RetentionCandidate]:
-    """One proven backup at noon of each of the last days."""
+    """Return one verified backup for noon of each of the last ``count`` days."""
     return [
         replace(RetentionCandidate(i, NOW - i * DAY, Origin.THIS, verified=True), **changes)
         for i in range(count)
@@ -108,7 +108,7 @@ def test_reasons_are_told_for_both() -> None:
         "is one of the 1 newest verified",
         "is the newest of its week",
     )
-    assert ruling.delete[0].reasons == ("is none of the 1 newest or the 1 weekly",)
+    assert ruling.delete[0].reasons == ("is not among the 1 newest or the 1 weekly",)
 
 
 def test_the_last_proven_one_stays_however_old() -> None:
@@ -134,24 +134,25 @@ def test_unproven_ones_take_no_place_and_go() -> None:
 def test_a_dirty_one_takes_no_place_of_a_clean_one() -> None:
     sets = daily(3)
     sets[0] = replace(sets[0], dirty=True)
-    assert kept(sets, RetentionRule(count=1)) == [0, 1]  # it is newer than the last one to rely on
+    # The dirty one is newer than the last clean one
+    assert kept(sets, RetentionRule(count=1)) == [0, 1]
     later = apply_retention_rule(
         [*daily(1), replace(sets[0], key="dirty", taken_at=NOW - DAY)], RetentionRule(count=2), NOW
     )
-    assert [r.reasons for r in later.delete] == [("is possibly dirty, and newer clean ones stay",)]
+    assert [r.reasons for r in later.delete] == [("is possibly dirty, and newer clean ones are kept",)]
 
 
 @pytest.mark.parametrize(
     ("change", "why"),
     [
-        ({"origin": Origin.OTHER}, "is of another cluster"),
+        ({"origin": Origin.OTHER}, "is from another cluster"),
         ({"origin": Origin.BEFORE_RESTORE}, "is from before a restore"),
-        ({"origin": Origin.UNKNOWN}, "is of an unknown cluster"),
+        ({"origin": Origin.UNKNOWN}, "is from an unknown cluster"),
         ({"recognised": False}, "contains other files"),
-        ({"taken": None}, "has no date"),
-        ({"taken": NOW + 1}, "is dated in the future"),
+        ({"taken_at": None}, "has no date"),
+        ({"taken_at": NOW + 1}, "is dated in the future"),
         ({"busy": True}, "is being written"),
-        ({"doubted": True}, "failed a rehearsal"),
+        ({"failed_rehearsal": True}, "failed a rehearsal"),
     ],
 )
 def test_what_always_stays_and_fills_no_place(change, why) -> None:
@@ -163,12 +164,12 @@ def test_what_always_stays_and_fills_no_place(change, why) -> None:
 
 
 def test_copies_of_one_backup_use_up_one_place() -> None:
-    """A restore leaves a second copy in the backup folder of its host."""
+    """A restore leaves a second copy in the backup directory of its host."""
     sets = [replace(b, backup_id=b.key) for b in daily(4)]
     copies = [replace(sets[number], key=f"copy of {number}") for number in (0, 3)]
     ruling = apply_retention_rule([*sets, *copies], RetentionRule(count=2), NOW)
     assert [r.backup.key for r in ruling.keep] == [0, "copy of 0", 1]
-    assert ruling.keep[1].reasons == ("is another copy of one that stays",)
+    assert ruling.keep[1].reasons == ("is another copy of one that is kept",)
     assert [r.backup.key for r in ruling.delete] == [2, 3, "copy of 3"]
 
 
@@ -181,9 +182,9 @@ SETS = st.lists(
     st.builds(
         RetentionCandidate,
         key=st.none(),
-        taken=st.none() | st.floats(0, NOW + 9 * DAY),
+        taken_at=st.none() | st.floats(0, NOW + 9 * DAY),
         origin=st.sampled_from([*Origin, Origin.THIS, Origin.THIS, Origin.THIS]),
-        proven=st.booleans(),
+        verified=st.booleans(),
         recognised=st.sampled_from([True, True, True, False]),
         complete=st.sampled_from([True, True, False]),
         busy=st.sampled_from([False, False, False, True]),
@@ -211,14 +212,14 @@ def test_what_no_rule_may_do(sets, rule, random) -> None:
     for backup in gone:
         assert backup.origin is Origin.THIS and backup.recognised and not backup.busy
         assert backup.taken_at is not None and backup.taken_at <= NOW
-        # A newer proven backup of this cluster always stays.
+        # A newer verified backup of this cluster is always kept.
         assert any(
             b.verified and b.complete and b.origin is Origin.THIS and b.taken_at >= backup.taken_at
             for b in stays
         )
     if rule.is_empty:
         assert not gone
-    # Nothing changes when it is done and asked again, nor with the order.
+    # Applying the rule again deletes nothing more, and the order of the input does not matter.
     assert not apply_retention_rule(stays, rule, NOW).delete
     if len({b.taken_at for b in sets}) == len(sets):
         shuffled = random.sample(sets, len(sets))

@@ -1,4 +1,4 @@
-"""What the rules let go is shown, then exactly that is removed, and nothing else."""
+"""Pruning lists the backups that the rules allow to remove, then removes exactly those."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ M2 = Location(LocationKind.HOST, "masternode2")
 
 
 class World(FakeWorld):
-    """Folders as places: listed from the disk each time they are looked at."""
+    """A step context whose backup locations are real directories, listed again for every view."""
 
     def __init__(self, root: Path, **rules: RetentionRule) -> None:
         super().__init__(healthy(), LocalRunner("masternode2"))  # type: ignore[arg-type]
@@ -64,12 +64,12 @@ class World(FakeWorld):
             rules.get("here", RetentionRule()),
             rules.get("hosts", RetentionRule()),
         )
-        self.before: set[str] = set()  # stamps of those from before a restore
+        self.before: set[str] = set()  # stamps of the backups that were taken before a restore
         self.broken = False
-        self.offset: float | None = None  # of the host's clock
+        self.offset: float | None = None  # offset of the host's clock
 
     def fill(self, stamps: list[str], **changes: object) -> None:
-        """The same backups in all three places."""
+        """Write the same backups to all three locations."""
         for stamp in stamps:
             here, share = self.here / f"{stamp}-m2", self.share / "prod" / f"{stamp}-m2"
             for folder in (here, share, self.host):
@@ -158,7 +158,7 @@ def test_shown_then_removed_in_every_place(world: World, tmp_path: Path) -> None
 
 
 def test_what_others_put_on_a_host_stays(world: World) -> None:
-    """Backups are found in more folders than in ours."""
+    """etcdtui also lists backups in directories that it does not write to."""
     view = world.view()
 
     def in_folder(folder: str) -> ClusterView:
@@ -179,13 +179,13 @@ def test_what_others_put_on_a_host_stays(world: World) -> None:
 
 
 def test_those_from_before_a_restore_stay_and_are_named(world: World, tmp_path: Path) -> None:
-    """The cluster has another ID since; what was taken before stays, under every rule."""
+    """A restore changes the cluster ID. Backups with the old ID are kept under every rule."""
     world.before = {STAMPS[4], STAMPS[3]}
     ending, sentence, asked = thin(world, tmp_path, UserAnswer(UserChoice.PROCEED))
     assert ending is Ending.DONE
-    stay = f"2 backups from before a restore stay: {STAMPS[3]} and {STAMPS[4]}."
+    stay = f"2 backups from before a restore are kept: {STAMPS[3]} and {STAMPS[4]}."
     for where in ("Here", "On masternode2", "On share"):
-        assert f"{where} {stay}" in asked
+        assert f"{where}, {stay}" in asked
     assert "remove them by hand" in asked
     assert world.left == {
         "host": [STAMPS[0], *STAMPS[3:]],
@@ -195,7 +195,8 @@ def test_those_from_before_a_restore_stay_and_are_named(world: World, tmp_path: 
     ending, sentence, asked = thin(world, tmp_path / "again")
     assert not asked and ending is Ending.DONE
     assert (
-        f"No backup had to be removed. On masternode2 {stay} Here {stay} On share {stay} No rule" in sentence
+        f"No backups needed to be removed. On masternode2, {stay} Here, {stay} On share, {stay} No rule"
+        in sentence
     )
 
 
@@ -205,11 +206,14 @@ def test_one_alone_and_many_of_another_cluster(world: World) -> None:
 
     assert said() == ""
     world.before = {STAMPS[4]}
-    assert f"On share 1 backup from before a restore stays: {STAMPS[4]}." in said()
+    assert f"On share, 1 backup from before a restore is kept: {STAMPS[4]}." in said()
     more = [f"2026-08-{day:02}_020000" for day in (9, 8, 7)]
     world.fill(more)
     world.before = {*STAMPS, *more}
-    assert "On share 8 backups from before a restore stay" in said() and f"{STAMPS[4]} and 3 older." in said()
+    assert (
+        "On share, 8 backups from before a restore are kept" in said()
+        and f"{STAMPS[4]} and 3 older." in said()
+    )
 
 
 def test_while_the_clusters_own_id_is_not_known_nobody_is_called_a_stranger(
@@ -220,7 +224,7 @@ def test_while_the_clusters_own_id_is_not_known_nobody_is_called_a_stranger(
     assert describe_exempt_backups(apply_retention_rules(unknown, world.backup_locations, NOW)) == ""
     assert list_removable_backups(unknown, world.backup_locations, NOW) == ()
     ending, sentence, _ = thin(world, tmp_path)
-    assert ending is Ending.DONE and sentence.endswith("No backup had to be removed.")
+    assert ending is Ending.DONE and sentence.endswith("No backups needed to be removed.")
 
 
 def test_what_a_fetch_that_was_given_up_left_here_goes_with_the_old_ones(
@@ -233,7 +237,8 @@ def test_what_a_fetch_that_was_given_up_left_here_goes_with_the_old_ones(
     ending, _, asked = thin(world, tmp_path, UserAnswer(UserChoice.PROCEED))
     assert ending is Ending.DONE and stamp in asked
     assert not (world.here / f"{stamp}-m2").exists()
-    assert (world.host / f"snapshot_{stamp}.db.part").exists()  # nobody here knows who writes it
+    # another program may still be writing it
+    assert (world.host / f"snapshot_{stamp}.db.part").exists()
 
 
 def test_what_is_still_being_fetched_however_slowly_stays(world: World, tmp_path: Path) -> None:
@@ -246,7 +251,7 @@ def test_what_is_still_being_fetched_however_slowly_stays(world: World, tmp_path
             world, tmp_path, UserAnswer(UserChoice.PROCEED), UserAnswer(UserChoice.STOP)
         )
     assert stamp in asked and ending is Ending.FAILED
-    assert "7 of 8 removed. Another etcdtui is just writing" in sentence
+    assert "7 of 8 removed. Another etcdtui process is writing" in sentence
     assert (folder / f"snapshot_{stamp}.db.part").read_bytes() == b"half"
 
 
@@ -257,7 +262,7 @@ def test_what_is_being_uploaded_stays(world: World) -> None:
         if g.copy.location == LOCAL_MACHINE
     )
     folder = Path(found.file_set.directory)
-    with lock_directory(folder), pytest.raises(NotAllowed, match="at work on the backup"):
+    with lock_directory(folder), pytest.raises(NotAllowed, match="is working on the backup"):
         remove_backup_copy(world, found)  # type: ignore[arg-type]
     assert len(list(folder.iterdir())) == 3
 
@@ -273,7 +278,7 @@ def test_nothing_to_remove_asks_nothing(tmp_path: Path) -> None:
     context.fill(STAMPS)
     ending, sentence, asked = thin(context, tmp_path)
     assert (ending, asked) == (Ending.DONE, "")
-    assert sentence == "No backup had to be removed."
+    assert sentence == "No backups needed to be removed."
 
 
 def test_another_clusters_backups_stay(world: World, tmp_path: Path) -> None:
@@ -336,13 +341,13 @@ def test_names_that_are_not_of_a_backup_are_refused(world: World) -> None:
     bad = replace(
         found, file_set=replace(found.file_set, files=(replace(found.file_set.files[0], name="../passwd"),))
     )
-    with pytest.raises(NotAllowed, match="left alone"):
+    with pytest.raises(NotAllowed, match="not the name of a backup file"):
         remove_backup_copy(world, bad)  # type: ignore[arg-type]
 
 
 def test_without_a_rule_nothing_is_planned(tmp_path: Path) -> None:
     context = World(tmp_path)
-    with pytest.raises(NotAllowed, match="no rule"):
+    with pytest.raises(NotAllowed, match="no retention rule"):
         prune_plan.plan_prune(healthy(), context.backup_locations, procedure_id="prune-3")
 
 
@@ -365,10 +370,10 @@ def test_the_list_names_every_backup(world: World) -> None:
 
 
 class TestClock:
-    """Days are counted only where the clocks of the hosts agree with this machine's."""
+    """Rules by age apply only while the clocks of the hosts agree with this machine's clock."""
 
     @pytest.fixture
-    def context(self, tmp_path: Path) -> World:
+    def world(self, tmp_path: Path) -> World:
         found = World(tmp_path, here=RetentionRule(days=30), hosts=RetentionRule(count=1))
         found.fill(STAMPS)
         return found
@@ -383,7 +388,7 @@ class TestClock:
         assert finished.ending is not Ending.DONE
         way = "ahead of" if offset > 0 else "behind"
         (asked,) = human.questions
-        assert f"{way} this machine's: the age of backups is unknown" in asked.message
+        assert f"{way} this machine's. The age of backups is uncertain" in asked.message
         assert world.left["here"] == world.left["host"] == STAMPS
         with pytest.raises(NotAllowed, match="The clock of masternode2 is"):
             prune_plan.plan_prune(world.view(), world.backup_locations, procedure_id="prune-2")
@@ -411,7 +416,7 @@ ORPHAN = f"snapshot_{STAMPS[4]}{MANIFEST_SUFFIX}"
 
 
 class TestAManifestWhoseFilesAreGone:
-    """What a removal that was stopped after the files has left."""
+    """A manifest without its files, as left by a removal that was interrupted."""
 
     @pytest.fixture
     def places(self, world: World) -> dict[str, Path]:
@@ -427,8 +432,8 @@ class TestAManifestWhoseFilesAreGone:
         self, world: World, places: dict[str, Path], tmp_path: Path
     ) -> None:
         ending, sentence, asked = thin(world, tmp_path, UserAnswer(UserChoice.PROCEED))
-        assert ending is Ending.DONE and "3 left-over manifests" in sentence
-        assert f"share: 1 left-over manifest: {STAMPS[4]}" in asked
+        assert ending is Ending.DONE and "3 leftover manifests" in sentence
+        assert f"share: 1 leftover manifest: {STAMPS[4]}" in asked
         assert not any((folder / ORPHAN).exists() for folder in places.values())
         assert not places["here"].exists()
         assert world.left == {"host": STAMPS[:1], "here": STAMPS[:3], "share": STAMPS[:4]}
@@ -449,7 +454,7 @@ class TestAManifestWhoseFilesAreGone:
             and (place == "host") == g.copy.location.is_host
         )
         (places[place] / file).write_bytes(b"back")
-        with pytest.raises(NotAllowed, match="again; its manifest stays"):
+        with pytest.raises(NotAllowed, match=r"has reappeared in .*, so its manifest is kept"):
             remove_backup_copy(world, found)  # type: ignore[arg-type]
         assert (places[place] / ORPHAN).exists()
 
@@ -457,7 +462,7 @@ class TestAManifestWhoseFilesAreGone:
         self, world: World, places: dict[str, Path], tmp_path: Path
     ) -> None:
         world.changes = {"cluster_id": "dead"}
-        assert "left-over" not in thin(world, tmp_path)[2]
+        assert "leftover" not in thin(world, tmp_path)[2]
         assert (places["here"] / ORPHAN).exists()
 
     def test_in_a_place_without_a_rule_stays(
@@ -481,7 +486,7 @@ def test_the_copy_that_a_restore_leaves_on_its_host_uses_up_no_place(tmp_path: P
 
 
 def failed_its_rehearsal(view: ClusterView, stamp: str) -> ClusterView:
-    failed = Check(REHEARSAL_CHECK, CheckOutcome.FAILED, "It is NOT what was verified.")
+    failed = Check(REHEARSAL_CHECK, CheckOutcome.FAILED, "It does NOT match the backup.")
 
     def rehearsed(copy: BackupCopy) -> BackupCopy:
         if copy.manifest is None or copy.file_set.stamp != stamp:
@@ -514,7 +519,7 @@ def test_the_record_of_a_failed_rehearsal_is_not_pruned(tmp_path: Path) -> None:
 def test_copies_in_a_former_directory_stay_and_displace_none(tmp_path: Path) -> None:
     context = World(tmp_path, here=RetentionRule(count=2))
     context.fill(STAMPS)
-    former = context.here / "former"  # the fake lists all below its local directory
+    former = context.here / "former"  # the fake lists everything below its local directory
     former.mkdir()
     for stamp in (STAMPS[0], STAMPS[4]):
         (context.here / f"{stamp}-m2").rename(former / f"{stamp}-m2")

@@ -1,4 +1,4 @@
-"""From views to verdicts."""
+"""The health level of a cluster and the state of each member, as assessed from a cluster view."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def listed(*members: object) -> Reading[MemberList]:
 
 
 def out_of_reach(view: ClusterView) -> ClusterView:
-    """No host answers over SSH, nothing was ever heard of etcd."""
+    """Return the view with no host reachable over SSH and no response from etcd so far."""
     return replace(
         view,
         hosts=tuple(host(n, link=Reading(None, None, SILENCE, NOW - 20)) for n in (1, 2, 3)),
@@ -51,7 +51,7 @@ def test_healthy() -> None:
 def test_one_down() -> None:
     health = assess_cluster_health(with_endpoints(endpoint(1), endpoint(2), gone(3)))
     assert health.level is HealthLevel.DEGRADED and health.quorum.fault_tolerance == 0
-    assert health.summary == "masternode3 is down. Quorum is kept: 2 of 3 healthy, 2 needed."
+    assert health.summary == "masternode3 is down. Quorum holds: 2 of 3 healthy, 2 needed."
     row = health.find_member(0xA3)
     assert row is not None and row.state is MemberState.DOWN and row.since == NOW - 14 and not row.is_current
     assert row.status is not None and row.age == 14 and row.role == "" and row.lag is None
@@ -63,7 +63,7 @@ def nodes(count: int) -> Reading[ApiFacts]:
 
 
 def voters(count: int, **changes: object) -> ClusterView:
-    """All voters there are, well."""
+    """Return a cluster of ``count`` voters that are all healthy."""
     numbers = range(1, count + 1)
     return healthy(
         members=listed(*(member(n) for n in numbers)),
@@ -74,13 +74,13 @@ def voters(count: int, **changes: object) -> ClusterView:
 
 @pytest.mark.parametrize("count", [1, 2])
 def test_fewer_voters_than_control_plane_nodes_are_not_healthy(count: int) -> None:
-    """After a restore while two masters are off: what there is is well, and bears no failure."""
+    """After a restore with two nodes off, the remaining member is healthy but no failure is tolerated."""
     view = voters(count, api=nodes(3))
     health = assess_cluster_health(view)
     assert health.level is HealthLevel.DEGRADED and health.quorum.fault_tolerance == 0
     assert health.summary.endswith("healthy, but the control plane has 3 nodes.")
     assert health.all_voters_healthy and health.expected_members == 3
-    # That a node was there is known also when the API does not answer any more.
+    # The node count is remembered after the API stops responding.
     assert (
         assess_cluster_health(replace(view, api=replace(nodes(3), read_at=NOW - 600))).level
         is HealthLevel.DEGRADED
@@ -103,7 +103,7 @@ def test_without_an_api_the_named_hosts_count_where_no_voter_can_be_lost() -> No
         and assess_cluster_health(alone).expected_members == 3
     )
     assert assess_cluster_health(replace(alone, hosts=(host(1),))).level is HealthLevel.HEALTHY
-    # One that was replaced may still be named: that is no reason to call three of three degraded.
+    # A replaced host may still be configured, which must not make three of three look degraded.
     three = voters(3, api=Reading(), api_configured=False)
     assert assess_cluster_health(replace(three, hosts=(*three.hosts, host(4)))).level is HealthLevel.HEALTHY
 
@@ -139,7 +139,7 @@ def test_two_down_and_the_third_has_not_noticed_yet() -> None:
 def test_one_confirmed_read_proves_a_quorum_we_cannot_see() -> None:
     view = with_endpoints(endpoint(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT))
     health = assess_cluster_health(view)
-    assert health.level is HealthLevel.DEGRADED and "still reads through a quorum" in health.summary
+    assert health.level is HealthLevel.DEGRADED and "still serves quorum reads" in health.summary
 
 
 def test_all_silent_while_our_host_answers() -> None:
@@ -165,14 +165,14 @@ def test_all_silent_and_our_host_too() -> None:
             OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy"),
             HealthLevel.DEGRADED,
         ),
-        # It could not have been said without a quorum: these are words of before.
+        # The operator cannot report this without quorum, so the report must be stale.
         (OperatorMemberReport(1, 3, "1 of 3 members are available"), HealthLevel.UNKNOWN),
     ],
 )
 def test_no_ssh_but_the_api(word: OperatorMemberReport, level: HealthLevel) -> None:
     health = assess_cluster_health(replace(out_of_reach(healthy()), api=api(member_report=word)))
     assert health.level is level and health.source == "operator"
-    assert "etcd itself was not asked" in health.summary
+    assert "etcd itself was not queried" in health.summary
 
 
 def test_the_operators_word_never_beats_etcds_own() -> None:
@@ -187,7 +187,7 @@ def test_no_ssh_and_an_old_api_answer() -> None:
 
 def test_nothing_at_all() -> None:
     health = assess_cluster_health(ClusterView("new", NOW))
-    assert (health.level, health.summary) == (HealthLevel.UNKNOWN, "No answer yet.")
+    assert (health.level, health.summary) == (HealthLevel.UNKNOWN, "No response yet.")
     assert health.members == () and health.age is None and health.leader is None
 
 
@@ -235,7 +235,7 @@ def test_an_unstarted_voter_does_not_hide_a_lost_quorum() -> None:
     [("memberID:161 alarm:NOSPACE ", 3), ("memberID:161 alarm:CORRUPT ", 1), ("alarm:CORRUPT ", 3)],
 )
 def test_an_alarm_is_told_by_every_member_and_concerns_one_or_all(alarm: str, alarmed: int) -> None:
-    """One full database stops all writes; of different data one member is the cause, if etcd knows which."""
+    """A full database stops all writes. Corruption concerns a single member, if etcd knows which."""
     told = status(1, errors=(alarm,))
     view = with_endpoints(
         *(endpoint(n, status=Reading(replace(told, member_id=0xA0 + n), NOW)) for n in (1, 2, 3))
@@ -285,7 +285,7 @@ def test_lag_is_counted_behind_the_leader() -> None:
     assert [row.lag for row in rows] == [0, 0, 12]
 
 
-VIEW = st.sampled_from(["well", "gone", "silent", "leaderless", "unknown", "alarm"])
+VIEW = st.sampled_from(["healthy", "gone", "silent", "leaderless", "unknown", "alarm"])
 
 
 def test_an_old_word_of_the_operator_does_not_hide_members_that_deny_a_quorum() -> None:
@@ -300,18 +300,17 @@ def test_an_old_word_of_the_operator_does_not_hide_members_that_deny_a_quorum() 
 
 
 def test_the_first_answers_do_not_raise_a_false_alarm() -> None:
-    """Each member said something of itself, no read was tried yet."""
+    """Each member has reported its status, but no read has been tried yet."""
     view = with_endpoints(*(endpoint(n, reads=Reading()) for n in (1, 2, 3)))
     assert assess_cluster_health(replace(view, api=Reading())).level is HealthLevel.UNKNOWN
 
 
 @given(st.lists(VIEW, min_size=1, max_size=9))
 def test_every_mix_of_members(kinds: list[str]) -> None:
-    """HEALTHY and NO QUORUM are only said when they are so."""
 
     def made(kind: str, number: int) -> EndpointView:
         match kind:
-            case "well":
+            case "healthy":
                 return endpoint(number)
             case "gone":
                 return gone(number)
@@ -331,7 +330,7 @@ def test_every_mix_of_members(kinds: list[str]) -> None:
         api=Reading(),
     )
     health = assess_cluster_health(view)
-    well, alarmed = kinds.count("well"), kinds.count("alarm")
+    well, alarmed = kinds.count("healthy"), kinds.count("alarm")
     assert health.quorum.healthy == well + alarmed and len(health.members) == len(kinds)
     assert health.summary.endswith(".")
     if health.level is HealthLevel.HEALTHY:
@@ -339,14 +338,14 @@ def test_every_mix_of_members(kinds: list[str]) -> None:
     if health.level is HealthLevel.NO_QUORUM:
         failed = len(kinds) - kinds.count("unknown") - alarmed
         assert well == alarmed == 0 and failed > len(kinds) - health.quorum.needed
-    if "leaderless" in kinds:  # then the operator's old word is not repeated either
+    if "leaderless" in kinds:  # the operator's stale report is not used then
         assert assess_cluster_health(replace(view, api=api())).source == "etcd"
     if well + alarmed >= health.quorum.needed:
         assert health.level in (HealthLevel.HEALTHY, HealthLevel.DEGRADED)
 
 
 class TestWhatProvesNothing:
-    """Failures of our own way must never be told as a lost quorum."""
+    """A failure of etcdtui's own access must never be reported as a lost quorum."""
 
     def test_certificates_that_fit_nowhere(self) -> None:
         view = replace(with_endpoints(*(gone(n, Fault.TLS) for n in (1, 2, 3))), api=Reading())
@@ -359,7 +358,7 @@ class TestWhatProvesNothing:
 
     @pytest.mark.parametrize("own", [leaderless(1), gone(1)])
     def test_a_host_that_is_cut_off_itself(self, own: EndpointView) -> None:
-        """Its own member denies a quorum, the others are silent, though their hosts answer us."""
+        """The query host's member has no quorum. The others do not respond, but their hosts are up."""
         view = with_endpoints(own, gone(2, Fault.SILENT), gone(3, Fault.SILENT))
         cut_off = replace(view, api=Reading(), query_host_count=3, checked_from=("masternode1",))
         health = assess_cluster_health(cut_off)
@@ -368,7 +367,7 @@ class TestWhatProvesNothing:
         assert assess_cluster_health(agreed).level is HealthLevel.NO_QUORUM
 
     def test_masters_that_are_off_altogether(self) -> None:
-        """Neither etcd nor SSH of two masters answers, and the third knows no leader."""
+        """Two nodes respond to neither etcd requests nor SSH, and the third member has no leader."""
         off = {n: host(n, link=Reading(0.001, NOW - 60, SILENCE, NOW - 60)) for n in (2, 3)}
         view = with_endpoints(leaderless(1), gone(2, Fault.SILENT), gone(3, Fault.UNREACHABLE))
         assert (
@@ -386,7 +385,7 @@ def test_another_cluster_at_a_members_address_is_no_member() -> None:
     replaced = status(3, member_id=0xFF)
     view = with_endpoints(endpoint(1), endpoint(2), endpoint(3, status=Reading(replaced, NOW)))
     told = str(assess_cluster_health(view).members[2].problem)
-    assert "masternode3 is not at its address: another member answers there, ff, not a3" in told
+    assert "masternode3 is not at its address: the member responding there is ff, not a3" in told
 
 
 def test_an_alarm_takes_no_votes_away() -> None:
@@ -398,7 +397,7 @@ def test_an_alarm_takes_no_votes_away() -> None:
 
 
 def test_the_load_of_the_cluster_is_no_lag() -> None:
-    """The leader told its index a second after the follower did, with 500 writes in between."""
+    """The leader reported its index a second after the follower, with 500 writes in between."""
     leader = endpoint(1, raft_index_history=((NOW - 1.5, 1000), (NOW - 0.5, 1500)))
     follower = endpoint(2, status=Reading(status(2, raft_applied=1000), NOW - 1.4))
     health = assess_cluster_health(with_endpoints(leader, follower, endpoint(3)))
@@ -406,7 +405,7 @@ def test_the_load_of_the_cluster_is_no_lag() -> None:
 
 
 def test_since_when_a_member_was_down_before_the_first_look() -> None:
-    """Only the operator knows that; without its word nothing is claimed."""
+    """Without the operator's condition, only a lower bound is known."""
     never = replace(gone(3), status=replace(gone(3).status, value=None, read_at=None))
     view = with_endpoints(endpoint(1), endpoint(2), never)
     row = assess_cluster_health(view).members[2]

@@ -1,4 +1,4 @@
-"""When two names are of one machine."""
+"""Whether two host names refer to the same machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Percentiles and series with gaps."""
+"""Percentiles, and latency series with missing samples."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The arithmetic that decides what may be taken away."""
+"""The quorum arithmetic that decides whether a member can be removed."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def test_every_mix_of_states(voters: int, learners: int, data: st.DataObject) ->
     now = compute_quorum(everyone, healthy)
     assert now.voters == voters and now.healthy == len([i for i in healthy if i < 100])
     assert now.has_majority == (now.healthy > voters / 2)
-    if now.has_majority:  # it bears exactly so many more failures
+    if now.has_majority:  # it tolerates exactly this many more failures
         assert Quorum(voters, now.healthy - now.fault_tolerance).has_majority
         assert not Quorum(voters, now.healthy - now.fault_tolerance - 1).has_majority
 
@@ -51,7 +51,7 @@ def test_every_mix_of_states(voters: int, learners: int, data: st.DataObject) ->
     assert verdict.reason.endswith(".") and len(verdict.reason) > 20
     if verdict.allowed:
         assert now.has_majority and after.has_majority
-        # Never a member that is well while a voter that is not stays.
+        # A healthy voter is never removed while an unhealthy voter remains.
         if target < 100 and target in healthy:
             assert all(m.learner or m.id in healthy for m in rest)
     elif now.has_majority and target < 100 and after.has_majority:
@@ -62,7 +62,7 @@ def test_every_mix_of_states(voters: int, learners: int, data: st.DataObject) ->
 
 def test_the_failed_one_of_three_may_go() -> None:
     verdict = check_member_removal(members(3), {1, 2}, 3)
-    assert verdict.allowed and "2 of 2 healthy after it, 2 needed" in verdict.reason
+    assert verdict.allowed and "2 of 2 healthy afterwards, 2 needed" in verdict.reason
 
 
 def test_no_second_one_while_one_is_gone() -> None:

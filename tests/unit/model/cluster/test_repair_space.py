@@ -1,4 +1,4 @@
-"""Defragmentation and the alarm NOSPACE: who is taken in which order, and when nobody is."""
+"""Plans for defragmentation and for clearing NOSPACE: the order of the members, and the refusals."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ NOSPACE = ("memberID:161 alarm:NOSPACE ",)
 
 
 def sized(*used: int, **changes: object) -> ClusterView:
-    """Databases of 100 MiB, of which so many are used."""
+    """Return a cluster whose 100 MiB databases have the given number of MiB in use."""
     told = [status(n, db_size=100 * MIB, db_in_use=u * MIB, **changes) for n, u in enumerate(used, 1)]
     return healthy(endpoints=tuple(endpoint(n, status=Reading(s, NOW - 0.5)) for n, s in enumerate(told, 1)))
 
@@ -57,7 +57,7 @@ def test_followers_go_first_by_their_gain_and_the_leader_last() -> None:
     assert jobs[0].argv[-1] == "defrag" and "--endpoints=https://192.168.50.12:2379" in jobs[0].argv
     assert dict(made.summary)["masternode1"] == "90M of 100M"
     lead = made.get_step("lead a1")
-    assert lead.argv[-2:] == ("move-leader", "a3"), "to one that is defragmented already"
+    assert lead.argv[-2:] == ("move-leader", "a3"), "to a member that is already defragmented"
 
 
 def test_who_would_gain_little_is_left_alone() -> None:
@@ -84,8 +84,8 @@ def test_the_next_does_not_begin_before_the_last_follows_again(tmp_path: Path) -
     ("view", "words"),
     [
         (replace(sized(10, 10, 10), api=api(topology="DualReplica")), "pacemaker runs etcd"),
-        (sized(95, 95, 95), "No member would gain enough"),
-        (sized(10, 10, 10, version="3.5.4"), "a crash during a defragmentation can corrupt it"),
+        (sized(95, 95, 95), "No member would free enough space"),
+        (sized(10, 10, 10, version="3.5.4"), "a crash during defragmentation can corrupt data"),
         (without(3), "masternode3 is down"),
         (sized(10, 10, 10, raft_index=90_000, raft_applied=10), "behind the leader"),
         (sized(10, 10, 10, errors=("memberID:162 alarm:CORRUPT ",)), "has an alarm"),
@@ -104,12 +104,12 @@ def test_a_disk_without_room_for_the_new_file_is_seen() -> None:
     assert facts is not None and facts.data_disk is not None
     tight = replace(facts, data_disk=replace(facts.data_disk, free=90 * MIB))
     view = replace(view, hosts=(host(1), host(2, facts=Reading(tight, NOW - 3)), host(3)))
-    assert "90M are free" in check_defragmentation(view, 0xA2).reason
+    assert "only 90M is free" in check_defragmentation(view, 0xA2).reason
     assert check_defragmentation(view, 0xA3).allowed
 
 
 def test_the_leader_is_not_defragmented_while_it_leads() -> None:
-    assert "it leads" in check_defragmentation(sized(1, 1, 1), 0xA1).reason
+    assert "it is the leader" in check_defragmentation(sized(1, 1, 1), 0xA1).reason
 
 
 def test_versions_that_lose_data_by_it_are_known() -> None:
@@ -161,7 +161,7 @@ def test_interrupted_ones_are_made_again_from_their_records(tmp_path: Path) -> N
 
 @pytest.mark.parametrize(
     ("switched_off", "words"),
-    [(False, "operator defragments by itself"), (True, "etcd-disable-defrag keeps")],
+    [(False, "operator defragments automatically"), (True, "etcd-disable-defrag turns off")],
 )
 def test_it_is_said_where_the_operator_does_it_anyway(switched_off: bool, words: str) -> None:
     class Api:

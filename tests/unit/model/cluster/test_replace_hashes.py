@@ -1,4 +1,4 @@
-"""The keys of all members compared at one revision: identical, different, or why not."""
+"""Comparing the key hashes of all members at the same revision."""
 
 from __future__ import annotations
 
@@ -38,11 +38,13 @@ def test_compared(answers: list[HashResponse], expected: HashVerdict, words: str
 
 
 def test_learners_are_named_and_left_out() -> None:
-    assert compare_key_hashes(40, told(7, 7), ["m9"]).message.endswith("m9 is a learner, not compared.")
+    assert compare_key_hashes(40, told(7, 7), ["m9"]).message.endswith(
+        "m9 is a learner and was not compared."
+    )
 
 
 class Host(FakeRunner):
-    """etcdctl that answers status and hashkv for each endpoint."""
+    """A host whose etcdctl responds to status and hashkv for each endpoint."""
 
     def __init__(self, hashed: Callable[[str, int], CommandResult]) -> None:
         super().__init__()

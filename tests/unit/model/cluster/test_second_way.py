@@ -1,4 +1,4 @@
-"""What the operator says stands beside what etcd says; where they differ, a finding tells."""
+"""The operator's member count is compared with etcd's own status, and a difference becomes a finding."""
 
 from __future__ import annotations
 
@@ -55,13 +55,13 @@ def test_an_operator_that_sees_fewer() -> None:
     finding = said(healthy(api=api(member_report=word(2))))
     assert finding is not None
     assert "read the operator's log" in finding.next_step
-    assert finding.evidence.endswith("etcd itself: 3 of 3 healthy.")
+    assert finding.evidence.endswith("etcd itself reports 3 of 3 healthy.")
 
 
 def test_while_etcd_cannot_tell_its_word_is_a_hint_and_nothing_is_said_of_voters() -> None:
-    # One member reads through a quorum, the others were not asked yet.
+    # One member has completed a linearizable read. The others have not been queried yet.
     unasked = (EndpointView(endpoint(n).url, 0xA0 + n) for n in (2, 3))
     view = replace(with_endpoints(endpoint(1), *unasked), api=api(member_report=word(3)))
     assert assess_cluster_health(view).level is HealthLevel.UNKNOWN
     finding = said(view)
-    assert finding is not None and "without a quorum its status stays" in finding.evidence
+    assert finding is not None and "stops updating without quorum" in finding.evidence

@@ -1,4 +1,4 @@
-"""Each known defect begins and ends where its fix says."""
+"""Each known etcd defect is reported for exactly the versions that have it."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ LAST_BAD = [
     ("leave learners", "3.6.5", "3.6.6"),
     ("killed under load", "3.5.2", "3.5.3"),
     ("members can diverge", "3.5.5", "3.5.6"),
-    ("reports of members", "3.4.18", "3.4.19"),
-    ("crash during a defragmentation", "3.5.5", "3.5.6"),
+    ("have been reported to diverge", "3.4.18", "3.4.19"),
+    ("crash during defragmentation", "3.5.5", "3.5.6"),
     ("defragmenting a lagging member", "3.4.37", "3.4.38"),
     ("defragmenting a lagging member", "3.5.22", "3.5.23"),
     ("defragmenting a lagging member", "3.6.4", "3.6.5"),
@@ -31,8 +31,8 @@ LAST_BAD = [
     ("stale", "3.5.27", "3.5.28"),
     ("stale", "3.6.8", "3.6.9"),
     ("applied partially", "3.5.16", "3.5.17"),
-    ("go back after a crash", "3.4.31", "3.4.32"),
-    ("go back after a crash", "3.5.13", "3.5.14"),
+    ("decrease after a crash", "3.4.31", "3.4.32"),
+    ("decrease after a crash", "3.5.13", "3.5.14"),
     ("reads can miss a deletion", "3.5.11", "3.5.12"),
     ("lose events", "3.5.12", "3.5.13"),
     ("deletion during a compaction", "3.4.35", "3.4.36"),
@@ -59,7 +59,7 @@ def test_both_sides_of_each_boundary(words: str, bad: str, good: str) -> None:
 
 
 def test_where_a_defect_begins() -> None:
-    assert "reports of members" not in told("3.4.17")
+    assert "have been reported to diverge" not in told("3.4.17")
     assert "become learners" not in told("3.5.0")
     assert "killed under load" not in told("3.4.45")
 

@@ -1,4 +1,4 @@
-"""Each cause of slowness is told from its rivals, and a victim from the culprit."""
+"""Each cause of slowness is distinguished from similar ones, and a victim from the culprit."""
 
 from dataclasses import replace
 
@@ -81,13 +81,13 @@ def test_ordinary_load_has_no_bottleneck():
             Cause.SLOW_DISK,
             ["vda4", "vector (vector.service)"],
         ),
-        # The device has time for both.
+        # The device is not saturated, so the writer is not blamed.
         (
             profile_member(fsync=0.2, device=replace(IDLE, written=70 * MIB), other_processes=(WRITER,)),
             Cause.SLOW_DISK,
             ["vda4"],
         ),
-        # It writes to another device.
+        # The writer uses another device.
         (profile_member(fsync=0.2, device=STRAINED, other_processes=(WRITER,)), Cause.SLOW_DISK, ["vda4"]),
         (
             profile_member(

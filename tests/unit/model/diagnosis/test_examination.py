@@ -1,4 +1,4 @@
-"""Why a member is bad: each cause from what is seen, in the words of the sentence."""
+"""Diagnosing a member: the cause, confidence, advice and wording that follow from each probe result."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.backup.host_selection import find_member_on_host as member_on
+from etcdtui.procedures.backup import host_selection
 from etcdtui.procedures.restore.survey_data import find_member_on_host
 from etcdtui.ui.members.diagnosis_text import render_conclusion
 from tests.support.clusters.examination import FORMER, M3, ONE_DEAD, namesakes
@@ -60,7 +60,7 @@ GOOD = ServerCertificate("CN = it", "CN = signer", NOW - 9e6, NOW + 9e6, ("192.1
 def tries(
     problem: Problem | None = None, hosts: tuple[str, ...] = NAMES, **changes: Any
 ) -> tuple[ConnectionAttempt, ...]:
-    """Both ports, from these hosts."""
+    """Return connection attempts to the client and peer ports from each of these hosts."""
     made: dict[str, Any] = {"problem": problem, "connected": problem is None}
     if problem is None:
         made |= {
@@ -167,7 +167,7 @@ def test_a_manifest_that_was_taken_away() -> None:
 
 
 def test_a_manifest_that_was_taken_away_while_etcd_still_ends() -> None:
-    """It closes its ports first: for a while its container runs, young or old, and nobody answers there."""
+    """etcd closes its ports first, so its container keeps running for a while without responding."""
     for started in (NOW - 9, NOW - 3600):
         seen = look(DOWN, probe(tries(REFUSED), own(replace(RUNNING, started=started), has_manifest=False)))
         assert (seen.cause, seen.confidence, seen.advice) == (
@@ -175,7 +175,7 @@ def test_a_manifest_that_was_taken_away_while_etcd_still_ends() -> None:
             Confidence.LIKELY,
             RecommendedAction.REPAIR,
         )
-        assert "is stopping" in seen.one_line_text and "its container still runs" in seen.reasons
+        assert "is stopping" in seen.one_line_text and "its container is still running" in seen.reasons
     unruled = look(healthy(), probe(tries(), own(RUNNING, has_manifest=False)))
     assert unruled.cause is Cause.HEALTHY, unruled.one_line_text
 
@@ -197,7 +197,7 @@ def test_a_process_that_hangs_without_being_stopped() -> None:
 
 
 def test_without_a_quorum_one_that_says_nothing_may_only_wait_for_the_others() -> None:
-    """etcd that starts without a quorum takes connections and answers nobody."""
+    """An etcd that starts without quorum accepts connections but does not respond."""
     view = healthy(endpoints=(gone(1), gone(2), gone(3, Fault.SILENT)))
     seen = look(view, probe(tries(SILENT, connected=True), own(RUNNING)))
     assert (seen.cause, seen.confidence, seen.advice) == (
@@ -206,24 +206,31 @@ def test_without_a_quorum_one_that_says_nothing_may_only_wait_for_the_others() -
         RecommendedAction.LEAVE,
     )
     assert (
-        "waits for the other members" in seen.one_line_text
+        "waiting for the other members" in seen.one_line_text
         and "Start the other members first" in seen.one_line_text
     )
     busy = own(RUNNING, load=9.0)
-    assert look(view, probe(tries(SILENT, connected=True), busy)).cause is Cause.NO_QUORUM, "it explains more"
+    assert look(view, probe(tries(SILENT, connected=True), busy)).cause is Cause.NO_QUORUM, (
+        "the lost quorum ranks higher"
+    )
 
 
 def test_beside_others_that_answer_it_may_hang_too() -> None:
     view = healthy(endpoints=(gone(1), leaderless(2), gone(3, Fault.SILENT)))
     seen = look(view, probe(tries(SILENT, connected=True), own(RUNNING)))
     assert (seen.cause, seen.confidence) == (Cause.HUNG, Confidence.UNSURE)
-    assert "waits for the others" in seen.one_line_text and "Start the other members first" in seen.step
+    assert "waiting for the others" in seen.one_line_text and "Start the other members first" in seen.step
 
 
 @pytest.mark.parametrize(
     ("code", "verdict", "cause", "words"),
     [
-        (10, "certificate has expired", Cause.CERTIFICATE_EXPIRED, "of masternode3 expired 1 h ago"),
+        (
+            10,
+            "certificate has expired",
+            Cause.CERTIFICATE_EXPIRED,
+            "masternode3's serving certificate expired 1 h ago",
+        ),
         (9, "certificate is not yet valid", Cause.CERTIFICATE_NOT_YET_VALID, "not valid yet"),
         (
             20,
@@ -247,7 +254,7 @@ def test_certificates(code: int, verdict: str, cause: Cause, words: str) -> None
     clients = tuple(t for t in tried if t.port is Port.CLIENT)
     seen = look(view_of(gone(3, Fault.TLS)), probe((*clients, *good_peer), own(RUNNING)))
     assert (seen.cause, seen.confidence, seen.advice) == (cause, Confidence.CERTAIN, RecommendedAction.REPAIR)
-    assert words in seen.one_line_text and "likely still votes" in " ".join(seen.reasons)
+    assert words in seen.one_line_text and "probably still voting" in " ".join(seen.reasons)
     assert outcome(seen, "TLS") is LayerStatus.BAD
     some_find_it_good = (*clients[:1], *(t for t in tries() if t.host != "masternode1"), *good_peer[:1])
     assert look(view_of(gone(3, Fault.TLS)), probe(some_find_it_good)).confidence is Confidence.UNSURE
@@ -300,7 +307,7 @@ def test_certificates(code: int, verdict: str, cause: Cause, words: str) -> None
 def test_a_crash_loop_is_named_by_its_last_words(line: str, cause: Cause, advice: RecommendedAction) -> None:
     seen = look(DOWN, probe(tries(REFUSED), own(ended(2, "something before", line))))
     assert (seen.cause, seen.confidence, seen.advice) == (cause, Confidence.CERTAIN, advice)
-    assert seen.summary.startswith("etcd on masternode3 crash-loops: ")
+    assert seen.summary.startswith("etcd on masternode3 keeps crashing: ")
     if advice is RecommendedAction.REPLACE:
         assert seen.case is ReplacementScenario.CRASH_LOOP
 
@@ -337,7 +344,7 @@ def nodes(third: NodeFacts | None) -> Any:
     ("fault", "cause"), [(Fault.SILENT, Cause.NODE_DOWN), (Fault.REFUSED, Cause.PROCESS_EXITED)]
 )
 def test_a_machine_that_was_off_before_anybody_looked(fault: Fault, cause: Cause) -> None:
-    """SSH fails, and the API reaches no kubelet: that is what the host's problem says then."""
+    """SSH has failed, so the host's problem is that the API cannot reach its kubelet."""
     deaf = Problem(Fault.KUBELET, "The API does not reach its kubelet.")
     view = view_of(
         gone(3, fault),
@@ -363,10 +370,10 @@ def test_a_machine_that_is_gone() -> None:
     assert (seen.cause, seen.confidence, seen.advice, seen.case) == (
         Cause.MACHINE_GONE, Confidence.CERTAIN, RecommendedAction.REPLACE, ReplacementScenario.MACHINE,
     )  # fmt: skip
-    assert "its node is deleted" in seen.one_line_text and outcome(seen, "Node") is LayerStatus.BAD
+    assert "its node was deleted" in seen.one_line_text and outcome(seen, "Node") is LayerStatus.BAD
     metal = MachineInfo("master-3", "Provisioned", bare_metal=True)
     assert look(view, replace(asked, machine=metal)).case is ReplacementScenario.BARE_METAL
-    # The Machine says so before the node is deleted.
+    # The Machine shows the loss before the Node is deleted.
     ready = nodes(NodeFacts(M3, "192.168.50.12", True))
     ended_machine = MachineInfo("lab-master-2", "Failed", "terminated", "Can't find created instance.")
     view, asked = away(10.0, api=ready)
@@ -402,8 +409,7 @@ def test_a_machine_that_is_switched_off_is_to_be_switched_on() -> None:
         RecommendedAction.WAIT,
     )
     assert (
-        "machine of masternode3 is stopped" in seen.one_line_text
-        and "Start its machine" in seen.one_line_text
+        "masternode3's machine is stopped" in seen.one_line_text and "Start its machine" in seen.one_line_text
     )
 
 
@@ -415,7 +421,7 @@ def test_without_a_quorum_nobody_is_told_to_replace_a_member() -> None:
         (MachineInfo("lab-master-2", "Failed", "terminated"), Cause.MACHINE_GONE),
     ):
         seen = look(view, replace(asked, machine=machine))
-        assert seen.cause is cause and seen.step.endswith("R") and "Replace it" not in seen.step
+        assert seen.cause is cause and seen.step.endswith("R") and "Replace" not in seen.step
 
 
 def test_a_node_that_is_down_is_first_waited_for() -> None:
@@ -445,7 +451,7 @@ def test_a_node_called_ready_that_nobody_reaches_is_waited_for() -> None:
     view, asked = away(api=nodes(NodeFacts(M3, "192.168.50.12", True)))
     seen = look(view, asked)
     assert (seen.cause, seen.confidence) == (Cause.NODE_DOWN, Confidence.LIKELY)
-    assert "still reports the node Ready" in " ".join(seen.reasons)
+    assert "still reports the node as Ready" in " ".join(seen.reasons)
 
 
 def test_without_a_quorum_the_members_that_live_are_not_to_be_touched() -> None:
@@ -461,13 +467,11 @@ def test_an_address_that_is_somebody_elses_now() -> None:
     stranger = endpoint(3, member_id=None, status=Reading(told, NOW - 0.5))
     seen = look(view_of(stranger), probe(tries(), own(RUNNING)))
     assert seen.cause is Cause.ADDRESS_REUSED and "another etcd" in seen.one_line_text
-    assert seen.advice is RecommendedAction.REPAIR, (
-        "a member at whose address something answers is not removed"
-    )
+    assert seen.advice is RecommendedAction.REPAIR, "a member is not removed while its address responds"
 
 
 def test_an_address_that_another_machine_has_now() -> None:
-    """What lies and runs there is not the member's: no word of a manifest that was taken away."""
+    """The files there are not the member's, so the missing manifest is not reported."""
     there = own(
         None, hostname="worker7.example.com", has_manifest=False, data=DataDirectoryInfo("/var/lib/etcd")
     )
@@ -484,7 +488,7 @@ def test_an_address_that_another_machine_has_now() -> None:
 
 
 def test_a_machine_may_be_called_otherwise_than_its_member() -> None:
-    """Where that is so for the others, too, its name says nothing."""
+    """If the other hosts are also named differently from their members, the name proves nothing."""
     facts = host(1).facts.value
     assert facts is not None
     named = tuple(
@@ -500,7 +504,7 @@ def test_a_machine_may_be_called_otherwise_than_its_member() -> None:
 def test_a_full_disk_is_named_though_etcd_answers() -> None:
     full = DiskSpace("/var", 100 * GIB, 0, 1_000_000)
     seen = look(WELL, probe(tries(), own(RUNNING, disk=full)))
-    assert seen.cause is Cause.DISK_FULL and "etcd disk of masternode3 is full" in seen.one_line_text
+    assert seen.cause is Cause.DISK_FULL and "masternode3's etcd disk is full" in seen.one_line_text
     assert outcome(seen, "Disk") is LayerStatus.BAD
     no_inodes = DiskSpace("/var", 100 * GIB, 50 * GIB, 0)
     assert look(WELL, probe(tries(), own(RUNNING, disk=no_inodes))).cause is Cause.DISK_FULL
@@ -557,7 +561,7 @@ def test_member_without_quorum_is_not_cut_off_if_its_log_repeats_slow_flushes(
 def test_only_the_member_that_an_alarm_names_holds_different_data(
     alarm: str, cause: Cause, sure: Confidence
 ) -> None:
-    """Every member tells of the alarm: a healthy one must not be replaced for it."""
+    """Every member reports the alarm, and a healthy member must not be replaced because of it."""
     view = view_of(endpoint(3, status=Reading(status(3, errors=(alarm,)), NOW)))
     seen = look(view, probe(tries(), own(RUNNING)))
     assert (seen.cause, seen.confidence) == (cause, sure)
@@ -576,7 +580,7 @@ def test_a_clock_that_is_off_only_where_the_others_agree() -> None:
 def test_a_clock_is_not_called_right_because_something_else_explains_more() -> None:
     late = probe(tries(REFUSED), own(ended(143), clock_offset=-90.0))
     assert look(DOWN, late).cause is Cause.PROCESS_EXITED
-    assert describe_clock_problem(DOWN, 0xA3, late) == "Clock of masternode3's host is 90 s behind"
+    assert describe_clock_problem(DOWN, 0xA3, late) == "The clock on masternode3 is 90 s behind"
     assert not describe_clock_problem(DOWN, 0xA3, probe(tries(REFUSED), own(ended(143))))
 
 
@@ -593,7 +597,7 @@ def test_what_will_fail_soon_is_the_cause_of_a_healthy_member_alone() -> None:
     seen = look(healthy(hosts=hosts), probe(tries(), own(RUNNING)))
     assert (
         seen.cause is Cause.CERTIFICATE_EXPIRING
-        and seen.summary == "a certificate of masternode3 expires in 5 d"
+        and seen.summary == "a certificate on masternode3 expires in 5 d"
     )
     assert seen.command == "oc delete secret -n openshift-etcd etcd-peer-masternode3"
     assert (
@@ -660,8 +664,9 @@ def test_whatever_is_seen_one_sentence_says_it(
     assert "\n" not in seen.one_line_text and seen.summary and seen.step
     assert "{" not in seen.command and len(seen.summary) <= 76, "a line at 80 columns"
     assert len(seen.step) <= 74
-    if seen.advice is RecommendedAction.REPLACE:  # never one that answers, nor what can be mended
-        assert not third.status.current(NOW, 3.5) and seen.case is not ReplacementScenario.NONE
+    # never for a member that responds or can be repaired
+    if seen.advice is RecommendedAction.REPLACE:
+        assert not third.status.get_if_fresh(NOW, 3.5) and seen.case is not ReplacementScenario.NONE
         assert seen.confidence is not Confidence.UNSURE
     if any(p is None for p in problems):
         assert seen.cause not in (Cause.MACHINE_GONE, Cause.NODE_DOWN, Cause.CANNOT_PROBE)
@@ -687,7 +692,7 @@ def test_another_machine_at_its_address() -> None:
         RecommendedAction.REPLACE,
         Confidence.CERTAIN,
     ), seen.one_line_text
-    assert "another machine has masternode3's address" in seen.one_line_text
+    assert "another machine without etcd has masternode3's address" in seen.one_line_text
 
 
 def test_a_host_that_was_only_too_slow_to_be_looked_at_is_not_called_away() -> None:
@@ -706,7 +711,7 @@ def test_of_a_clock_that_could_not_be_read_nobody_says_for_certain_that_nothing_
     assert "its clock could not be read" in seen.one_line_text
 
 
-# What the container says before etcd itself runs.
+# What the container logs before etcd itself starts.
 
 GONE = 'member "https://192.168.50.12:2380" dataDir has been destroyed and must be removed from the cluster'
 UNLISTED = (
@@ -730,7 +735,7 @@ def test_an_etcd_that_has_not_opened_its_ports_has_its_time_without_a_quorum_too
     "startup", [StartupPhase.FETCHING_MEMBERS, StartupPhase.WAITING_FOR_PORTS, StartupPhase.OPENING_DATABASE]
 )
 def test_a_container_that_starts_is_left_alone(startup: StartupPhase) -> None:
-    """Who ends it begins its wait again, and so for ever."""
+    """Stopping the container would only make it start its wait again, every time."""
     seen = look(DOWN, probe(tries(REFUSED), own(started(100, startup))))
     assert (seen.cause, seen.advice, seen.confidence) == (
         Cause.STARTING,
@@ -760,12 +765,11 @@ def test_ports_that_never_become_free_are_somebody_elses() -> None:
     by_hand = look(
         DOWN, probe(tries(REFUSED), own(containers=(started(20, StartupPhase.WAITING_FOR_PORTS), stopped)))
     )
-    assert by_hand.cause is Cause.STARTING, "somebody ended the one before: the wait began again"
+    assert by_hand.cause is Cause.STARTING, "the previous container was stopped by hand"
 
 
 def test_a_start_that_hangs_is_ended_once() -> None:
-    """Another process in its container has locked the database; if it is still locked then, that one is
-    elsewhere."""
+    """A restart frees a lock held inside the container. If the lock persists, its holder is elsewhere."""
     slow = look(DOWN, probe(tries(SILENT, connected=True), own(started(100, StartupPhase.OPENING_DATABASE))))
     assert (slow.cause, slow.advice) == (Cause.STARTING, RecommendedAction.WAIT), slow.one_line_text
     busy = own(started(600, StartupPhase.OPENING_DATABASE), load=9.0)
@@ -775,7 +779,7 @@ def test_a_start_that_hangs_is_ended_once() -> None:
         Confidence.CERTAIN,
         RecommendedAction.RESTART,
     )
-    assert "hangs in its start" in stuck.one_line_text and "crictl stop" in stuck.command
+    assert "is stuck starting up" in stuck.one_line_text and "crictl stop" in stuck.command
     before = replace(started(620, StartupPhase.OPENING_DATABASE), state="exited", exit_code=137)
     again = look(
         DOWN, probe(tries(SILENT), own(containers=(started(20, StartupPhase.OPENING_DATABASE), before)))
@@ -823,7 +827,7 @@ def test_an_overloaded_host_is_not_told_to_restart_etcd() -> None:
 
 
 def test_a_host_that_takes_connections_is_not_down() -> None:
-    """Nothing on it answers, SSH neither: a machine that is overloaded, not one to be replaced."""
+    """Not even SSH responds, but the machine is overloaded and must not be replaced."""
     late = Problem(Fault.SILENT, "no session within 8 s")
     view = view_of(
         gone(3, Fault.SILENT), hosts=(host(1), host(2), host(3, link=Reading(0.001, NOW - 60, late)))
@@ -855,7 +859,7 @@ def test_healthy_member_is_not_settled_before_its_host_answers() -> None:
     assert is_diagnosis_final(WELL, 0xA3, replace(came, own_host=own(RUNNING)))
 
 
-# Members of one name.
+# Two members with the same name.
 
 
 def test_a_former_member_of_a_rebuilt_host_is_removed_and_its_host_left_alone() -> None:
@@ -876,9 +880,12 @@ def test_the_host_is_the_living_members_also_where_addresses_do_not_tell() -> No
 
 def test_what_runs_on_a_host_is_the_living_member() -> None:
     third = next(h for h in ONE_DEAD.hosts if h.name == M3)
-    on_host, of_host = member_on(ONE_DEAD, third), find_member_on_host(ONE_DEAD, third)
+    on_host, of_host = (
+        host_selection.find_member_on_host(ONE_DEAD, third),
+        find_member_on_host(ONE_DEAD, third),
+    )
     assert on_host is not None and on_host.member.id == 0xA3, "backups are taken from there"
-    assert of_host is not None and of_host.id == 0xA3, "a restore looks at its data"
+    assert of_host is not None and of_host.id == 0xA3, "a restore reads its data"
 
 
 def test_while_neither_answers_nobody_is_removed() -> None:
@@ -891,7 +898,7 @@ def test_while_neither_answers_nobody_is_removed() -> None:
         for one in (0xA3, FORMER.id):
             assert diagnose_member(view, one, probe(tries(REFUSED))).advice is not RecommendedAction.REMOVE
     assert (
-        "Remove neither before one of them answers"
+        "Do not remove either until one of them responds"
         in diagnose_member(unknown, 0xA3, probe(tries(REFUSED))).one_line_text
     )
 
@@ -931,7 +938,7 @@ def test_a_container_of_another_member_is_never_to_be_ended() -> None:
 
 
 def test_a_member_that_is_listed_by_its_host_name_is_itself() -> None:
-    """Clusters that began with 4.3 have such members; their etcd starts with an address."""
+    """Clusters installed with 4.3 have such members, although their etcd starts with an IP address."""
     third = member(3, peer_urls=("https://etcd-2.ocp.lab:2380",))
     members = Reading(MemberList(0xC1, (member(1), member(2), third), 0xA1), NOW - 1)
     frozen = own(replace(RUNNING, process_state="T", peer_url="https://192.168.50.12:2380"))
@@ -952,7 +959,7 @@ def test_a_finding_tells_them_apart() -> None:
 
 
 def test_http_that_has_a_port_of_its_own_is_no_fault() -> None:
-    """As from OpenShift 4.23 on: the client port ends the connection at the first line of HTTP."""
+    """From OpenShift 4.23 on, the client port closes the connection on an HTTP request."""
     closed = Problem(Fault.DROPPED, "it closes the connection without an answer")
     silent = probe(
         tries(closed, connected=True, certificate=GOOD, verify_code=0, verify_message="ok"), own(RUNNING)

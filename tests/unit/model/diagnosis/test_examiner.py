@@ -1,4 +1,4 @@
-"""Asking about one member from everywhere at once: nobody waits for anybody, and nothing late is heard."""
+"""Probing a member from all hosts in parallel: a slow host blocks no other, and late results are dropped."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ Said = bytes | Exception | Callable[[], bytes]
 
 @dataclass
 class OneHost:
-    """Answers its two scripts, or fails as it is told. Any other command is an error."""
+    """A host that responds to the two probe scripts as configured. Any other command is an error."""
 
     host: str
     tried: Said = TRIED
     looked: Said = LOOKED
-    limits: list[int] = field(default_factory=list)  # seconds of each try
+    limits: list[int] = field(default_factory=list)  # in seconds, one per connection attempt
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if argv[5] == "etcdtui-try":
@@ -58,7 +58,7 @@ class OneHost:
 
 @dataclass
 class Machines:
-    """The API, as far as it is asked."""
+    """The part of the API that the prober queries."""
 
     said: list[dict[str, Any]] | Exception = field(default_factory=list)
 
@@ -73,7 +73,7 @@ class Machines:
 
 @dataclass
 class Cluster:
-    """Three hosts."""
+    """A cluster of three fake hosts."""
 
     hosts: dict[str, OneHost] = field(default_factory=lambda: {name: OneHost(name) for name in NAMES})
     machines: Machines = field(default_factory=Machines)
@@ -112,7 +112,7 @@ def test_every_host_tries_both_ports_and_its_own_host_is_looked_at() -> None:
 
 @dataclass
 class Hanging:
-    """An answer that comes when it is let go."""
+    """A response that blocks until it is released."""
 
     answer: bytes
     free: threading.Event = field(default_factory=threading.Event)
@@ -120,7 +120,7 @@ class Hanging:
 
     def __call__(self) -> bytes:
         self.asked.set()
-        assert self.free.wait(HANGS), "nobody let it go"
+        assert self.free.wait(HANGS), "the response was never released"
         return self.answer
 
 
@@ -136,7 +136,7 @@ def test_a_host_that_hangs_holds_nobody_up_where_the_others_say_enough(
     assert [(host, problem.fault) for host, problem in probe.skipped_hosts] == [("masternode2", Fault.SILENT)]
     count = len(heard)
     hang.free.set()
-    assert len(heard) == count and heard[-1] == probe, "what comes too late is heard by nobody"
+    assert len(heard) == count and heard[-1] == probe, "late results are dropped"
 
 
 def test_a_busy_host_is_waited_for_before_silence_is_a_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -237,7 +237,7 @@ def test_a_host_that_cannot_ask_etcd_is_named_with_its_reason() -> None:
     probe, _ = Cluster(able=NAMES[:1]).examine()
     assert [host for host, _ in probe.skipped_hosts] == ["masternode2", "masternode3"]
     assert {t.host for t in probe.attempts} == {"masternode1"}
-    assert probe.own_host is not None, "to look at a host takes no etcd"
+    assert probe.own_host is not None, "inspecting a host needs no access to etcd"
 
 
 def test_the_machine_is_asked_only_where_there_is_an_api() -> None:

@@ -1,4 +1,4 @@
-"""Findings for OpenShift's alerts: each needs enough samples, and yields to its cause."""
+"""Findings that match OpenShift's alerts: each needs enough samples, and is merged into its cause."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def list_alerts(*first: EndpointView) -> list[Finding]:
 
 
 def grow(*sizes: int) -> EndpointView:
-    """Sizes in MiB, ten minutes apart, up to now."""
+    """Return an endpoint whose database had these sizes in MiB, ten minutes apart and ending now."""
     history = tuple((NOW - 600.0 * ago, size * MIB) for ago, size in enumerate(reversed(sizes)))[::-1]
     now = status(1, db_size=sizes[-1] * MIB, db_in_use=sizes[-1] * MIB)
     return endpoint(1, status=Reading(now, NOW), size_history=history[:-1])

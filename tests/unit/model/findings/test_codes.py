@@ -1,4 +1,4 @@
-"""Codes of findings and causes are public."""
+"""The codes of findings and causes are a public interface."""
 
 from __future__ import annotations
 

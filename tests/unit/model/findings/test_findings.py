@@ -1,4 +1,4 @@
-"""Each rule finds what it should, says it in a sentence, and is silent on a healthy cluster."""
+"""Each rule reports its problem with a summary, evidence and a next step, and none on a healthy cluster."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_a_healthy_cluster_has_nothing_worse_than_advice() -> None:
         (Fault.REFUSED, "is not running"),
         (Fault.SILENT, "is not responding"),
         (Fault.UNREACHABLE, "no network route"),
-        (Fault.DROPPED, "closes connections"),
+        (Fault.DROPPED, "is closing connections"),
         (Fault.TLS, "TLS handshake"),
     ],
 )
@@ -76,11 +76,11 @@ def test_an_unreachable_member_says_why_as_far_as_it_is_told_apart(fault: Fault,
 def test_one_member_down_warns_that_no_more_may_fail() -> None:
     view = with_endpoints(endpoint(1), endpoint(2), gone(3))
     assert assess_cluster_health(view).level is HealthLevel.DEGRADED
-    assert "One more failure loses quorum." in one(view, "member-a3").evidence
-    assert "reboot no other node" in one(view, "member-a3").next_step
+    assert "One more failure will lose quorum." in one(view, "member-a3").evidence
+    assert "Do not reboot other nodes" in one(view, "member-a3").next_step
     with use_hint_style(()):
         step = one(view, "member-a3").next_step
-    assert step == "Reboot no other node. See why: etcdtui diagnose masternode3"
+    assert step == "Do not reboot other nodes. To see why, run: etcdtui diagnose masternode3"
 
 
 def test_fewer_voters_than_nodes_stand_first_though_hosts_and_nodes_are_away() -> None:
@@ -97,14 +97,14 @@ def test_fewer_voters_than_nodes_stand_first_though_hosts_and_nodes_are_away() -
     assert (first.key, first.severity) == ("voters", Severity.WARNING)
     assert first.summary == "1 member for 3 control plane nodes: one failure loses quorum."
     assert not any(each.key in ("good", "tolerance") for each in found(view))
-    assert not any("degraded" in each.summary for each in found(view)), "that is its effect"
+    assert not any("degraded" in each.summary for each in found(view)), "the degraded operators are an effect"
 
 
 def test_no_quorum_comes_first_and_says_that_restoring_is_the_last_resort() -> None:
     view = with_endpoints(leaderless(1), gone(2), gone(3))
     first = found(view)[0]
     assert first.key == "quorum" and first.severity is Severity.CRITICAL
-    assert "Else restore" in first.next_step
+    assert first.next_step.endswith("Otherwise, press R to restore.")
     assert "masternode1" in first.evidence
 
 
@@ -193,7 +193,9 @@ def test_slow_disks_of_several_members_are_one_finding() -> None:
     view = with_endpoints(flushing(1, 0.6), flushing(2, 0.812), flushing(3, 0.6))
     (told,) = [f for f in found(view) if f.severity is Severity.WARNING]
     assert told.summary == "Slow disks (up to 812 ms): masternode1, masternode2 and masternode3."
-    assert told.member_id == 0xA2 and told.next_step.startswith("enter: diagnose masternode2. It is the")
+    assert told.member_id == 0xA2 and told.next_step.startswith(
+        "Press Enter to diagnose masternode2. It is the"
+    )
     assert "masternode3: WAL fsync p99 600 ms" in told.evidence and "storage that they share" in told.evidence
     with use_hint_style(()):
         assert one(view, "slow-disk").next_step.startswith("masternode2 is the slowest.")
@@ -274,13 +276,13 @@ def first_of(count: int, *, learner: bool = False, known: int = 3) -> Finding:
 
 def test_what_makes_the_voters_as_many_as_the_nodes_is_named() -> None:
     two = first_of(2).next_step
-    assert two == "Wait: the etcd operator adds masternode3. Reboot no node."
+    assert two == "Wait for the etcd operator to add masternode3. Do not reboot any node."
     joining = first_of(3, learner=True).next_step
-    assert joining == "Wait: masternode3 catches up, then votes. Reboot no node."
-    # A node that stayed behind after another took its place is deleted; three voters bear a reboot.
+    assert joining == "Wait for masternode3 to catch up and vote. Do not reboot any node."
+    # A leftover node whose member was replaced should be deleted. Three voters tolerate a reboot.
     three = first_of(3, known=4)
     assert three.summary == "3 members for 4 control plane nodes: 1 failure tolerated."
-    assert "adds masternode4" in three.next_step and "delete that node" in three.evidence
+    assert "add masternode4" in three.next_step and "delete that node" in three.evidence
     assert "Before any reboot: m." in three.evidence
 
 
@@ -345,23 +347,23 @@ def test_a_data_disk_that_is_full_is_more_than_a_warning() -> None:
     assert "Do not delete etcd's own files" in finding.next_step
     no_inode = replace(full, data_disk=DiskSpace("/var", 100 * MIB, 50 * MIB, 0))
     view = healthy(hosts=(host(1, facts=Reading(no_inode, NOW)),))
-    assert "no inode left" in one(view, "disk").summary
+    assert "no inodes left" in one(view, "disk").summary
 
 
 def test_what_will_fail_next_week_is_told_with_its_time_and_its_key() -> None:
-    """A disk that fills, a clock that nothing sets, a certificate that nobody renewed."""
+    """A disk that is filling up, a certificate about to expire, and a clock without a time server."""
     gib, hour = 1024 * MIB, 3600.0
     filling = tuple((NOW - n * hour, (50 - n) * gib) for n in range(10, 0, -1))
     first = one(healthy(hosts=(replace(host(1), disk_history=filling),)), "disk")
     assert first.summary == "masternode1: the etcd disk will be full in 2 d 2 h."
-    assert "fills by 1.0G an hour, seen for 10 h" in first.evidence
+    assert "grown by 1.0G per hour over the last 10 h" in first.evidence
     ends = (Certificate("/x/etcd-peer-masternode1.crt", NOW + 86400 * 5),)
     second = one(healthy(hosts=(changed(1, certificates=ends),)), "certificate")
     assert second.summary == "masternode1: etcd-peer-masternode1.crt expires in 5 d."
     third = one(healthy(hosts=(changed(1, time_source=TimeSource("ntp1", 0.1, 5 * hour)), host(2))), "clock")
     assert third.summary == "masternode1: clock has had no time server for 5 h."
     for finding in (first, second, third):
-        assert finding.next_step.startswith("F on masternode1: ") and finding.member_id == 0xA1
+        assert finding.next_step.startswith("Press F on masternode1 to ") and finding.member_id == 0xA1
 
 
 def test_a_disk_that_grew_for_minutes_or_once_or_was_cleaned_is_no_finding() -> None:
@@ -377,7 +379,7 @@ def test_a_clock_on_which_all_hosts_agree_is_right() -> None:
     view = healthy(hosts=tuple(changed(n, clock_offset=-30.0) for n in (1, 2, 3)))
     assert one(view, "clock").summary == "This machine's clock is 30 s ahead."
     alone = healthy(hosts=(changed(1, clock_offset=-30.0), host(2), host(3)))
-    assert one(alone, "clock").next_step == "F on masternode1: set it by its time server."
+    assert one(alone, "clock").next_step == "Press F on masternode1 to sync it with its time server."
 
 
 def codes(view: ClusterView, *wanted: FindingCode) -> list[FindingCode]:
@@ -404,7 +406,7 @@ def test_slow_host_agrees_with_the_others_within_its_round_trip() -> None:
 
 
 def with_certificates(signer: int, own: int, version: str = "4.16.3") -> ClusterView:
-    """A cluster whose signer and peer certificates end in that many days."""
+    """Return a cluster whose signer and peer certificates expire in the given numbers of days."""
     bundle = Certificate("/c/configmaps/etcd-all-bundles/server-ca-bundle.crt", NOW + signer * 86400)
     peers = {n: Certificate(f"/c/secrets/etcd-peer-masternode{n}.crt", NOW + own * 86400) for n in (1, 2, 3)}
     hosts = tuple(changed(n, certificates=(bundle, peer)) for n, peer in peers.items())
@@ -460,11 +462,13 @@ def test_free_pages_count_by_the_part_in_use_and_are_left_to_the_operator() -> N
     def fragmented(used: int, **facts: object) -> list[str]:
         first = endpoint(1, status=Reading(status(1, db_size=400 * MIB, db_in_use=used * MIB), NOW))
         view = healthy(endpoints=(first, endpoint(2), endpoint(3)), api=api(**facts))
-        return [f.next_step.split()[0] for f in found(view) if f.code is FindingCode.FRAGMENTED]
+        return [" ".join(f.next_step.split()[:3]) for f in found(view) if f.code is FindingCode.FRAGMENTED]
 
     assert fragmented(90) == []
-    assert fragmented(110) == ["Wait:"]
-    assert fragmented(110, version="4.8.2") == fragmented(110, topology="SingleReplica") == ["Defragment"]
+    assert fragmented(110) == ["The operator should"]
+    assert (
+        fragmented(110, version="4.8.2") == fragmented(110, topology="SingleReplica") == ["Defragment at a"]
+    )
 
 
 def test_certificates_that_expire_together_are_one_finding() -> None:
@@ -479,7 +483,9 @@ def test_certificates_that_expire_together_are_one_finding() -> None:
     )
     assert first.summary == "masternode1: old.crt expired 1 h ago." and first.severity is Severity.CRITICAL
     assert second.summary == "masternode1: 3 certificates expire, the first in 5 d."
-    assert all(name in second.evidence for name in names) and second.next_step.startswith("F on masternode1")
+    assert all(name in second.evidence for name in names) and second.next_step.startswith(
+        "Press F on masternode1"
+    )
 
 
 def test_what_is_missing_on_a_host_is_told_part_by_part() -> None:
@@ -493,7 +499,7 @@ def test_a_host_that_only_the_configuration_still_knows_is_no_trouble() -> None:
     replaced = host(3, name="masternode9", node="", address="192.168.50.99", link=off)
     view = healthy(hosts=(host(1), host(2), host(3), replaced))
     finding = one(view, "left-masternode9")
-    assert finding.severity is Severity.ADVICE and "remove it there" in finding.next_step
+    assert finding.severity is Severity.ADVICE and "remove it from there" in finding.next_step
     silent = healthy(hosts=(host(1), host(2), host(3, link=off)))
     assert one(silent, "host-masternode3").severity is Severity.WARNING, "a member's host is missed"
 
@@ -560,11 +566,11 @@ def test_a_finding_is_two_lines_at_80_columns() -> None:
 
 
 def test_one_trouble_is_one_finding_with_the_cause_first() -> None:
-    """A member that is down, its pod, its node, the operator and the limit of failures."""
+    """The effects concern its pod, its node, the operator and the fault tolerance."""
     view = troubled()[1]
     first = found(view)[0]
     assert (first.key, first.member_id) == ("member-a3", 0xA3)
-    for effect in ("CrashLoopBackOff", "not Ready", "etcd is degraded", "One more failure loses quorum"):
+    for effect in ("CrashLoopBackOff", "not Ready", "etcd is degraded", "One more failure will lose quorum"):
         assert effect in first.evidence
     subjects = [f.key for f in found(view) if f.severity in (Severity.CRITICAL, Severity.WARNING)]
     assert not [key for key in subjects if key.startswith(("pod-", "operator-", "tolerance"))]
@@ -582,10 +588,10 @@ def test_an_effect_keeps_its_weight() -> None:
 @pytest.mark.parametrize(
     ("endpoints", "step"),
     [
-        ((leaderless(1), gone(2), gone(3)), "Start etcd on masternode2 or masternode3: F on its row (no "),
+        ((leaderless(1), gone(2), gone(3)), "Press F on masternode2 or masternode3 to start etcd"),
         (
             (gone(1), gone(2), gone(3)),
-            "Start etcd on 2 of masternode1, masternode2 and masternode3: F on each",
+            "Press F on 2 of masternode1, masternode2 and masternode3 to start etcd",
         ),
     ],
 )
@@ -597,7 +603,7 @@ def test_only_a_member_on_a_host_that_answers_is_named() -> None:
     off = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer."), NOW - 50)
     view = with_endpoints(leaderless(1), gone(2), gone(3))
     finding = one(replace(view, hosts=(host(1), host(2, link=off), host(3))), "quorum")
-    assert finding.next_step.startswith("Start etcd on masternode3: F on its row (no data loss).")
+    assert finding.next_step.startswith("Press F on masternode3 to start etcd (no data loss).")
     assert finding.member_id == 0xA3
 
 
@@ -613,30 +619,30 @@ def test_an_expired_certificate_and_the_handshake_that_fails_are_one_finding() -
     view = with_endpoints(endpoint(1), endpoint(2), gone(3, Fault.TLS))
     view = replace(view, hosts=(host(1), host(2), host(3, facts=Reading(expired, NOW))))
     first, *others = found(view)
-    assert first.summary == "masternode3: TLS handshake fails"
+    assert first.summary == "masternode3: TLS handshake is failing"
     assert "etcd-serving-masternode3.crt expired 1 h ago." in first.evidence
     assert not [f for f in others if "certificate" in f.key]
 
 
 def test_a_silent_host_that_was_not_reached_yet_is_not_to_be_started() -> None:
-    """It may have no power: a refused connection shows that a host is on."""
+    """Such a host may have no power, whereas a refused connection shows that a host is on."""
     unheard = Reading()
     hosts = (host(1), replace(host(2), link=unheard), replace(host(3), link=unheard))
     silent = with_endpoints(gone(1, Fault.SILENT), gone(2, Fault.SILENT), gone(3))
     step = one(replace(silent, hosts=hosts), "quorum").next_step
-    assert step.startswith("Start etcd on masternode3:")
+    assert step.startswith("Press F on masternode3 to start etcd")
     both = with_endpoints(leaderless(1), gone(2, Fault.SILENT), gone(3, Fault.SILENT))
     step = one(replace(both, hosts=hosts), "quorum").next_step
     assert step.startswith("Bring back masternode2 or masternode3 ")
 
 
 def test_a_member_that_waits_for_its_peers_is_not_to_be_started() -> None:
-    """Started without a quorum, etcd holds its port open and does not respond."""
+    """When started without quorum, etcd keeps its port open but does not respond."""
     off = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer."), NOW - 50)
     hosts = (host(1), replace(host(2), link=off), host(3))
     view = with_endpoints(gone(1, Fault.SILENT), gone(2, Fault.SILENT), gone(3))
     finding = one(replace(view, hosts=hosts), "quorum")
-    assert finding.next_step.startswith("Start etcd on masternode3: F on its row (no data loss).")
+    assert finding.next_step.startswith("Press F on masternode3 to start etcd (no data loss).")
 
 
 @pytest.mark.parametrize(
@@ -662,25 +668,29 @@ def test_a_defect_in_one_rule_hides_no_other_finding(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(all_rules, "RULES", (disk_shape, *all_rules.RULES))
     defect, *others = found(healthy())
     assert tuple(others) == expected
-    assert "could not check “disk shape”" in defect.summary and "\x1b" not in defect.evidence
+    assert "the rule “disk shape” failed" in defect.summary and "\x1b" not in defect.evidence
 
 
 @pytest.mark.parametrize(
     ("view", "key", "step"),
     [
-        (healthy(), "backup", ":help backup: how to take one and copy it off."),
+        (healthy(), "backup", "Run :help backup to see how to take one and copy it off."),
         (
             with_endpoints(leaderless(1), gone(2), gone(3)),
             "quorum",
-            "Start etcd on masternode2 or masternode3: enter on its row (no data loss). "
-            "Else restore: :help restore",
+            "Press Enter on masternode2 or masternode3 to see how to start etcd (no data loss). "
+            "Otherwise, run :help restore to see how to restore.",
         ),
         (
             healthy(api=api(pending_csrs=2)),
             "csrs",
             "Review and approve them: oc adm certificate approve NAME",
         ),
-        (healthy(api=api(quorum_guard_off=True)), "guard", "Turn the quorum guard on: oc edit etcd cluster"),
+        (
+            healthy(api=api(quorum_guard_off=True)),
+            "guard",
+            "To turn the quorum guard on, run: oc edit etcd cluster",
+        ),
     ],
 )
 def test_in_read_only_mode_the_next_step_is_one_that_is_left(view: ClusterView, key: str, step: str) -> None:

@@ -1,4 +1,4 @@
-"""What is told where only the API leads to the hosts, and it is down or keeps this login out."""
+"""Findings when hosts are reached only through the API, and it is down or rejects the login."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ DOWN = Problem(Fault.REFUSED, "The API refuses the connection.", "Is the API ser
 
 
 def barred(problem: Problem, api: Problem | None) -> ClusterView:
-    """Nothing was ever heard of the hosts, nor of etcd."""
+    """Return a view in which neither the hosts nor etcd have ever responded."""
     silent = Reading[float]().with_problem(problem, NOW)
     hosts = tuple(host(n, access_method=AccessMethod.API, link=silent, facts=Reading()) for n in (1, 2, 3))
     view = healthy(hosts=hosts, endpoints=(), query_host="", locations=())
@@ -51,7 +51,7 @@ def test_a_login_that_may_read_and_not_run_commands_is_told_once() -> None:
 
 def test_an_api_that_is_down_takes_its_hosts_with_it() -> None:
     found = told(barred(DOWN, DOWN))
-    assert "make “ssh core@masternode1” work" in found["api"].next_step
+    assert "Get “ssh core@masternode1” working" in found["api"].next_step
     assert "masternode2: not reachable through the API" in found["api"].evidence
     assert not [key for key in found if key.startswith("host-")]
 

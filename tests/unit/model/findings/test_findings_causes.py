@@ -1,4 +1,4 @@
-"""Findings name the cause: effects become its evidence, and nothing is lost on the way."""
+"""Findings name the cause. Its effects become its evidence, and none is lost when they are merged."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from tests.views import (
 
 
 def with_expired_certificates(view: ClusterView) -> ClusterView:
-    """The certificates for the members' own connections ended an hour ago, on every host."""
+    """Return the view with the peer certificate on every host expired an hour ago."""
     expired = (
         changed(n, certificates=(Certificate(f"/x/etcd-peer-masternode{n}.crt", NOW - 3600),))
         for n in (1, 2, 3)
@@ -39,7 +39,7 @@ def with_expired_certificates(view: ClusterView) -> ClusterView:
 
 
 def test_expired_certificates_that_cost_the_quorum_are_seen_beside_it() -> None:
-    """Every member runs without a leader: that is an effect of the lost quorum, its cause is not."""
+    """Members without a leader are an effect of the lost quorum, but the certificates are its cause."""
     first, *others = found(with_expired_certificates(with_endpoints(*map(leaderless, (1, 2, 3)))))
     assert first.key == "quorum"
     ended = [f for f in others if f.severity is Severity.CRITICAL]
@@ -48,7 +48,7 @@ def test_expired_certificates_that_cost_the_quorum_are_seen_beside_it() -> None:
 
 
 def test_no_finding_is_lost_when_effects_are_merged() -> None:
-    """What explains a finding may be explained itself."""
+    """The cause of a finding may itself be the effect of another."""
     gone_api = Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30)
     lost = replace(with_endpoints(leaderless(1), gone(2), gone(3, Fault.SILENT)), api=gone_api)
     away = Reading(0.001, NOW - 60, Problem(Fault.SILENT, "No answer within 3 s."), NOW - 50)
@@ -81,7 +81,7 @@ def test_where_pacemaker_runs_etcd_nobody_is_told_to_start_or_restore_it() -> No
     facts = api(topology="DualReplica", nodes=tuple(NodeFacts(f"masternode{n}", "", True) for n in (1, 2)))
     two = Reading(MemberList(0xC1, (member(1), member(2)), 0xA1), NOW - 1)
     lost = healthy(members=two, endpoints=(leaderless(1), gone(2)), hosts=(host(1), host(2)), api=facts)
-    assert one(lost, "quorum").next_step == "Let pacemaker start etcd. Its state: sudo pcs status"
+    assert one(lost, "quorum").next_step == "Let pacemaker start etcd. Check it with: sudo pcs status"
     fenced = healthy(
         members=Reading(MemberList(0xC1, (member(1),), 0xA1), NOW - 1),
         endpoints=(endpoint(1),),
@@ -92,8 +92,8 @@ def test_where_pacemaker_runs_etcd_nobody_is_told_to_start_or_restore_it() -> No
 
 
 def test_a_stranger_at_a_members_address_is_no_member_that_runs() -> None:
-    """masternode3 was restored alone: it explains the lost quorum, and does not help it back."""
+    """masternode3 was restored on its own. That explains the lost quorum, and it cannot help to regain it."""
     alone = endpoint(3, status=Reading(status(3, cluster_id=0xBAD, leader_id=0xA3), NOW))
     view = with_endpoints(leaderless(1), gone(2), alone)
-    assert one(view, "quorum").next_step.startswith("Start etcd on masternode2: F on its row")
-    assert one(view, "member-a3").summary == "masternode3: another etcd answers at its address"
+    assert one(view, "quorum").next_step.startswith("Press F on masternode2 to start etcd")
+    assert one(view, "member-a3").summary == "masternode3: another etcd is responding at its address"

@@ -1,4 +1,4 @@
-"""What is found about backups in all places: one sentence each, with evidence and the next step."""
+"""Findings about the backups in all locations, each with a summary, evidence and a next step."""
 
 from __future__ import annotations
 
@@ -66,15 +66,15 @@ def test_no_backup_anywhere() -> None:
     problem = Problem(Fault.REFUSED, "nexus: connection refused.")
     finding = one(view_of(problem=problem), "backup")
     assert finding.severity is Severity.WARNING and finding.summary == "No backup found."
-    assert finding.evidence == "Not reached: nexus." and "b: " in finding.next_step
+    assert finding.evidence == "Could not reach nexus." and "Press b" in finding.next_step
 
 
 def test_backups_of_which_none_is_proven() -> None:
     view = view_of(placed(LOCAL_MACHINE, stamp=stamp(2)))
-    assert "No backup is verified" in one(view, "backup").summary
+    assert "No backup has been verified" in one(view, "backup").summary
     assert stamp(2) in one(view, "backup").evidence
     foreign = proven(LOCAL_MACHINE, 1, cluster="test", members=ELSEWHERE)
-    assert "No backup is verified" in one(view_of(foreign), "backup").summary
+    assert "No backup has been verified" in one(view_of(foreign), "backup").summary
 
 
 def test_a_last_proven_backup_older_than_the_limit_that_is_configured() -> None:
@@ -90,7 +90,7 @@ def test_a_last_proven_backup_older_than_the_limit_that_is_configured() -> None:
 
 def test_a_backup_from_the_future_is_not_young() -> None:
     finding = one(view_of(proven(LOCAL_MACHINE, -48)), "backup")
-    assert "dated in the future" in finding.summary and "Compare the clocks" in finding.evidence
+    assert "dated in the future" in finding.summary and "Compare this machine's clock" in finding.evidence
     assert "2 h old" in one(view_of(proven(LOCAL_MACHINE, -48), proven(LOCAL_MACHINE, 2)), "backup").summary
     assert "30 h old" in one(view_of(proven(LOCAL_MACHINE, -48), proven(LOCAL_MACHINE, 30)), "backup").summary
     assert (
@@ -113,7 +113,7 @@ def test_on_a_host_of_the_cluster_here_is_no_place_off_it() -> None:
     assert "on the cluster only" in finding.summary
     assert finding.evidence == f"{stamp(2)}, here (a host of the cluster)."
     assert "off the cluster: 2 h" in one(view_of(proven(here, 2), proven(NEXUS, 2)), "backup").summary
-    broken = LocationView(here, Reading(None, None, Problem(Fault.REFUSED, "No leave to read.")))
+    broken = LocationView(here, Reading(None, None, Problem(Fault.REFUSED, "Permission denied.")))
     assert "on this machine cannot be listed" in one(healthy(locations=(broken,)), "place-here").summary
 
 
@@ -124,7 +124,9 @@ def on_host(read: BackupCopy) -> tuple[tuple[HostView, ...], list[BackupCopy]]:
     return (view,), [read]  # as listed, and as read with its manifest
 
 
-@pytest.mark.parametrize("sets", [(), (proven(LOCAL_MACHINE, 50),)], ids=["nothing known", "only an old one"])
+@pytest.mark.parametrize(
+    "sets", [(), (proven(LOCAL_MACHINE, 50),)], ids=["nothing known", "only an old backup"]
+)
 def test_nothing_is_called_missing_before_every_place_was_looked_at(sets: Sequence[BackupCopy]) -> None:
     view = view_of(*sets)
     waiting = replace(view, locations=(view.locations[0], LocationView(NEXUS)))
@@ -144,7 +146,7 @@ def test_a_place_that_cannot_be_listed_speaks_for_itself() -> None:
 def test_uploads_that_are_owed_once_they_should_have_arrived() -> None:
     finding = one(view_of(proven(LOCAL_MACHINE, 2), proven(LOCAL_MACHINE, 3)), "owed-nexus")
     assert finding.severity is Severity.WARNING
-    assert finding.summary == "Store “nexus” lacks 2 verified backups."
+    assert finding.summary == "Store “nexus” is missing 2 verified backups."
     assert finding.evidence.startswith(f"{stamp(2)} and {stamp(3)}.")
     assert one(view_of(proven(LOCAL_MACHINE, 0.1)), "owed-nexus").severity is Severity.ADVICE
     assert not found(view_of(proven(LOCAL_MACHINE, 2), proven(NEXUS, 2)), "owed")
@@ -169,7 +171,10 @@ def test_many_halves_are_one_finding() -> None:
     ("copy", "said"),
     [
         (replace(proven(LOCAL_MACHINE, 2), manifest=None, manifest_error="It is not JSON."), "not JSON"),
-        (placed(LOCAL_MACHINE, of(2), stamp=stamp(2), sizes=(SIZE + 512, 70_000)), "other names or sizes"),
+        (
+            placed(LOCAL_MACHINE, of(2), stamp=stamp(2), sizes=(SIZE + 512, 70_000)),
+            "other file names or sizes",
+        ),
         (
             proven(LOCAL_MACHINE, 2, checks=(*GOOD, Check("structure", CheckOutcome.FAILED, "No."))),
             "failed checks: structure",

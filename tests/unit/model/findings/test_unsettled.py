@@ -1,4 +1,4 @@
-"""What status says after a restore, when only SSH or only the API answers."""
+"""Findings after a restore, when only SSH or only the API is available."""
 
 from dataclasses import replace
 
