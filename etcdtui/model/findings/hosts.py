@@ -183,12 +183,11 @@ def _check_disks(
         forecast = forecast_disk_space(view, host) if is_data_disk else DiskForecast(disk, GrowthRate())
         key = f"disk-{host.name}-{disk.path}"
         member_id = members[0].id if is_data_disk and members else None
-        manual_step = "Free up space there: backups and defragmentation need it."
-        step = (
-            _advise_host_repair(view, members, "free space. Do not delete etcd's own files", manual_step)
-            if is_data_disk
-            else manual_step
-        )
+        step = "Free up space there: backups and defragmentation need it."
+        if is_data_disk and members:
+            repair = advise_repair("free space", view.read_only, members[0].label)
+            warning = "Do not delete etcd's own files."
+            step = choose_wording(f"{repair} {warning}", f"{warning} {repair}")
         impact = " etcd stops when it cannot write its log." if is_data_disk else ""
         if is_data_disk and disk.is_full:
             inode_note = ", no inodes left" if disk.inodes_free == 0 else ""
