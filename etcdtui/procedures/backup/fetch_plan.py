@@ -127,7 +127,7 @@ def _choose_copy(
     if not copies:
         raise NotAllowed(
             f"The backup {backup.stamp} is not in {store_label}. "
-            f"It is in {join_with_and(backup.location_labels)}.",
+            f"Known locations: {join_with_and(backup.location_labels)}.",
             "To copy it from a host, open its details in the dashboard and press b.",
             code=Refusal.NO_BACKUP,
         )
