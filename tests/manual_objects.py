@@ -18,7 +18,7 @@ def objects() -> list[dict[str, Any]]:
 
 
 def rules(account: str, namespace: str) -> list[dict[str, Any]]:
-    """Rules of all roles bound to an account, each with its namespace."""
+    """Return the rules of all roles bound to a service account, each with its namespace."""
     roles = {(o["kind"], o["metadata"].get("namespace", ""), o["metadata"]["name"]): o for o in objects()}
     found = []
     for one in objects():
@@ -31,12 +31,12 @@ def rules(account: str, namespace: str) -> list[dict[str, Any]]:
 
 
 def configuration() -> str:
-    """The job's clusters.toml."""
+    """Return the CronJob's clusters.toml."""
     maps = [one for one in objects() if one["kind"] == "ConfigMap"]
     return str(maps[0]["data"]["clusters.toml"])
 
 
 def job() -> dict[str, Any]:
-    """The job's pod."""
+    """Return the CronJob's pod spec."""
     jobs = [one for one in objects() if one["kind"] == "CronJob"]
     return dict(jobs[0]["spec"]["jobTemplate"]["spec"]["template"]["spec"])

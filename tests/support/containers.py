@@ -1,4 +1,4 @@
-"""A host whose crictl is the lab's, with the containers that a test names."""
+"""A host that runs the lab's crictl and has the containers that a test adds."""
 
 import json
 import subprocess

@@ -1,4 +1,4 @@
-"""Backups with chosen values, and values encrypted as the API server does it."""
+"""Builders for backups that hold given values, optionally encrypted the way the API server encrypts them."""
 
 import gzip
 import io
@@ -39,7 +39,10 @@ ROUTE = {
 
 
 def make_config(keys, resources=("secrets", "configmaps")):
-    """An EncryptionConfiguration. ``keys``: the secret for each cipher and name; the first one writes."""
+    """Return an EncryptionConfiguration.
+
+    ``keys`` maps (cipher, name) to the secret. The first key is used for writing.
+    """
     providers = [
         {cipher: {"keys": [{"name": name, "secret": b64encode(secret).decode()}]}}
         for (cipher, name), secret in keys.items()
@@ -77,7 +80,7 @@ def write_resources(folder, config=None):
 
 
 def write_backup(folder, values, config=None):
-    """Both files of a backup; ``values``: by key."""
+    """Write both files of a backup. ``values`` maps etcd keys to their values."""
     snapshot = folder / f"snapshot_{STAMP}.db"
     made_snapshot.write_values(snapshot, values)
     snapshot.write_bytes(resealed(snapshot.read_bytes()))

@@ -1,4 +1,4 @@
-"""The watcher of the API: a login that ended is read anew, one that fails is not asked again and again."""
+"""The API watcher reloads an expired login, and backs off when a login keeps failing."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tests.waiting import GIVE_UP
 
 
 class FakeApi:
-    """Accepts ``accepted`` logins; ``logins`` are what each load brings, the last one for ever."""
+    """Accepts the logins in ``accepted``. Each load takes the next of ``logins``; the last repeats."""
 
     made: FakeApi
 
@@ -88,7 +88,7 @@ def watch(monkeypatch: pytest.MonkeyPatch, clock: Clock) -> Iterator[ApiWatcher]
 
 
 def tries(watcher: ApiWatcher, clock: Clock, seconds: float) -> int:
-    """Rounds as they come; how often a login was tried."""
+    """Poll for that many seconds and return the number of login attempts."""
     before = FakeApi.made.loads
     until = clock.now + seconds
     while clock.now < until:
@@ -200,4 +200,4 @@ def test_a_login_that_hangs_holds_up_neither_the_start_nor_the_end(
     assert begun.wait(GIVE_UP) and not left.is_set()
     watch.close()
     assert left.wait(GIVE_UP)
-    assert watch.state.view().api.problem is None, "what we ended ourselves is no news"
+    assert watch.state.view().api.problem is None, "a login that we cancelled is not a problem"

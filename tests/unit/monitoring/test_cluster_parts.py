@@ -1,4 +1,4 @@
-"""The shared state, the query host, the inventory and when a look is complete."""
+"""The shared cluster state, query host selection, the saved inventory, and when a view is complete."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class TestQueryHostSelector:
         assert len(changes) == 2
 
     def test_the_board_knows_at_once_how_many_hosts_are_left(self) -> None:
-        """With one alone, what it does not reach counts as down: nobody else could tell."""
+        """With a single host left, a member that it cannot reach counts as down: no other host can check."""
         b = board()
         selector = QueryHostSelector(b, lambda: None)
         for name in "abc":
@@ -127,7 +127,7 @@ class TestInventory:
         assert path.parent.stat().st_mode & 0o777 == 0o700
 
     def test_a_list_that_no_member_gave_is_not_kept(self, tmp_path: Path) -> None:
-        """Its IDs are placeholders: compared with them, all data on the hosts would be another cluster's."""
+        """Its IDs are placeholders, so the data on every host would seem to belong to another cluster."""
         given = healthy()
         guess = MemberList(0, (member(1, id=1, listed=False), member(2, id=2, listed=False)))
         supposed = replace(given, members=Reading(guess))
@@ -310,7 +310,7 @@ class TestSettled:
         assert is_view_complete(healthy(hosts=(host(1, link=dead),), endpoints=(), query_host=""))
 
     def test_a_host_that_ssh_may_still_reach_is_waited_for(self) -> None:
-        """Else it would be chance whether the backups on it are seen."""
+        """Otherwise timing would decide whether the backups on the host are listed."""
         seen = host(1).facts
         assert seen.value is not None
         in_pod = replace(seen, value=replace(seen.value, has_host_access=False))

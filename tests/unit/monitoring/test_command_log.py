@@ -1,4 +1,4 @@
-"""What the command log keeps of commands, scripts and streams."""
+"""How the command log records commands, scripts and streams."""
 
 from __future__ import annotations
 
@@ -116,7 +116,7 @@ def test_a_command_without_an_end_tells_why() -> None:
     with pytest.raises(Unreachable):
         runner.stream(("y",), timeout=1)
     assert [(r.status, r.error) for r in log.records()] == [(None, "masternode1 is gone.")] * 2
-    assert all(r.seconds is not None for r in log.records()), "neither runs on"
+    assert all(r.seconds is not None for r in log.records()), "neither is still running"
 
 
 def test_a_stream_runs_on_until_it_is_let_go() -> None:
@@ -165,7 +165,7 @@ def test_the_same_failure_again_and_again_is_one_record() -> None:
     inner.answer = Unreachable("no answer")
     with pytest.raises(Unreachable):
         runner.run(("cat",), timeout=1)
-    assert [r.repeat_count for r in log.records()][-2:] == [1, 1], "a success between them parts them"
+    assert [r.repeat_count for r in log.records()][-2:] == [1, 1], "a success in between separates them"
 
 
 def test_the_log_is_bounded_and_keeps_what_runs_on() -> None:

@@ -24,7 +24,7 @@ from tests.waiting import GIVE_UP
 
 
 class HeldWorld(TroubledWorld):
-    """Its probes end when ``released`` is set."""
+    """A cluster whose probes block until ``released`` is set."""
 
     def __init__(self, situation: Situation) -> None:
         super().__init__(situation)
@@ -38,7 +38,7 @@ class HeldWorld(TroubledWorld):
 
 
 class WorldState(ClusterState):
-    """The view of a world, with the probes that were recorded."""
+    """Returns the fake cluster's view, with the recorded probes added."""
 
     def __init__(self, context: TroubledWorld) -> None:
         super().__init__(ClusterSettings("prod", False, True))
@@ -69,7 +69,7 @@ def test_status_names_a_defragmentation_with_its_age_and_advises_to_wait() -> No
     first, *_ = findings = collect_findings(view, assess_cluster_health(view))
     told = status_to_json(view, assess_cluster_health(view), findings)
     assert told["members"][2]["cause"] == told["findings"][0]["cause"] == "being-defragmented"
-    assert first.severity is Severity.WARNING and "for 40 s" in first.summary
+    assert first.severity is Severity.WARNING and "40 s so far" in first.summary
     assert first.action is not None and first.action.kind is NextStepKind.WAIT
 
 
@@ -81,7 +81,7 @@ def test_watcher_follows_a_failure_from_its_start_to_its_end(monkeypatch: pytest
     watcher = DiagnosisWatcher(state, context)
 
     def run_round(at: float) -> int:
-        """The number of probes so far, once they have ended."""
+        """Poll at that time, wait for the probes to finish, and return their total number."""
         clock.monotonic = lambda: at
         watcher.poll()
         # A thread that ends leaves threading.enumerate() while it is still alive.

@@ -1,4 +1,4 @@
-"""How hosts are found: configuration, API, member list, and what is remembered of the last time."""
+"""Host discovery from the configuration, the API, the member list and the saved inventory."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ FACTS = ApiFacts(nodes=(NodeFacts("masternode1", "192.168.50.10", True), NodeFac
 
 
 class Nobody:
-    """A host where nothing listens."""
+    """A runner for a host that refuses every connection."""
 
     def __init__(self, host: ConfiguredHost) -> None:
         self.host = host.name
@@ -89,7 +89,7 @@ def test_one_master_is_enough_the_member_list_names_the_others(start: Start) -> 
         "masternode2": "192.168.50.11",
         "masternode3": "192.168.50.12",
     }
-    assert [(h.user, h.port) for h in connected] == [("core", 2222)] * 3, "as the first is logged in to"
+    assert [(h.user, h.port) for h in connected] == [("core", 2222)] * 3, "all use the first host's login"
 
 
 def test_the_api_names_hosts_and_the_next_start_remembers_them(start: Start) -> None:
@@ -101,7 +101,7 @@ def test_the_api_names_hosts_and_the_next_start_remembers_them(start: Start) -> 
     assert found == {"masternode1": "192.168.50.10", "m2": "fd00::2"}
     cluster.close()
     again, _ = start(only_api)
-    assert names(again, 2) == found, "with the API down it would have no other way"
+    assert names(again, 2) == found, "with the API down, nothing else lists the hosts"
 
 
 def test_hosts_that_are_configured_are_the_only_ones(start: Start) -> None:
@@ -142,7 +142,7 @@ def test_a_member_restored_alone_does_not_replace_the_list(start: Start) -> None
 
 
 def short_and_long(start: Start) -> Cluster:
-    """masternode1 by its short name, from the command line, and by its long one, from the API."""
+    """Start a cluster that knows masternode1 twice: by its short name (--ssh) and its full name (API)."""
     cluster, _ = start(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
     names(cluster, 1)
     facts = ApiFacts(
@@ -234,7 +234,7 @@ def told(*names: str, addresses: tuple[str, ...] = ()) -> HostIdentity:
         ([*FOUND, KnownHost("m", "m", False, told("b"))], {"b": "m"}),
         ([*FOUND, KnownHost("m", "m", False, told(addresses=("10.0.0.1",)))], {"a": "m"}),
         ([KnownHost("m", "10.0.0.2", False), *FOUND], {"b": "m"}),
-        # The one known earlier stays, whichever tells it.
+        # The host that was known first is kept, whichever of the two reports the identity.
         ([FOUND[0], KnownHost("A", "fd00::1", True, told("a"))], {}),
         (
             [
@@ -243,7 +243,7 @@ def told(*names: str, addresses: tuple[str, ...] = ()) -> HostIdentity:
             ],
             {"A": "a"},
         ),
-        # Two of the configuration are two, and two machines with one address are two.
+        # Two configured hosts are never merged, nor are two machines that share an address.
         ([KnownHost("m", "m", False, told("n")), KnownHost("n", "n", False, told("n"))], {}),
         (
             [
@@ -252,7 +252,7 @@ def told(*names: str, addresses: tuple[str, ...] = ()) -> HostIdentity:
             ],
             {},
         ),
-        # All three are one: none is left without the one that stays.
+        # All three are the same machine, so both duplicates map to the host that is kept.
         (
             [
                 KnownHost("x", "1.1.1.1", True, told("x", "y")),
@@ -292,7 +292,7 @@ def test_a_name_that_no_host_has_is_a_problem_and_never_a_connection(start: Star
         (NodeFacts("m2", bad or "-", True), NodeFacts(bad or "-", "10.0.0.2", True))
     )
     found = cluster.view().hosts[1:]
-    assert found and all(h.link.problem and "does not connect" in h.link.problem.message for h in found)
+    assert found and all(h.link.problem and "will not connect" in h.link.problem.message for h in found)
     assert [host.name for host in connected] == ["masternode1"]
     with pytest.raises(clusters.ConfigError):
         cluster.runner("m2")
@@ -308,12 +308,12 @@ def test_names_of_hosts(name: str) -> None:
 
 def test_an_unknown_host_has_no_runner(start: Start) -> None:
     cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
-    with pytest.raises(clusters.ConfigError, match="No host is called 'nobody'"):
+    with pytest.raises(clusters.ConfigError, match="no host named 'nobody'"):
         cluster.runner("nobody")
 
 
 def test_a_host_is_known_by_name_from_the_start(tmp_path: Path) -> None:
-    """Whoever goes on with a run at once needs it; to connect may take its time."""
+    """A run that is resumed right after the start needs the runner, and connecting can be slow."""
 
     def connect(host: ConfiguredHost, options: SshOptions) -> Runner:
         time.sleep(0.3)
@@ -326,7 +326,7 @@ def test_a_host_is_known_by_name_from_the_start(tmp_path: Path) -> None:
     try:
         with pytest.raises(ConnectionRefused, match=r"192\.168\.50\.10 refuses the connection"):
             cluster.runner("192.168.50.10").run(("true",), timeout=1)
-        with pytest.raises(ConfigError, match="No host is called 'nobody'"):
+        with pytest.raises(ConfigError, match="no host named 'nobody'"):
             cluster.runner("nobody")
     finally:
         cluster.close()
@@ -334,7 +334,7 @@ def test_a_host_is_known_by_name_from_the_start(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("written", ["[fd00::1]", "fd00::1", "[FD00:0:0::1]"])
 def test_members_of_an_ipv6_cluster_are_named_by_etcd_env_alone(written: str) -> None:
-    """With no etcd that answers, a restore knows from these names what runs on which host."""
+    """When etcd is not responding, a restore uses these names to tell which member runs on which host."""
     env = (
         'env export ALL_ETCD_ENDPOINTS="https://[fd00::1]:2379,https://[fd00::2]:2379"',
         'env export NODE_master_0_ETCD_NAME="master-0"',
@@ -389,7 +389,7 @@ def test_an_older_list_that_comes_late_leaves_no_member_unwatched(
 def test_the_newest_inventory_is_saved_last(
     start: Start, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """With the API down, the next start finds the hosts by it alone."""
+    """With the API down, the saved inventory is the only source of hosts at the next start."""
     cluster, _ = start(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
     names(cluster, 1)
     write, writing, newer = saved_inventory.save_inventory, threading.Event(), threading.Event()

@@ -1,4 +1,4 @@
-"""How full disks were: kept over restarts, once in a while, and of other processes too."""
+"""Disk usage history is sampled at intervals, survives restarts and is shared between processes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ def test_entries_are_kept_for_whoever_looks_next(tmp_path: Path) -> None:
     file = tmp_path / "disks" / "prod.json"
     first = TrendHistory(file)
     assert first.add_sample("m1", 1000.0, 5) == ((1000.0, 5),)
-    assert first.add_sample("m1", 1000.0 + DEFAULT_SAMPLE_INTERVAL / 2, 6) == ((1000.0, 5),), "not every look"
+    assert first.add_sample("m1", 1000.0 + DEFAULT_SAMPLE_INTERVAL / 2, 6) == ((1000.0, 5),), "too soon"
     second = TrendHistory(file)
     assert second.add_sample("m1", 1000.0 + DEFAULT_SAMPLE_INTERVAL, 7) == (
         (1000.0, 5),
@@ -19,7 +19,7 @@ def test_entries_are_kept_for_whoever_looks_next(tmp_path: Path) -> None:
     )
     assert second.add_sample("m2", 1000.0, 1) == ((1000.0, 1),)
     assert len(first.add_sample("m1", 1000.0 + 2 * DEFAULT_SAMPLE_INTERVAL, 8)) == 3, (
-        "also what another process wrote"
+        "includes the sample that another process wrote"
     )
     assert second.add_sample("m1", 1000.0 + DEFAULT_RETENTION_SECONDS + 3 * DEFAULT_SAMPLE_INTERVAL, 9) == (
         (1000.0 + DEFAULT_RETENTION_SECONDS + 3 * DEFAULT_SAMPLE_INTERVAL, 9),

@@ -1,4 +1,4 @@
-"""An endpoint whose answers come late: slow members, a slow quorum, and a clock that jumps."""
+"""The endpoint watcher with slow members, a slow quorum and a clock that jumps."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def state_of_one(clock: Callable[[], float] = time.time) -> ClusterState:
 
 
 class Owing:
-    """A stream that keeps its answer back until ``answer`` is called; its clock says when the bytes came."""
+    """A stream that withholds its response until ``answer`` is called. ``now`` is the time of arrival."""
 
     host = "m1"
 
@@ -108,7 +108,7 @@ class TestLateRead:
         assert late.is_finished and told == [pytest.approx(1.3)]
 
     def test_is_over_when_its_time_is_recorded(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        """Else a newer read could fail in between, and this success would hide it."""
+        """Otherwise a newer read could fail in between, and this success would hide the failure."""
         state, owing = state_of_one(), Owing()
         asked, go_on = threading.Event(), threading.Event()
 
@@ -153,7 +153,7 @@ ANSWERS["/etcdtui-ping"] = b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n
 
 
 class BusyPipe:
-    """A connection to a member whose own answers, and those of the quorum, take so many seconds."""
+    """A connection on which local requests take ``own`` seconds and quorum reads take ``quorum`` seconds."""
 
     endpoint = URL
 
@@ -198,12 +198,14 @@ class BusyPipe:
 def test_what_is_always_slow_is_not_called_dead_again_and_again(
     monkeypatch: pytest.MonkeyPatch, own: float, quorum: float
 ) -> None:
-    """On busy masters that would look like a lost quorum."""
+    """On busy control plane nodes, that would look like a lost quorum."""
     state, late = state_of_one(), threading.Event()
     monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(own, quorum, late))
     access = SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
     query_host = SimpleNamespace(host="m1", generation=1, access=access)
-    selector = cast(Any, SimpleNamespace(chosen=lambda: query_host, find_http_port=lambda url: None))
+    selector = cast(
+        Any, SimpleNamespace(get_selected_host=lambda: query_host, find_http_port=lambda url: None)
+    )
     watcher = EndpointWatcher(URL, state, selector, lambda *_: None, lambda _: True)
 
     def problem() -> bool:
@@ -218,5 +220,5 @@ def test_what_is_always_slow_is_not_called_dead_again_and_again(
         return (endpoint.status.problem or endpoint.reads.problem) is not None
 
     problems = [problem() for _ in range(6)]
-    assert problems[0], "the first time it is not known yet"
+    assert problems[0], "the first poll does not know yet that the member is slow"
     assert not any(problems[2:])

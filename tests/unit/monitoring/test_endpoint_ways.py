@@ -1,4 +1,4 @@
-"""When the way an endpoint is asked changes, no time of the one way stands for the other."""
+"""Querying an endpoint with etcdctl, whose timings must not be mixed with those of a pipe."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def test_an_endpoint_that_etcdctl_asks_has_no_latencies(monkeypatch: pytest.Monk
     monkeypatch.setattr(endpoint_watcher, "query_with_etcdctl", lambda voice, url: told)
     access = SimpleNamespace(can_open_pipe=False, find_http_port=None)
     selector = SimpleNamespace(
-        chosen=lambda: SimpleNamespace(host="masternode1", generation=1, access=access)
+        get_selected_host=lambda: SimpleNamespace(host="masternode1", generation=1, access=access)
     )
     watcher = EndpointWatcher(URL, board, cast(Any, selector), lambda *_: None, lambda host: True)
     watcher.poll()
@@ -44,7 +44,7 @@ def test_an_endpoint_that_etcdctl_asks_has_no_latencies(monkeypatch: pytest.Monk
 
 
 def test_etcdctl_is_run_in_the_container_of_now() -> None:
-    """A rollout on the host that is asked through has given it another ID."""
+    """A rollout on the query host gives the container a new ID."""
     ran: list[tuple[str, ...]] = []
 
     def run(argv: tuple[str, ...], timeout: float) -> CommandResult:

@@ -1,4 +1,4 @@
-"""What endpoints answer becomes a bounded history of figures and elections."""
+"""Endpoint readings are recorded in a bounded history of metrics and elections."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 
 
 class Watched:
-    """Members a and b; each answer comes two seconds after the last."""
+    """A cluster state with members a and b, in which readings arrive two seconds apart."""
 
     def __init__(self) -> None:
         self.now = 1000.0

@@ -1,4 +1,4 @@
-"""A port for HTTP alone says nothing about etcd: the next way is asked before a member is blamed."""
+"""A closed HTTP port does not mean that etcd is down, so other transports are tried first."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ ANSWERS = {path: recorded("gateway", "3.5.1", case).raw for path, case in CASES.
 ANSWERS["/version"] = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
 GONE: dict[str, EtcdTuiError] = {
     "grpc": NoGateway("no HTTP there"),
-    "refused": ConnectionRefused("nothing listens"),
+    "refused": ConnectionRefused("nothing is listening"),
     "silent": TimedOut("no answer"),
 }
 
 
 class Etcd:
-    """A member whose ports are served, refused, silent or for gRPC alone, and may change."""
+    """A member whose ports each serve HTTP, serve only gRPC, refuse connections or time out."""
 
     def __init__(self, **ports: str) -> None:
         self.ports = {int(name[1:]): what for name, what in ports.items()}
@@ -92,7 +92,7 @@ class Watched:
         voice = SimpleNamespace(
             host="masternode2", generation=1, access=SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
         )
-        selector = SimpleNamespace(chosen=lambda: voice, find_http_port=lambda url: self.named)
+        selector = SimpleNamespace(get_selected_host=lambda: voice, find_http_port=lambda url: self.named)
         self.watcher = EndpointWatcher(URL, self.board, cast(Any, selector), lambda *_: None, lambda _: True)
 
     def _etcdctl(self, voice: object, url: str) -> EtcdctlReading:
@@ -135,7 +135,7 @@ def test_a_closed_http_port_blames_no_member(monkeypatch: pytest.MonkeyPatch, cl
     for _ in range(3):
         seen = watched.look()
         assert (seen.transport, seen.port, seen.status.problem) == (EndpointTransport.ETCDCTL, None, None)
-    assert etcd.asked == [2379, 2381], "not again each time"
+    assert etcd.asked == [2379, 2381], "the ports are not retried on every poll"
     watched.named = 2390  # its host's manifest is read later
     etcd.ports[2390] = "http"
     assert (watched.look().port, watched.by_etcdctl) == (2390, 3)

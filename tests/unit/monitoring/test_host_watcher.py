@@ -1,4 +1,4 @@
-"""What is read of a host, while the access path to it changes."""
+"""Reading a host's facts while its access method changes."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class ChangingWay:
 
 
 def test_a_pod_is_not_taken_for_its_host() -> None:
-    """It would be a host without backups."""
+    """Otherwise the pod would be mistaken for a host that has no backups."""
     state = ClusterState(ClusterSettings("prod", False, True))
     state.add_host("master1", "10.0.0.1")
     selector = QueryHostSelector(state, lambda: None)

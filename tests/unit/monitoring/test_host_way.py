@@ -1,4 +1,4 @@
-"""SSH where it answers, else the API: which way is taken, kept and left."""
+"""A host is reached via SSH if possible and otherwise via the API: when the transport switches."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ EXEC = etcd_pod.build_exec_prefix("etcd-masternode1")
 
 
 class Line:
-    """A ``cat`` at the other end."""
+    """A stream that echoes its input, like ``cat``."""
 
     def __init__(self, way: Way) -> None:
         self.way, self.said = way, b""
@@ -59,11 +59,11 @@ class Line:
         return said
 
     def close(self) -> None:
-        """Nothing is held."""
+        """There is nothing to release."""
 
 
 class Way:
-    """One way to a host, which can be broken. ``missing``: etcd's pod is not there."""
+    """A connection to a host that a test can delay or break."""
 
     host = "masternode1"
 
@@ -107,7 +107,7 @@ def way(ssh: Way | None, api: Way | None) -> HostTransport:
 
 
 def pinged(both: HostTransport, true: Callable[[], bool]) -> None:
-    """Pings until something has come true."""
+    """Ping until the condition holds."""
     until(lambda: both.ping(GIVE_UP) is not None and true())
 
 
@@ -119,7 +119,7 @@ def test_with_ssh_there_the_api_is_not_asked() -> None:
 
 
 def test_without_ssh_etcds_pod_answers_and_commands_for_the_host_go_nowhere_else() -> None:
-    ssh, api = Way(ConnectionRefused("nothing listens there")), Way()
+    ssh, api = Way(ConnectionRefused("nothing is listening there")), Way()
     both = way(ssh, api)
     both.ping(GIVE_UP)
     assert (both.access_method, both.etcd_query_layout.sudo, both.layout) == (AccessMethod.API, EXEC, LAYOUT)
@@ -139,7 +139,7 @@ def test_ssh_that_is_only_late_is_taken_when_it_answers(monkeypatch: pytest.Monk
 
 
 def test_ssh_that_failed_is_not_awaited() -> None:
-    both = way(Way(ConnectionRefused("nothing listens there")), Way())
+    both = way(Way(ConnectionRefused("nothing is listening there")), Way())
     both.ping(GIVE_UP)
     assert both.access_method is AccessMethod.API and not both.awaits_ssh
 
@@ -160,7 +160,7 @@ def test_where_no_way_leads_there_the_one_that_did_says_why() -> None:
     ssh, api = Way(), Way(Unreachable("the API is down"))
     both = way(ssh, api)
     both.ping(GIVE_UP)
-    ssh.error = ConnectionRefused("nothing listens there")
+    ssh.error = ConnectionRefused("nothing is listening there")
     with pytest.raises(ConnectionRefused):
         both.ping(GIVE_UP)
     with pytest.raises(Unreachable, match="the API is down"):
@@ -168,7 +168,7 @@ def test_where_no_way_leads_there_the_one_that_did_says_why() -> None:
 
 
 def test_an_api_server_that_is_down_says_nothing_about_the_host() -> None:
-    ssh, api = Way(AuthFailed("no key")), Way(ConnectionRefused("nothing listens there"))
+    ssh, api = Way(AuthFailed("no key")), Way(ConnectionRefused("nothing is listening there"))
     both = way(ssh, api)
     with pytest.raises(AuthFailed):
         both.ping(GIVE_UP)
@@ -213,24 +213,24 @@ def test_a_debug_pod_is_the_way_while_etcds_own_pod_is_away() -> None:
 
 
 def test_nothing_is_opened_once_it_was_let_go() -> None:
-    """A try that was under way would make a connection that nobody closes."""
+    """An attempt that is still in progress would otherwise open a connection that nobody closes."""
 
     def asked() -> ApiClient:
-        raise AssertionError("the API was asked")
+        raise AssertionError("the API was used")
 
     node = NodeRunner("masternode1", lambda: "masternode1", "/jobs", asked)
     node.close()
-    with pytest.raises(Unreachable, match="let go"):
+    with pytest.raises(Unreachable, match="has disconnected"):
         node.stream((*EXEC, "cat"), timeout=1.0)
     config, log = ClusterConfig(name="prod", kubeconfig="/nowhere", reach="api"), CommandLog(lambda: 0.0)
     api = SharedApiClient(config, log)
     ways = TransportPool(config, lambda host, options: pytest.fail("SSH"), log, api, healthy)
     late = ways.add(ConfiguredHost("masternode1", "masternode1"))
     late.close()
-    with pytest.raises(Unreachable, match="let go"):
+    with pytest.raises(Unreachable, match="has disconnected"):
         late.run((*EXEC, "true"), timeout=1.0)
     api.close()
-    with pytest.raises(Unreachable, match="let go"):
+    with pytest.raises(Unreachable, match="has been closed"):
         api.get()
 
 
@@ -256,7 +256,10 @@ def test_a_debug_pod_that_goes_while_its_host_is_read_is_no_trouble(monkeypatch:
     board = ClusterState(ClusterSettings("prod", False, False))
     board.add_host("masternode1", "10.0.0.1")
     way = SimpleNamespace(
-        access_method=AccessMethod.DEBUG_POD, etcd_query_layout=LAYOUT, host_read_layout=LAYOUT, chosen=Mock()
+        access_method=AccessMethod.DEBUG_POD,
+        etcd_query_layout=LAYOUT,
+        host_read_layout=LAYOUT,
+        method_selected=Mock(),
     )
     host, speaker = ConfiguredHost("masternode1", "10.0.0.1"), QueryHostSelector(board, lambda: None)
     watcher = HostWatcher(host, way, board, speaker, lambda host, access: None, lambda run: "")  # type: ignore[arg-type]
@@ -264,7 +267,7 @@ def test_a_debug_pod_that_goes_while_its_host_is_read_is_no_trouble(monkeypatch:
     def facts() -> HostFacts:
         if way.access_method is AccessMethod.DEBUG_POD:
             way.access_method = AccessMethod.API
-            raise Unreachable("A command on masternode1 was ended: etcdtui let go of it.")
+            raise Unreachable("A command on masternode1 was stopped by etcdtui.")
         return HostFacts("masternode1", has_host_access=False)
 
     monkeypatch.setattr(watcher, "_read_facts", facts)

@@ -1,4 +1,4 @@
-"""Threads of the monitoring that meet at the worst moment, which each test makes certain."""
+"""Race conditions between monitoring threads. Each test forces the worst ordering."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.waiting import GIVE_UP, until
 
 
 class Noting(Watcher):
-    """Notes which of its rounds were requested."""
+    """Records for each poll whether it was requested."""
 
     period = 3600.0
 
@@ -37,7 +37,7 @@ class Noting(Watcher):
 
 
 def test_a_request_at_the_start_of_a_round_is_not_taken_for_answered() -> None:
-    """What is read before a dangerous step must not be the cheaper look of a round that was due."""
+    """The check before a dangerous step must not be served by a cheaper, scheduled poll."""
     state = ClusterState(ClusterSettings("prod", False, False))
     watcher = Noting(state)
     asked: list[float] = []
@@ -66,7 +66,7 @@ def test_an_api_that_is_opened_while_all_is_closed_is_not_asked(monkeypatch: pyt
             way.close()
 
     monkeypatch.setattr(api_client, "ApiClient", Opening)
-    with pytest.raises(Unreachable, match="let go of it"):
+    with pytest.raises(Unreachable, match="has been closed"):
         way.get()
 
 

@@ -1,4 +1,4 @@
-"""The windows of a member's metrics, and what a later run knows of them."""
+"""The time window of a member's metrics, and the history that is kept between runs of the program."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ URL = "https://m1:2379"
 
 
 def watch(folder: Path, *times: float, changes: int = 1, started: int = 1000) -> tuple[EndpointView, bool]:
-    """One run of the program. Returns its endpoint, and whether the next round scrapes again."""
+    """Simulate one run of the program. Return its endpoint, and whether the next poll would scrape again."""
     state = ClusterState(ClusterSettings("prod", False, False), lambda: NOW)
     state.set_endpoints([URL])
     state.update_endpoint(URL, lambda e: replace(e, status=Reading(status(1), NOW)))

@@ -1,4 +1,4 @@
-"""Places are looked at by themselves: here, stores, manifests on hosts; what fails is a state of its own."""
+"""Watchers for backups on this machine, in stores and on hosts. Each location fails independently."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def board() -> ClusterState:
 
 
 def once(watcher: Watcher) -> None:
-    """One round, as its thread does it."""
+    """Poll once, the way the watcher's thread does."""
     try:
         watcher.poll()
     except EtcdTuiError as error:
@@ -96,7 +96,7 @@ class TestHere:
     def test_a_folder_that_is_not_there_yet_holds_no_backups(self, tmp_path: Path) -> None:
         b = board()
         watcher = LocalBackupsWatcher(tmp_path / "none", b)
-        assert not seen(b).is_listed, "nobody looked yet"
+        assert not seen(b).is_listed, "not polled yet"
         once(watcher)
         assert seen(b).is_listed and sets(b) == ()
 
@@ -201,12 +201,15 @@ class TestHere:
         folder.write_text("a file is in the way")
         once(watcher)
         problem = seen(b).copies.problem
-        assert problem is not None and "cannot be listed: Not a directory" in problem.message
+        assert (
+            problem is not None
+            and f"Cannot list the local backups in {folder}: Not a directory" in problem.message
+        )
         assert len(sets(b)) == 1
 
 
 class Shelf:
-    """A store in memory that counts what is asked of it."""
+    """An in-memory store that records its reads."""
 
     name = "nexus"
 
@@ -264,7 +267,7 @@ class TestStore:
         shelf.objects[f"prod/{STAMP}-m1/{MANIFEST}"] = b"nothing of ours"
         once(watcher)
         assert len(shelf.reads) == 2
-        assert "not JSON" in sets(b, NEXUS)[0].manifest_error and not sets(b, NEXUS)[0].is_verified
+        assert "not valid JSON" in sets(b, NEXUS)[0].manifest_error and not sets(b, NEXUS)[0].is_verified
 
     def test_encrypted_files_are_one_encrypted_backup(self) -> None:
         b, shelf = board(), Shelf(shelved(age=".age"))
@@ -349,7 +352,7 @@ class TestStore:
 
 
 class Host:
-    """Runs the script here, below a folder that stands for the host's."""
+    """Runs commands on this machine, where a temporary directory stands in for the host's."""
 
     def __init__(self) -> None:
         self.ran: list[Sequence[str]] = []
@@ -451,9 +454,9 @@ class TestTold:
     @pytest.mark.parametrize(
         ("raw", "said"),
         [
-            (b"", "is not JSON"),
-            (b"\xff\xfe{", "is not JSON"),
-            (b"[" * 100_000, "is not JSON"),
+            (b"", "is not valid JSON"),
+            (b"\xff\xfe{", "is not valid JSON"),
+            (b"[" * 100_000, "is not valid JSON"),
             (b"[]", "it must be an object"),
             (b'{"schema": 9}', "has schema 9"),
             (b" " * (MAX_MANIFEST_BYTES + 1), "far too large"),
@@ -527,7 +530,7 @@ class TestCluster:
 
 
 def test_places_are_listed_before_a_look_at_them_ends_also_right_after_the_start(tmp_path: Path) -> None:
-    """Whoever lists them may begin after the hosts were tried, and those may take their time to refuse."""
+    """The backup watchers may start only after the hosts were tried, and a host can be slow to refuse."""
 
     def refuses(*_: object) -> Runner:
         time.sleep(0.4)

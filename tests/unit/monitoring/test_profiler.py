@@ -1,4 +1,4 @@
-"""A defect in one part of a profile costs only that part."""
+"""A bug in one part of a profile affects only that part."""
 
 from types import SimpleNamespace
 from unittest.mock import Mock

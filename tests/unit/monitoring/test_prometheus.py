@@ -1,4 +1,4 @@
-"""Prometheus's answers, and the watcher that asks for them. The queries are proven on the rig."""
+"""Parsing of Prometheus responses, and the Prometheus watcher. The queries are tested on the rig."""
 
 from __future__ import annotations
 
@@ -112,7 +112,7 @@ def test_odd_answer_is_refused_as_text(answer: bytes) -> None:
 
 
 class Watched:
-    """A watcher whose rounds are run by hand, with pods that answer or raise."""
+    """A watcher that the test polls itself, with pods that respond or raise."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, config: ClusterConfig = CONFIG) -> None:
         self.now = NOW
@@ -151,7 +151,7 @@ def test_second_replica_answers_for_the_first_and_stays(monkeypatch: pytest.Monk
     assert not recorded.list_firing_alerts(NOW + ALERTS_MAX_AGE_SECONDS + 1)
     it.now += ALERT_POLL_INTERVAL
     it.ask()
-    assert it.asked == [PODS[1]]  # alerts, but no figures yet
+    assert it.asked == [PODS[1]]  # only the alerts are due, not the metrics
 
 
 def test_long_span_is_read_only_when_chosen(monkeypatch: pytest.MonkeyPatch) -> None:

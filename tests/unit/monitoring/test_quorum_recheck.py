@@ -1,4 +1,4 @@
-"""A lost quorum is told only after two hosts have seen it."""
+"""A lost quorum is reported only after two hosts have observed it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.views import gone, leaderless, with_endpoints
 
 
 def test_a_busy_host_has_seen_nothing_before_it_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else two hosts would vouch for what the isolated one saw alone."""
+    """Otherwise two hosts would confirm what only the isolated host observed."""
     monkeypatch.setattr(quorum_recheck, "OBSERVATION_SECONDS", 0.0)
     seen: list[tuple[str, ...]] = []
 

@@ -1,4 +1,4 @@
-"""What a host's own oc says of the API server there."""
+"""Parsing of the API server readiness that oc reports on a host."""
 
 from __future__ import annotations
 

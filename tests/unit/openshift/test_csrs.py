@@ -1,4 +1,4 @@
-"""Requests for certificates: who asks, for what, and whom to refuse."""
+"""Parsing of certificate signing requests, and which of them may be approved."""
 
 from __future__ import annotations
 
@@ -82,10 +82,10 @@ def test_the_first_certificate_of_a_new_node() -> None:
     assert (request.node, request.names, request.lifetime) == (NODE, (), 86400)
     verdict = csrs.check_approvable(request, AWAITED)
     assert verdict.allowed
-    assert "first or next client certificate of masternode4" in verdict.reason
+    assert "initial or renewed client certificate of masternode4" in verdict.reason
     assert "its bootstrapper" in verdict.reason
     sentence = request.describe(request.created + 300 if request.created else 0)
-    assert "node-bootstrapper requests the certificate with which a kubelet logs in" in sentence
+    assert "node-bootstrapper requests a kubelet client certificate" in sentence
     assert "for masternode4, valid" in sentence and sentence.endswith("ago. It is pending.")
 
 
@@ -104,14 +104,14 @@ def test_a_serving_certificate() -> None:
 @pytest.mark.parametrize(
     ("document", "says"),
     [
-        (client(signerName="kubernetes.io/kube-apiserver-client"), "not one for kubelets"),
+        (client(signerName="kubernetes.io/kube-apiserver-client"), "not a kubelet signer"),
         (client(signerName=""), "its signer is none"),
         (client(username="jane"), "jane requested it, not masternode4 or its bootstrapper"),
         (client(username="system:node:masternode1"), "requested it, not masternode4"),
         (client(username=f"system:node:{NODE}"), "not in the group system:nodes"),
         (client(request=pkcs10("system:node:stranger")), "stranger is not expected; expected: masternode4"),
         (client(request=pkcs10("system:admin")), "“system:admin” is not a node"),
-        (client(request=pkcs10(group="system:masters")), "other groups than system:nodes: system:masters"),
+        (client(request=pkcs10(group="system:masters")), "groups other than system:nodes: system:masters"),
         (client(request=pkcs10(f"system:node:{NODE}", "system:nodes", "api.prod")), "must not name hosts"),
         (client(usages=["client auth", "server auth"]), "not only client auth"),
         (client(usages=[]), "usages are none"),
@@ -129,7 +129,7 @@ def test_what_is_not_approved(document: dict[str, Any], says: str) -> None:
     verdict = csrs.check_approvable(read(document), AWAITED)
     assert not verdict.allowed
     assert says in verdict.reason
-    assert verdict.reason.startswith("csr-")
+    assert verdict.reason.startswith("etcdtui will not approve csr-")
 
 
 def test_a_signature_of_another_key() -> None:

@@ -1,4 +1,4 @@
-"""The debug pod: an object that the API takes, which ends when nobody needs it, and not before."""
+"""The debug pod has a valid manifest, and exits once nobody needs it but not while a job runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Releases told apart by their scripts and by ClusterVersion; what is unknown stays so."""
+"""Releases are identified by their scripts and by ClusterVersion. Unknown releases are not guessed."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def test_the_scripts_of_every_lab_are_those_of_its_release(
 ) -> None:
     script = releases.parse_restore_script(on_a_lab(name)[RESTORE_SCRIPT_NAME])
     assert script is not None and (script.variant, script.bump) == (way, bump)
-    # Each waits for the containers that etcd's pod of that release has.
+    # The script waits for every container that the etcd pod has in that release.
     assert set(LAB_RELEASES[name].containers) <= set(script.containers)
 
 

@@ -1,4 +1,4 @@
-"""Host scripts beside another pod whose containers have the names of the member's."""
+"""Host scripts ignore another pod whose containers have the same names as the member's."""
 
 import subprocess
 import sys
@@ -25,7 +25,7 @@ def host(tmp_path, monkeypatch):
 
 @pytest.fixture
 def start_process(tmp_path):
-    """Starts a process named etcd that holds a file open, and returns its ID."""
+    """Return a function that starts a process named etcd with a file open, and returns its PID."""
     processes = []
 
     def start(file):

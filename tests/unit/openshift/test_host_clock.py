@@ -1,4 +1,4 @@
-"""What a host's clock is against ours, however long the way there and the script took."""
+"""Measuring a host's clock offset, regardless of network delay and script duration."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_it_is_right_to_half_of_the_way_or_unknown(
         assert way + back > MAX_EXACT_SPREAD_SECONDS - 1e-4 and abs(ahead) <= way + back + 1 + 1e-4
     else:
         assert way + back <= MAX_EXACT_SPREAD_SECONDS + 1e-4 or abs(ahead) > 1 - 1e-4, (
-            "a slow way blames no right clock"
+            "a slow network must not make a correct clock look wrong"
         )
         assert abs(found - ahead) <= (error or MAX_EXACT_SPREAD_SECONDS / 2) + 1e-4
         assert found == pytest.approx(ahead, abs=(way + back) / 2 + 1e-4)

@@ -1,4 +1,4 @@
-"""The scripts of a profile, run on this machine, and what is read from their output."""
+"""The profiling scripts, run on this machine, and the parsing of their output."""
 
 import json
 import os
@@ -78,7 +78,7 @@ def test_damaged_output_is_read_or_refused(at, noise, cut):
 def test_script_reads_the_counters_of_a_real_process(tmp_path):
     with subprocess.Popen([sys.executable, "-c", "while True: pass"]) as busy:
         try:
-            # Without a process of that name it asks the runtime; another test may run one.
+            # With no process named etcd, the script asks crictl. Hide any etcd that another test runs.
             grep = tmp_path / "grep"
             grep.write_text(f'#!/bin/sh\n[ "$1" = -lx ] || exec {shutil.which("grep")} "$@"')
             grep.chmod(0o700)

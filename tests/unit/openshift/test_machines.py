@@ -1,4 +1,4 @@
-"""Machines: whose they are, how they are, and what a new one is made of."""
+"""Machine objects: finding a node's machine, describing its state and building a replacement."""
 
 from __future__ import annotations
 
@@ -132,17 +132,17 @@ def test_a_machine_in_facts() -> None:
     assert (found.names, found.addresses) == (("masternode3",), ("10.0.0.3",))
     assert (found.hooks, found.control_plane) == (("clusteroperator/etcd",), True)
     assert found.description == (
-        "The machine prod-8qw5l-master-2 runs as node masternode3; its instance is terminated."
+        "The machine prod-8qw5l-master-2 is running as node masternode3; its instance is terminated."
     )
 
 
 @pytest.mark.parametrize(
     ("status", "says"),
     [
-        ({}, "waits for the Machine API"),
+        ({}, "is waiting for the Machine API"),
         ({"phase": "Provisioning"}, "is being created"),
         ({"phase": "Provisioned"}, "not a node yet"),
-        ({"phase": "Running"}, "runs."),
+        ({"phase": "Running"}, "is running."),
         ({"phase": "Failed", "errorMessage": "no quota\x1b[2J"}, "failed: no quota"),
         ({"phase": "Dreaming"}, "unknown phase"),
     ],
@@ -158,7 +158,7 @@ def test_who_holds_a_deletion() -> None:
     document["metadata"]["deletionTimestamp"] = "2026-11-24T00:00:00Z"
     found = machine_api.parse_machine(document)
     assert found is not None
-    assert "is being deleted; clusteroperator/etcd still delays the deletion" in found.description
+    assert "is being deleted; the deletion is still held up by clusteroperator/etcd" in found.description
 
 
 @pytest.mark.parametrize(

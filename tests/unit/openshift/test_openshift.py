@@ -1,4 +1,6 @@
-"""The host scripts run for real in a folder that looks like a master; the parsers on that and on nonsense."""
+"""Host scripts, run in a directory that imitates a control plane node, and the parsers for their output and
+for API objects.
+"""
 
 from __future__ import annotations
 
@@ -64,7 +66,7 @@ echo this line is no variable"""
 
 
 def pem(days: float) -> bytes:
-    """A certificate that ends in so many days."""
+    """Return a certificate that expires in that many days."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "x")])
     end = datetime.now(UTC) + timedelta(days=days)
@@ -81,7 +83,7 @@ def pem(days: float) -> bytes:
 
 
 class Master:
-    """A folder that is the root of a control plane host, with stand-ins on its PATH."""
+    """A directory that acts as the root of a control plane node, with stub programs on its PATH."""
 
     def __init__(self, root: Path) -> None:
         self.root = root
@@ -146,7 +148,7 @@ class TestAccess:
         master.standin("hostname", f'[ "$1" = -I ] && echo "{said} " || echo master-1.example.com')
         access = master.access()
         assert access.addresses == ("10.0.0.1", "fd00::1")
-        assert access == replace(access, addresses=()), "they change nothing about asking etcd"
+        assert access == replace(access, addresses=()), "addresses do not affect how etcd is queried"
 
     def test_a_root_before_the_pods_paths(self, master: Master) -> None:
         rooted = ENV.replace(POD, str(master.root) + POD)
@@ -180,7 +182,7 @@ class TestAccess:
         master.standin("crictl", 'case "$*" in *=etcdctl) echo 4f2a9c;; esac')
         assert master.access().container == "4f2a9c"
         assert master.access().make_client_access(()).container == "4f2a9c"
-        # The pod of a restore has no other container than etcd's.
+        # The restore pod has only the etcd container.
         master.standin("crictl", 'case "$*" in *=etcd) echo 77aa;; esac')
         assert master.access().container == "77aa"
         master.standin("crictl", 'case "$*" in *=etcd) echo 77aa;; *=etcdctl) echo 4f2a9c;; esac')
@@ -236,7 +238,7 @@ class TestAccess:
         master.write(f"{master.layout.etcd_scripts}/etcd.env", ENV + evil)
         access = master.access()
         assert not mark.exists()
-        # A key that is no path falls back to the one named after this host.
+        # A key that is not a path falls back to the key file named after this host.
         assert access.key.endswith("etcd-peer-master-1.example.com.key")
 
     @pytest.mark.parametrize("text", NASTY)
@@ -428,7 +430,7 @@ class TestLook:
         try:
             for job in live:
                 assert start_job(local, job, 10) == "started"
-            # Left behind by a restart of the host: a start, and the number of a process of an earlier boot.
+            # Left behind by a reboot: a start time and the PID of a process from the earlier boot.
             master.write(f"{master.layout.jobs}/backup-1/start", "1700000000")
             master.write(f"{master.layout.jobs}/backup-1/pid", f"{os.getpid()} earlier.1234\n")
             facts = self.look(master)

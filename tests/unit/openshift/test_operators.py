@@ -1,4 +1,4 @@
-"""The operators' guard, secrets and rollouts."""
+"""The etcd operator's quorum guard, secrets and rollouts."""
 
 from __future__ import annotations
 
@@ -101,15 +101,16 @@ def test_a_rollout_on_its_way() -> None:
     rollout = parse_rollout(etcd(words, ("m1", 7, 0), ("m2", 6, 7), ("m3", 6, 0)))
     assert not rollout.is_complete
     assert rollout.nodes[1] == NodeRevision("m2", 6, 7)
-    assert rollout.description == "1 of 3 nodes at revision 7; m2 is updated from 6 to 7 and m3 is at 6."
+    assert rollout.description == "1 of 3 nodes at revision 7; m2 is updating from 6 to 7 and m3 is at 6."
 
 
 @pytest.mark.parametrize(
     "resource",
     [
-        etcd("3 nodes are at revision 6", ("m1", 7, 0), done=True),  # words behind the numbers
-        etcd("1 nodes are at revision 7", ("m1", 6, 0), done=True),  # numbers behind the words
-        etcd("1 nodes are at revision 7", ("m1", 7, 8), done=True),  # the next one has begun
+        etcd("3 nodes are at revision 6", ("m1", 7, 0), done=True),  # the message lags
+        etcd("1 nodes are at revision 7", ("m1", 6, 0), done=True),  # the node status lags
+        # The next rollout has started
+        etcd("1 nodes are at revision 7", ("m1", 7, 8), done=True),
         etcd("1 nodes are at revision 7", ("m1", 7, 0), done=False),
         etcd("", done=True),
         {"status": {"latestAvailableRevision": 7}},

@@ -1,4 +1,4 @@
-"""The scripts that ask about one member, run by a real shell over stand-ins, and what is read from them."""
+"""The member probe scripts, run by a real shell with stub programs, and the parsing of their output."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def test_a_try_that_got_through() -> None:
 @pytest.mark.parametrize(
     ("lines", "fault", "words"),
     [
-        ("client code 1\nclient line connect:errno=111", Fault.REFUSED, "nothing listens"),
+        ("client code 1\nclient line connect:errno=111", Fault.REFUSED, "nothing is listening"),
         ("client code 1\nclient line connect:errno=113", Fault.UNREACHABLE, "no route"),
         ("client code 124", Fault.SILENT, "no connection within 3 s"),
         ("client code 124\nclient tcp", Fault.SILENT, "accepts the connection"),
@@ -168,7 +168,7 @@ end
         ('inspect "state": "CONTAINER_EXITED"\ninspect "exitCode": 1\n'
          'inspect "finishedAt": "2026-11-24T12:00:00Z"', False),
     ],
-    ids=["ended at once", "stopped", "serves", "ran for long"],
+    ids=["exited immediately", "stopped", "serving", "ran for a long time"],
 )  # fmt: skip
 def test_what_ended_a_former_container_is_over_when_the_newest_tells_otherwise(
     newest: str, counts: bool
@@ -353,7 +353,7 @@ def test_the_secrets_of_a_session_do_not_go_out(tmp_path: Path) -> None:
         "cat >/dev/null\n"
         'case $* in *-quiet*) printf \'HTTP/1.1 200 OK\\r\\n\\r\\n{"health":"true"}closed\\n\'; exit;; esac\n'
         "echo 'CONNECTED(00000003)'; echo '    Master-Key: C858167A7E80'; echo '    0000 - bd c1'\n"
-        # Written past its buffer, an answer can stand in the midst of a line.
+        # openssl writes the response unbuffered, so it can appear in the middle of a line.
         "printf '    0010 - bd HTTP/1.1 200 OK\\n\\n{}\\nd1 c2\\n'; echo 'Verify return code: 0 (ok)'\n",
     )
     out = _run(build_connect_script(Layout(sudo=()), ACCESS, (TARGETS[0],), 3), tmp_path)
@@ -391,7 +391,7 @@ def test_noise_in_a_log_does_not_push_out_what_counts(tmp_path: Path) -> None:
 
 
 def _container_of(tmp_path: Path, logs: str) -> ContainerInfo:
-    """A container that runs and whose ``crictl logs`` does this."""
+    """Probe a running container for which ``crictl logs`` runs the given shell code."""
     _tool(
         tmp_path,
         "crictl",

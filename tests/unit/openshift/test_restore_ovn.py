@@ -1,4 +1,4 @@
-"""OVN-Kubernetes after a restore: which releases ask for it, and what is done on whom."""
+"""Restarting OVN-Kubernetes after a restore: which releases need it, and what runs on which node."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def decided(**changes: object) -> RestoreDecision:
 
 
 class Cluster:
-    """An API with one pod a node; a deleted one is made anew."""
+    """An API with one OVN pod per node. A deleted pod is recreated."""
 
     def __init__(self, *workers: str, network: str = "OVNKubernetes") -> None:
         self.masters, self.workers, self.network = ("masternode1", "masternode2"), workers, network
@@ -144,7 +144,7 @@ def test_a_host_that_drops_the_line_is_waited_for_by_its_name() -> None:
     runner.on("sh", raises=Unreachable(f"{host}: the connection ended."))
     work = step(told, f"ovn {host}").action.run
     quiet.cancelled.set()
-    with pytest.raises(Cancelled, match=f"{host} did not answer"):
+    with pytest.raises(Cancelled, match=f"Stopped while waiting for {host}"):
         assert work is not None and work(world(Cluster(), runner), cast(Reporter, quiet))
     assert f"Waiting for {host}" in quiet.said[0]
 
@@ -157,7 +157,7 @@ def test_the_control_planes_pods_alone_are_deleted_first() -> None:
 
 
 def test_pods_of_the_control_plane_come_back_elsewhere_than_on_hosts_that_are_off() -> None:
-    """Both masters that had them are lost: the usual reason for a restore."""
+    """Both nodes that ran these pods are lost, which is the usual reason for a restore."""
     cluster, told = Cluster(), decided(others=())
     del cluster.pods["control"]
     for node in ("masternode2", "masternode3"):
@@ -165,7 +165,7 @@ def test_pods_of_the_control_plane_come_back_elsewhere_than_on_hosts_that_are_of
     work = step(told, "ovn").action.run
     assert work is not None
     found = work(world(cluster), cast(Reporter, Quiet()))
-    assert found.allowed and found.reason.endswith("ovnkube-control-plane on masternode1 are ready.")
+    assert found.allowed and found.reason.endswith("ovnkube-control-plane pods on masternode1 are ready.")
     assert cluster.deleted == ["control masternode2", "control masternode3"]
 
 
@@ -176,17 +176,19 @@ def test_other_nodes_are_for_people_and_looked_at() -> None:
     found = workers.goal.check(world(cluster))
     assert not found.allowed and "worker-0 and worker-1" in found.reason
     cluster.pods["worker-0"] = cluster.pod(ovn.NODE_APP, "worker-0", AFTER)
-    assert "not restarted yet on worker-1." in workers.goal.check(world(cluster)).reason
+    assert "not been restarted yet on worker-1." in workers.goal.check(world(cluster)).reason
     cluster.pods["worker-1"] = cluster.pod(ovn.NODE_APP, "worker-1", AFTER)
     assert workers.goal.check(world(cluster)).allowed
-    assert workers.goal.check(world(Cluster())).reason == "There is no other node."
+    assert workers.goal.check(world(Cluster())).reason == "There are no other nodes."
 
 
 def test_another_network_is_left_alone() -> None:
     for one in make_ovn_restart_steps(decided()):
         assert one.already_done is not None
         found = one.already_done(world(Cluster("worker-0", network="OpenShiftSDN")))
-        assert found.allowed and found.reason == "The network is OpenShiftSDN: nothing has to be restarted."
+        assert (
+            found.allowed and found.reason == "The network is OpenShiftSDN, so nothing needs to be restarted."
+        )
         assert not one.already_done(world(Cluster("worker-0"))).allowed
 
 
@@ -203,7 +205,7 @@ def test_without_an_api_the_restored_etcd_tells_the_network(monkeypatch: pytest.
         runner.on("get", ovn.NETWORK_KEY, out=said)
         assert not by_hand.already_done(world(None, runner)).allowed
     runner.on("get", ovn.NETWORK_KEY, raises=Unreachable("masternode1: no answer."))
-    assert "is not known: masternode1: no answer." in by_hand.already_done(world(None, runner)).reason
+    assert "is unknown: masternode1: no answer." in by_hand.already_done(world(None, runner)).reason
 
 
 def test_where_the_steps_are_not_known_the_document_is_named() -> None:

@@ -1,4 +1,4 @@
-"""The host's restore script recognised by what it does."""
+"""Recognising a host's restore script from its content."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ def test_the_newest_one_stops_etcd_alone_and_raises_the_revision() -> None:
         and not found.traits.stops_all_pods
     )
     assert found.traits.containers[-2:] == ("etcd-rev", "etcd-backup-server")
-    with pytest.raises(NotAllowed, match="not one that this etcdtui knows"):
+    with pytest.raises(NotAllowed, match="does not recognise"):
         recognise_restore_script("masternode1", NEWEST.replace("snapshot*.db", "my.db"), TOOLS)
 
 
@@ -70,10 +70,10 @@ def test_the_newest_one_stops_etcd_alone_and_raises_the_revision() -> None:
     [
         ("", TOOLS, "no cluster-restore.sh"),
         (SCRIPT, "", "no etcd-common-tools"),
-        ("#!/bin/sh\nmy-own-restore\n", TOOLS, "not one that this etcdtui knows"),
-        (SCRIPT.replace("Created by", "After"), TOOLS, "not one that this etcdtui knows"),
-        (SCRIPT.replace("kube-scheduler-pod.yaml", "other.yaml"), TOOLS, "not one that this etcdtui knows"),
-        (SCRIPT, TOOLS.replace("MANIFEST_STOPPED_DIR", "ELSEWHERE"), "not one that this etcdtui knows"),
+        ("#!/bin/sh\nmy-own-restore\n", TOOLS, "does not recognise"),
+        (SCRIPT.replace("Created by", "After"), TOOLS, "does not recognise"),
+        (SCRIPT.replace("kube-scheduler-pod.yaml", "other.yaml"), TOOLS, "does not recognise"),
+        (SCRIPT, TOOLS.replace("MANIFEST_STOPPED_DIR", "ELSEWHERE"), "does not recognise"),
     ],
 )
 def test_what_is_not_known_is_refused_and_not_guessed(script: str, tools: str, said: str) -> None:
@@ -117,7 +117,7 @@ def test_the_look_at_a_host_tells_script_data_and_disks(tmp_path: Path) -> None:
     assert found.data_size is not None and found.data_size >= 300_000
     assert set(found.disks) == {"data", "parent", "folder", "kept"} and found.disks["data"][0] > 0
     assert found.certificates == {}
-    assert "it has no peer and serving certificate of masternode1" in list_restore_obstacles(
+    assert "it has no peer and serving certificate for masternode1" in list_restore_obstacles(
         found, "masternode1"
     )
 

@@ -1,4 +1,4 @@
-"""What a job may be called, and that the scripts are sh."""
+"""Validation of a background job's ID, directory and command."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from etcdtui.remote.background_jobs import Job
 
 @pytest.mark.parametrize("id", ["", "A", "a b", "../x", "-a", "a/b", "a\n", "ü", "a" * 101])
 def test_bad_ids_are_refused(id):
-    with pytest.raises(ConfigError, match="no id of a job"):
+    with pytest.raises(ConfigError, match="not a valid job ID"):
         Job(id, "/var/jobs", ("true",))
 
 
 @pytest.mark.parametrize("directory", ["", "/", "//", "jobs", "/var/../etc"])
 def test_bad_directories_are_refused(directory):
-    with pytest.raises(ConfigError, match="no directory for jobs"):
+    with pytest.raises(ConfigError, match="not a valid jobs directory"):
         Job("a", directory, ("true",))
 
 

@@ -1,4 +1,4 @@
-"""This machine as a Runner; what all runners share is asked in tests/live."""
+"""LocalRunner. Behaviour that all runners share is tested in tests/live."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.waiting import GIVE_UP, until
 
 
 def lives(pid: str) -> bool:
-    """Whether a process is there and no mere zombie."""
+    """Return whether the process exists and is not a zombie."""
     return not wait_for_exit([int(pid)], 0)
 
 
@@ -44,7 +44,7 @@ def test_what_cannot_be_started_is_a_status(runner, tmp_path):
 def test_those_who_do_not_listen_are_killed_with_the_rest(runner, tmp_path):
     pids = tmp_path / "pids"
     script = f"trap '' TERM; sleep 60 & echo $! $$ >{pids}; wait; wait; sleep 60"
-    with pytest.raises(TimedOut, match=r"On here sh -c .* did not end within 0\.5 s"):
+    with pytest.raises(TimedOut, match=r"On here, sh -c .* did not finish within 0\.5 s"):
         runner.run(("sh", "-c", script), timeout=0.5)
     until(lambda: not any(lives(pid) for pid in pids.read_text().split()))
 
@@ -56,7 +56,7 @@ def test_a_child_in_the_background_keeps_the_outputs_open(runner):
 
 
 def test_a_result_that_waited_for_this_process_counts(runner, monkeypatch):
-    """After Ctrl-Z the deadline is over, and the output is still to be read."""
+    """After Ctrl-Z, the deadline has passed but the output is still waiting to be read."""
     wait = LocalProcess.wait_for_io
 
     def late(process, deadline, writing=False):

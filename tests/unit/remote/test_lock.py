@@ -1,4 +1,6 @@
-"""The lock on a host, with real shells: one wins, the owner lifts it, another only when it is stale."""
+"""The lock on a host, with real shells. Only its owner releases it, and others can break it only when it is
+stale.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +43,7 @@ TIME = 10.0
 
 
 class Shell(LocalRunner):
-    """This machine, with one chosen shell as its sh."""
+    """A local runner that uses the given shell as sh."""
 
     def __init__(self, shell: str) -> None:
         super().__init__("masternode1")
@@ -89,7 +91,7 @@ def test_one_takes_it_and_another_is_told_by_whom(runner: Shell, folder: str) ->
         "prod",
     )
     assert held.age < 60 and held.seconds_since_refresh < 60 and not held.is_stale
-    assert os.listdir(folder) == ["lock"]  # nothing else is left lying there
+    assert os.listdir(folder) == ["lock"]  # no temporary files are left
     assert stat.S_IMODE(os.stat(f"{folder}/lock").st_mode) == 0o600
     assert stat.S_IMODE(os.stat(folder).st_mode) == 0o700
 
@@ -247,7 +249,7 @@ def test_nothing_of_a_title_is_run(runner: Shell, folder: str, tmp_path: Path) -
 
 @pytest.mark.parametrize("run", ["", "a b", "../x", '"', "*", "a" * 200])
 def test_names_that_are_none(run: str) -> None:
-    with pytest.raises(ConfigError, match="no name of a run"):
+    with pytest.raises(ConfigError, match="not a valid run name"):
         LockClaim(run, "jane", "x", "prod")
 
 
@@ -258,7 +260,7 @@ def test_a_host_that_says_something_else(folder: str) -> None:
         ) -> CommandResult:
             return CommandResult(tuple(argv), 0, b"Welcome to masternode1!\n", b"")
 
-    with pytest.raises(UnexpectedOutput, match="masternode1 answered something unreadable"):
+    with pytest.raises(UnexpectedOutput, match="masternode1 returned an unreadable lock status"):
         lock.acquire_lock(Other("masternode1"), lay_out(folder), JANE, TIME)
 
 
@@ -275,7 +277,7 @@ def test_foreign_words_are_cleaned() -> None:
 
 
 class TestSeen:
-    """By everybody who looks at the host."""
+    """How a lock appears in host probes and findings."""
 
     def look(self, runner: Shell, root: Path) -> Lock | None:
         layout = Layout(root=str(root), sudo=())
@@ -288,7 +290,7 @@ class TestSeen:
         found = self.look(runner, tmp_path)
         assert found is not None and (found.run, found.owner) == (JANE.run, "jane@laptop")
 
-    @pytest.mark.parametrize("kind", ["link", "pipe", "folder"])
+    @pytest.mark.parametrize("kind", ["link", "pipe", "directory"])
     def test_what_is_no_file_is_not_opened(self, runner: Shell, tmp_path: Path, kind: str) -> None:
         secret = tmp_path / "shadow"
         secret.write_text('{"run": "a", "since": 1, "who": "root:hash"}')
@@ -297,7 +299,7 @@ class TestSeen:
         make = {
             "link": lambda: place.symlink_to(secret),
             "pipe": lambda: os.mkfifo(place),
-            "folder": place.mkdir,
+            "directory": place.mkdir,
         }
         make[kind]()
         assert self.look(runner, tmp_path) is None
@@ -320,13 +322,13 @@ class TestSeen:
             replace(held, seconds_since_refresh=58.0), replace(held, seconds_since_refresh=2.0), None
         )
         assert finding.severity is Severity.ADVICE
-        assert finding.summary == "Running: “Replace m3” of jane@laptop, for 14 min."
+        assert finding.summary == "Running: “Replace m3” by jane@laptop, for 14 min."
         assert "The lock is on masternode1 and masternode2." in finding.evidence
 
     def test_where_the_host_does_not_answer_nobody_is_said_to_be_at_work_now(self) -> None:
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 13.0, 2.0)
         view = self.view(None, held)
-        off = Reading(0.001, NOW - 180, Problem(Fault.REFUSED, "Nothing listens there."), NOW - 170)
+        off = Reading(0.001, NOW - 180, Problem(Fault.REFUSED, "Nothing is listening there."), NOW - 170)
         first, second, *_ = view.hosts
         facts = Reading(second.facts.value, NOW - 180)
         view = replace(view, hosts=(first, replace(second, link=off, facts=facts)))
@@ -342,20 +344,20 @@ class TestSeen:
         (finding,) = self.findings(held)
         assert finding.severity is Severity.WARNING
         assert finding.summary.startswith("Interrupted: ") and "1 h 1 m ago" in finding.summary
-        assert "offers to break the lock" in finding.next_step
+        assert "will offer to break the lock" in finding.next_step
 
     def test_one_that_is_quiet_is_not_said_to_be_at_work_now(self) -> None:
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 840.0, 177.0)
         (finding,) = self.findings(held)
         assert finding.severity is Severity.ADVICE
-        assert "last sign of life 3 min ago" in finding.evidence, "the look at the host 3 s ago counts"
-        assert "After 5 min of silence" in finding.next_step
+        assert "last active 3 min ago" in finding.evidence, "the 3 s since the last probe are added"
+        assert "after 5 min of inactivity" in finding.next_step
 
     def test_of_one_that_is_over_it_is_said_that_nobody_works_there(self) -> None:
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 840.0, 12.0, end_reason="it was abandoned")
         (finding,) = self.findings(held)
         assert finding.severity is Severity.WARNING
-        assert finding.summary == "Interrupted: “Replace m3” of jane@laptop, 15 s ago."
+        assert finding.summary == "Interrupted: “Replace m3” by jane@laptop, 15 s ago."
         assert "it was abandoned" in finding.evidence
         assert ":resume" not in finding.next_step
         for key in (WriteKey.RESUME, WriteKey.UNDO_RESTORE):

@@ -1,4 +1,4 @@
-"""What sudo, the locale and a login print is never named as the cause of a failure."""
+"""Warnings from sudo, the locale and login banners are never reported as the cause of a failure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One echo that ends is no trouble of the host."""
+"""A ping's echo process that exits once is restarted before the host counts as unreachable."""
 
 from __future__ import annotations
 

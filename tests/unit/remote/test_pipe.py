@@ -1,4 +1,4 @@
-"""The warm pipe: over a stream that plays a script, and over openssl to a real etcd with mutual TLS."""
+"""GatewayPipe over a scripted stream, and over openssl to a real etcd with mutual TLS."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ ASK = [gateway_api.make_status_request(), gateway_api.make_version_request()]
 
 
 class Script:
-    """A stream that plays: bytes arrive, a number is silence of that many seconds, b"" the end."""
+    """A stream that replays events: bytes are received, a number is a pause in seconds, and b"" is EOF."""
 
     def __init__(self, *scene: bytes | float, stderr: bytes = b"", status: int | None = None) -> None:
         self.scene = list(scene)
@@ -104,7 +104,8 @@ def test_answers_are_yielded_as_they_come() -> None:
     script = Script(OK[:7], 0.05, OK[7:], 0.1, OK)
     pipe = pipe_of(script)
     answers = pipe.send_requests(ASK, 1.0)
-    assert script.sent.count(b"Host: 10.0.0.1:2379\r\n") == 2  # sent before the first answer is asked for
+    # sent before the first response is read
+    assert script.sent.count(b"Host: 10.0.0.1:2379\r\n") == 2
     first = next(answers)
     assert (first.index, pipe.pending_count, pipe.is_usable) == (0, 1, False)
     second = next(answers)
@@ -128,7 +129,7 @@ def test_a_late_answer_is_slow_not_lost() -> None:
 
 
 def test_an_answer_that_comes_as_the_pipe_is_closed_is_an_error_and_no_silence() -> None:
-    """The list of the keys is stopped at that moment: its reader expects one answer or an error."""
+    """This happens when a key listing is cancelled. Its reader expects either a response or an error."""
     script = Script(OK)
     pipe = pipe_of(script)
 
@@ -139,7 +140,7 @@ def test_an_answer_that_comes_as_the_pipe_is_closed_is_an_error_and_no_silence()
             return number
 
     pipe._waiting = Closing()
-    with pytest.raises(ConnectionDropped, match="let go of the connection"):
+    with pytest.raises(ConnectionDropped, match="etcdtui closed the connection"):
         list(pipe.send_requests(ASK[:1], 1.0))
 
 
@@ -153,7 +154,7 @@ def test_nothing_new_is_asked_while_answers_are_due() -> None:
 
 
 def test_silence_tells_whether_there_was_a_handshake() -> None:
-    for stderr, words in ((SHAKEN, "1 s, after the TLS"), (b"", "1 s, not even to the TLS handshake")):
+    for stderr, words in ((SHAKEN, "1 s after the TLS"), (b"", "1 s, not even to the TLS handshake")):
         with pytest.raises(TimedOut, match=words):
             next(pipe_of(Script(stderr=stderr)).send_requests(ASK, 1.0))
 
@@ -173,20 +174,20 @@ def test_looking_without_patience_keeps_the_pipe() -> None:
 def test_an_answer_that_dribbles_for_ever_ends() -> None:
     head = b"HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n"
     dribble: list[bytes | float] = [head, *([0.9, b"x"] * 100)]
-    with pytest.raises(TimedOut, match="does not end"):
+    with pytest.raises(TimedOut, match="never ends"):
         next(pipe_of(Script(*dribble)).send_requests(ASK, 1.0))
 
 
 @pytest.mark.parametrize(
     ("case", "kind", "words"),
     [
-        ("wrong-ca", TlsFailed, "not signed by the authority"),
+        ("wrong-ca", TlsFailed, "not signed by the configured CA"),
         ("foreign-client", TlsFailed, "our client certificate"),
         ("expired-server", TlsFailed, "expired"),
         ("other-address", TlsFailed, "another name or address"),
         ("missing-file", TlsFailed, "cannot be used"),
         ("no-tls", TlsFailed, "does not speak TLS"),
-        ("refused", ConnectionRefused, "nothing listens"),
+        ("refused", ConnectionRefused, "nothing is listening"),
     ],
 )
 def test_the_end_is_explained(case: str, kind: type[EtcdTuiError], words: str) -> None:
@@ -218,13 +219,13 @@ def test_a_warm_pipe_that_ends_is_no_missing_gateway() -> None:
     script = Script(OK, b"", stderr=SHAKEN, status=0)
     answers = pipe_of(script).send_requests(ASK, 1.0)
     assert next(answers).index == 0
-    with pytest.raises(ConnectionDropped, match="closed the connection"):
+    with pytest.raises(ConnectionDropped, match=r"(?<!etcdtui )closed the connection"):
         next(answers)
 
 
 def test_an_end_within_an_answer_is_the_ends_fault() -> None:
     script = Script(OK[:-1], b"", stderr=SHAKEN + b"read:errno=104\n", status=1)
-    with pytest.raises(ConnectionDropped, match="cut"):
+    with pytest.raises(ConnectionDropped, match="connection was dropped"):
         next(pipe_of(script).send_requests(ASK, 1.0))
 
 
@@ -237,7 +238,7 @@ def test_http2_means_no_gateway() -> None:
 
 def test_more_answers_than_questions() -> None:
     script = Script(OK + OK + OK)
-    with pytest.raises(UnexpectedOutput, match="more often"):
+    with pytest.raises(UnexpectedOutput, match="more responses than were requested"):
         list(pipe_of(script).send_requests(ASK, 1.0))
 
 
@@ -245,7 +246,7 @@ def test_a_closed_pipe_says_so() -> None:
     pipe = pipe_of(Script(OK))
     pipe.close()
     pipe.close()
-    with pytest.raises(ConnectionDropped, match="let go of"):
+    with pytest.raises(ConnectionDropped, match="etcdtui closed the connection"):
         pipe.send_requests(ASK, 1.0)
 
 
@@ -256,7 +257,7 @@ def test_closing_forgets_what_was_asked() -> None:
     assert pipe.pending_count == 1
     pipe.close()
     assert (pipe.pending_count, pipe.is_usable) == (0, False)
-    with pytest.raises(ConnectionDropped, match="let go of"):
+    with pytest.raises(ConnectionDropped, match="etcdtui closed the connection"):
         list(answers)
 
 
@@ -278,7 +279,7 @@ def test_closing_from_another_thread_while_waiting_is_not_the_cause() -> None:
             raise Unreachable("The stream from masternode1 was closed.")
 
     pipe = pipe_of(Closed())
-    with pytest.raises(ConnectionDropped, match="let go of"):
+    with pytest.raises(ConnectionDropped, match="etcdtui closed the connection"):
         list(pipe.send_requests(ASK, 1.0))
 
 
@@ -318,7 +319,7 @@ def argv_of(cluster: Trio, port: int | None = None, **changes: str) -> tuple[str
 
 
 def openssl_processes(needle: str) -> list[int]:
-    """openssl processes with ``needle`` in their command line."""
+    """Return the PIDs of openssl processes with ``needle`` in their command line."""
     lines = read_processes("cmdline").items()
     return [pid for pid, line in lines if line.startswith(b"openssl") and needle.encode() in line]
 
@@ -443,7 +444,7 @@ def test_whoever_closes_a_pipe_that_ended_does_not_wait_for_its_last_words(
     pipe = GatewayPipe(script, ["openssl"], "https://10.0.0.1:2379")
     closing = threading.Timer(0.1, pipe.close)
     closing.start()
-    with soon(), pytest.raises(ConnectionDropped, match="let go of the connection"):
+    with soon(), pytest.raises(ConnectionDropped, match="etcdtui closed the connection"):
         next(pipe.send_requests(ASK, GIVE_UP))
     closing.join()
 

@@ -1,4 +1,4 @@
-"""A file brought to a host: whole, or not at all."""
+"""A file that is uploaded to a host arrives completely or not at all."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_it_arrives_as_it_is_for_nobody_elses_eyes(source: Path, target: Path) -
 def test_another_file_of_that_name_stays(source: Path, target: Path) -> None:
     target.parent.mkdir(parents=True)
     target.write_bytes(b"another")
-    with pytest.raises(NotAllowed, match="another file"):
+    with pytest.raises(NotAllowed, match="A different file already exists"):
         upload_to_host(LocalRunner(), source, str(target), sha256=SHA)
     assert target.read_bytes() == b"another"
 
@@ -59,8 +59,7 @@ def test_what_an_earlier_attempt_left_is_used_or_thrown_away(source: Path, targe
 
 
 class Dropping(LocalRunner):
-    """The connection breaks the first ``drops`` times, each time after ``blocks`` blocks; ``lost``: none of
-    them arrives."""
+    """Drops the connection ``drops`` times, each after ``blocks`` blocks. With ``lost``, no block arrives."""
 
     def __init__(self, drops: int, blocks: int = 1, *, lost: bool = False) -> None:
         super().__init__("masternode1")
@@ -121,7 +120,7 @@ def test_cancelling_keeps_what_has_come_and_gives_it_no_name(source: Path, targe
 
 
 FULL = ("sh", "-c", 'trap "" XFSZ; ulimit -f 600; exec "$@"', "sudo")
-"""Instead of sudo: no file grows beyond 300 or 600 KiB, by the shell's unit."""
+"""Used in place of sudo. Limits files to 300 or 600 KiB, depending on the shell's unit."""
 
 
 def test_a_disk_that_fills_up_is_named_and_nothing_stays_on_it(source: Path, target: Path) -> None:

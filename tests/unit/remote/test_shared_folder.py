@@ -1,4 +1,4 @@
-"""SSH users and debug pods share the jobs and the lock of a host; with real user IDs, so only as root."""
+"""SSH users and debug pods share a host's jobs and lock. These tests use real user IDs and need root."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class Login:
 
 @pytest.fixture
 def layout() -> Iterator[Layout]:
-    # Other users cannot enter pytest's own folders.
+    # Other users cannot enter pytest's own directories.
     with tempfile.TemporaryDirectory(dir="/tmp") as root:
         os.chmod(root, 0o1777)
         Path(root, "sudo").write_text(SUDO)
@@ -68,7 +68,7 @@ def layout() -> Iterator[Layout]:
 
 
 def make_job(layout: Layout, name: str) -> Job:
-    """A job that runs while the file ``name`` exists, then ends with 5."""
+    """Return a job that runs while the file ``name`` exists and then exits with status 5."""
     Path(layout.root, name).touch()
     words = ("sh", "-c", 'while [ -e "$0" ]; do sleep 0.05; done; exit 5', f"{layout.root}/{name}")
     return Job(name, layout.resolve(layout.jobs), (*layout.sudo, *words))

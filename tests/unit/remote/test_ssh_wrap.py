@@ -1,4 +1,4 @@
-"""Commands wrapped so that a host ends them itself."""
+"""Wrappers that make a host stop a command itself, and that mark the start and end of its output."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_the_limit_goes_inside_sudo():
 
 def test_without_timeout_a_shell_watches():
     argv = wrap_with_timeout(("sh", "-c", "cat; echo err >&2; exit 7"), HANGS, False)
-    # The shell that watches ends with the command, long before the limit.
+    # The watching shell exits with the command, long before the limit.
     done = subprocess.run(argv, input=b"in", capture_output=True, timeout=GIVE_UP)
     assert (done.returncode, done.stdout, done.stderr) == (7, b"in", b"err\n")
 
@@ -59,12 +59,12 @@ def test_without_timeout_a_shell_watches():
 @pytest.mark.parametrize("trap", ["", "trap '' TERM; "])
 def test_all_that_was_started_ends_in_time(has_timeout, trap, tmp_path):
     mark = tmp_path / "child"
-    script = f'{trap}sleep 60 & echo $! >"$1"; cat "$2"'  # as df does on a server that went away
+    script = f'{trap}sleep 60 & echo $! >"$1"; cat "$2"'  # hangs like df on a lost NFS server
     os.mkfifo(tmp_path / "dead")
     argv = wrap_with_timeout(("sh", "-c", script, "look", str(mark), str(tmp_path / "dead")), 1, has_timeout)
     done = subprocess.run(argv, capture_output=True, timeout=GIVE_UP, start_new_session=True)
     assert done.returncode != 0
-    until(lambda: has_ended(int(mark.read_text())), "the child lives on")
+    until(lambda: has_ended(int(mark.read_text())), "the child is still running")
 
 
 def test_a_tethered_command_has_no_other_meaning():
@@ -77,7 +77,7 @@ NOISY = 'echo Authorised use only; echo "warning: setlocale" >&2; trap "echo log
 
 
 def noisy(argv):
-    """As sshd runs a command in a login shell that prints something around it."""
+    """Run a command the way sshd does, in a login shell that prints text before and after it."""
     return subprocess.run(["bash", "-c", NOISY + shlex.join(argv)], capture_output=True, timeout=GIVE_UP)
 
 

@@ -1,4 +1,4 @@
-"""Digests made while a file comes, however it is cut."""
+"""RunningDigest hashes a file and checks its SHA-256 trailer, for any chunk boundaries."""
 
 from __future__ import annotations
 

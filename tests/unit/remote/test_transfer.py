@@ -1,4 +1,4 @@
-"""Fetching with this machine as the host: what it says, and what it does with a host that says nonsense."""
+"""Downloading from a host (this machine or a scripted fake), and writing local files safely."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from tests.snapshotfiles import REAL, written
 
 
 class Host:
-    """A host whose commands are answered from a list; a command it was not told about is a failure."""
+    """A host that returns or raises the given responses in order. Any further command fails."""
 
     host = "master1"
 
@@ -63,7 +63,7 @@ def local():
 
 
 @pytest.mark.parametrize("shell", ["dash", "bash", "busybox"])
-@pytest.mark.parametrize("name", ["_LOOK", "_SUM_ONLY", "_SEND"])
+@pytest.mark.parametrize("name", ["_STAT_SCRIPT", "_SHA256_SCRIPT", "_SEND_SCRIPT"])
 def test_every_shell_can_read_the_scripts(shell, name):
     program = shutil.which(shell)
     if not program:
@@ -122,7 +122,7 @@ def test_a_backup_is_proven_there_with_what_the_host_has(tool, tmp_path, local):
 
 
 def fetch_one(runner, source, target, *, size, digest=None, **more):
-    """One file, under its own name."""
+    """Download a single file under its own name."""
     (came,) = download_from_host(runner, [HostFileSpec(str(source), size, digest)], target.parent, **more)
     return came
 
@@ -146,7 +146,9 @@ def test_a_snapshot_that_holds_spares_the_host_a_digest(name, sealed, tmp_path, 
 
 def test_a_password_for_sudo(tmp_path):
     host = Host((1, b"", b"sudo: a password is required\n"))
-    with pytest.raises(SudoRefused, match=r"sudo on master1 refuses: sudo: a password is required"):
+    with pytest.raises(
+        SudoRefused, match=r"sudo on master1 refused the command: sudo: a password is required"
+    ):
         fetch_one(host, "/b/x", tmp_path / "here" / "x", size=5, sudo=("sudo", "-n"))
 
 
@@ -161,7 +163,7 @@ def test_it_is_given_up_after_its_patience(tmp_path):
 
 
 def test_time_spent_here_is_no_silence_of_the_host(tmp_path, monkeypatch):
-    """Reading a large file, or a digest on the host, takes minutes; a drop after them is the first one."""
+    """Hashing a large file takes minutes. A dropped connection after that is still the first failure."""
     target, digest = tmp_path / "here" / "x", hashlib.sha256(b"whole").hexdigest()
     ensure_private_directory(target.parent)
     target.write_bytes(b"whole")
@@ -171,7 +173,7 @@ def test_time_spent_here_is_no_silence_of_the_host(tmp_path, monkeypatch):
 
 
 def test_after_the_last_byte_only_a_digest_takes_long(tmp_path, monkeypatch):
-    """A snapshot holds its own: if the connection is lost there, it must show soon."""
+    """A snapshot contains its own digest, so there is no slow hashing on the host to wait for."""
     monkeypatch.setattr(host_download, "_STALL_TIMEOUT", 0.1)
     monkeypatch.setattr(host_download, "_DIGEST_TIMEOUT", 0.9)
     left = [b"whole"]
@@ -179,7 +181,7 @@ def test_after_the_last_byte_only_a_digest_takes_long(tmp_path, monkeypatch):
     def receive(timeout):
         if left:
             return left.pop()
-        raise TimedOut("master1 said nothing.")
+        raise TimedOut("master1 sent no data.")
 
     host = Host((0, b"5 version\n", b""))
     host.stream = lambda *_, **__: SimpleNamespace(receive=receive, close=lambda: None)
@@ -222,7 +224,7 @@ def test_landing_never_replaces(tmp_path):
     with PartialFile(target) as landing:
         landing.write(b"new")
         target.write_bytes(b"old")
-        with pytest.raises(EtcdTuiError, match="already there and is another file"):
+        with pytest.raises(EtcdTuiError, match="will not be overwritten"):
             landing.commit()
     assert target.read_bytes() == b"old"
     assert (tmp_path / "x.part").read_bytes() == b"new"
@@ -267,7 +269,7 @@ def test_where_there_are_no_links_it_is_renamed(tmp_path, monkeypatch):
         landing.write(b"new")
         landing.commit()
     assert os.listdir(tmp_path) == ["x"]
-    with PartialFile(tmp_path / "x") as landing, pytest.raises(EtcdTuiError, match="another file"):
+    with PartialFile(tmp_path / "x") as landing, pytest.raises(EtcdTuiError, match="will not be overwritten"):
         landing.commit()
 
 
@@ -282,5 +284,5 @@ def test_folders_are_made_for_us_alone(tmp_path):
     ensure_private_directory(tmp_path / "a" / "b")
     assert (tmp_path / "a" / "b").stat().st_mode & 0o777 == 0o700
     (tmp_path / "file").touch()
-    with pytest.raises(LocalFileError, match="cannot be made"):
+    with pytest.raises(LocalFileError, match="cannot be created"):
         ensure_private_directory(tmp_path / "file" / "b")

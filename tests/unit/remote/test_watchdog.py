@@ -1,4 +1,4 @@
-"""Calls that fall due, and calls that are cancelled in time."""
+"""Watchdog timers fire when they are due, unless they are cancelled."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def test_a_call_that_blocks_holds_up_no_other() -> None:
 def test_one_thread_for_all() -> None:
     dog, before = Watchdog(), set(threading.enumerate())
     numbers = [dog.start_timer(60, lambda: None) for _ in range(100)]
-    # Others' threads may end or begin meanwhile.
+    # Unrelated threads may start or finish in the meantime.
     assert [thread.name for thread in set(threading.enumerate()) - before].count("watchdog") == 1
     for number in numbers:
         dog.cancel_timer(number)
@@ -49,14 +49,14 @@ def test_one_thread_for_all() -> None:
 
 
 def test_after_a_stop_of_this_process_answers_come_before_calls(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Else Ctrl-Z would end healthy connections, with every command on them."""
+    """Otherwise Ctrl-Z would close healthy connections, with every command on them."""
     monkeypatch.setattr(watchdog, "SUSPEND_THRESHOLD_SECONDS", 0.01)
     monkeypatch.setattr(watchdog, "RESUME_GRACE_SECONDS", GIVE_UP)
     dog, bites = Watchdog(), list[int]()
-    with dog._changed:  # its thread has no turn
+    with dog._changed:  # blocks the watchdog thread
         number = dog.start_timer(0.01, lambda: bites.append(1))
         time.sleep(0.1)
-        dog._changed.wait(0.2)  # now it has, before the thread that cancels
+        dog._changed.wait(0.2)  # lets it run before the timer is cancelled
         dog.cancel_timer(number)
     assert bites == []
 

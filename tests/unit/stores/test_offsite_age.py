@@ -1,4 +1,4 @@
-"""Encryption with age: there and back, what does not fit, and nothing half done."""
+"""Encryption with age: round trips, invalid keys, and no partial output after a failure."""
 
 from __future__ import annotations
 
@@ -84,25 +84,25 @@ def test_an_ssh_key(plain, tmp_path):
 
 @pytest.mark.parametrize("entry", ["age1xyz", "", "ssh-ed25519 AAAA", "me@example.com", "age1\x1b[2J"])
 def test_a_recipient_that_is_none(entry, tmp_path):
-    with pytest.raises(ConfigError, match=r"^nas: age_recipients: .* is no recipient of age") as wrong:
+    with pytest.raises(ConfigError, match=r"^nas: age_recipients: .* is not a valid age recipient") as wrong:
         load_recipients("nas", [KEY, entry])
     assert "\x1b" not in str(wrong.value)
     (tmp_path / "team").write_text(f"{KEY}\nnonsense\n")
-    with pytest.raises(ConfigError, match=r"^nas: .*team, line 2: 'nonsense' is no recipient"):
+    with pytest.raises(ConfigError, match=r"^nas: .*team, line 2: 'nonsense' is not a valid age recipient"):
         load_recipients("nas", [], str(tmp_path / "team"))
 
 
 def test_a_secret_key_among_recipients_is_not_shown():
-    with pytest.raises(ConfigError, match="there is a secret key of age where a public one belongs") as wrong:
+    with pytest.raises(ConfigError, match="this is an age secret key, but a public key is expected") as wrong:
         load_recipients("nas", [str(MINE)])
     assert str(MINE)[:20] not in str(wrong.value)
 
 
 def test_no_recipients(tmp_path):
-    with pytest.raises(ConfigError, match="age_recipients names no recipient"):
+    with pytest.raises(ConfigError, match="age_recipients lists no recipients"):
         load_recipients("nas", [])
     (tmp_path / "team").write_text("# nobody\n")
-    with pytest.raises(ConfigError, match="team names no recipient"):
+    with pytest.raises(ConfigError, match="team lists no recipients"):
         load_recipients("nas", [], str(tmp_path / "team"))
     with pytest.raises(ConfigError, match=r"nas: the recipients in .*none cannot be read: No such file"):
         load_recipients("nas", [], str(tmp_path / "none"))
@@ -116,7 +116,7 @@ def test_without_pyrage_the_command_is_named(monkeypatch, plain, identity, tmp_p
         lambda: encrypt_file(plain, tmp_path / "x", recipients),
         lambda: decrypt_file(plain, tmp_path / "x", identity),
     ):
-        with pytest.raises(ConfigError, match=r"pyrage is not installed\. .* extra \[age\]"):
+        with pytest.raises(ConfigError, match=r"pyrage is not installed\. .* \[age\] extra"):
             call()
 
 
@@ -128,7 +128,7 @@ def test_an_identity_that_does_not_fit_or_is_none(plain, tmp_path):
     (tmp_path / "bad").write_text(str(OTHER)[:-3])
     for content in (str(OTHER)[:-3], "", "# nothing", KEY, "-----BEGIN OPENSSH PRIVATE KEY-----\nx"):
         (tmp_path / "bad").write_text(content)
-        with pytest.raises(ConfigError, match="bad holds no identity of age") as wrong:
+        with pytest.raises(ConfigError, match="bad contains no age identity") as wrong:
             decrypt_file(tmp_path / "x", tmp_path / "back", tmp_path / "bad")
         assert str(OTHER)[:30] not in str(wrong.value)
     with pytest.raises(ConfigError, match=r"identity file .*none cannot be read: No such file"):
@@ -157,26 +157,26 @@ def test_what_is_damaged_gives_nothing(plain, identity, tmp_path, damage):
 
 def test_a_stop_and_a_full_disk_leave_nothing(plain, identity, tmp_path, monkeypatch):
     stop, recipients = threading.Event(), load_recipients("nas", [KEY])
-    with pytest.raises(Cancelled, match=r"Encrypting snapshot\.db: this was stopped"):
+    with pytest.raises(Cancelled, match=r"Encrypting snapshot\.db was stopped"):
         encrypt_file(plain, tmp_path / "x", recipients, lambda _: stop.set(), stop)
     encrypt_file(plain, tmp_path / "whole", recipients)
-    with pytest.raises(Cancelled, match="Decrypting whole: this was stopped"):
+    with pytest.raises(Cancelled, match="Decrypting whole was stopped"):
         decrypt_file(tmp_path / "whole", tmp_path / "x", identity, None, stop)
 
     def full(*_):
-        raise LocalFileError("no room", disk_full=True)
+        raise LocalFileError("disk full", disk_full=True)
 
     monkeypatch.setattr(PartialFile, "write", full)
-    with pytest.raises(LocalFileError, match="no room"):
+    with pytest.raises(LocalFileError, match="disk full"):
         encrypt_file(plain, tmp_path / "x", recipients)
-    with pytest.raises(LocalFileError, match="no room"):
+    with pytest.raises(LocalFileError, match="disk full"):
         decrypt_file(tmp_path / "whole", tmp_path / "x", identity)
     assert not list(tmp_path.glob("x*"))
 
 
 def test_nothing_is_overwritten_and_a_missing_file_is_said(plain, tmp_path):
     (tmp_path / "x").write_bytes(b"mine")
-    with pytest.raises(NotAllowed, match="not overwritten"):
+    with pytest.raises(NotAllowed, match="will not be overwritten"):
         encrypt_file(plain, tmp_path / "x", load_recipients("nas", [KEY]))
     assert (tmp_path / "x").read_bytes() == b"mine"
     with pytest.raises(LocalFileError, match="none cannot be read"):
@@ -209,7 +209,7 @@ def test_a_second_attempt_sends_the_same_bytes(plain, tmp_path):
         encrypt_for_upload(load_recipients("nas", [KEY]), items, tmp_path) as sealed,
     ):
         (first,) = upload_and_verify(store, sealed)
-        raise ZeroDivisionError  # the line went down before the rest was there
+        raise ZeroDivisionError  # the connection dropped during the upload
     with encrypt_for_upload(load_recipients("nas", [KEY]), items, tmp_path) as sealed:
         assert upload_and_verify(store, sealed) == (first,)
     assert not list(tmp_path.glob(".*"))
@@ -230,15 +230,15 @@ def test_other_recipients_are_another_file(plain, tmp_path):
 
 
 def test_memory_stays_bounded(tmp_path):
-    """A file sixteen times as large takes no more of it."""
+    """A file sixteen times as large needs no more memory."""
     code = """
 import resource, sys
 from pathlib import Path
-from etcdtui.stores.encryption import decrypt, encrypt, recipients_of
-folder, peaks = Path(sys.argv[1]), []
+from etcdtui.stores.encryption import decrypt_file, encrypt_file, load_recipients
+directory, peaks = Path(sys.argv[1]), []
 for name in ("small", "large"):
-    encrypt(folder / name, folder / f"{name}.age", recipients_of("nas", [sys.argv[2]]))
-    decrypt(folder / f"{name}.age", folder / f"{name}.back", folder / "identity")
+    encrypt_file(directory / name, directory / f"{name}.age", load_recipients("nas", [sys.argv[2]]))
+    decrypt_file(directory / f"{name}.age", directory / f"{name}.back", directory / "identity")
     peaks.append(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss)
 print(peaks[1] - peaks[0])
 """

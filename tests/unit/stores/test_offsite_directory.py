@@ -1,4 +1,4 @@
-"""The store that is a folder, and the shelving that all stores share."""
+"""DirectoryStore, and the upload logic that all stores share."""
 
 from __future__ import annotations
 
@@ -70,7 +70,9 @@ def test_a_file_is_shelved_and_found_again(store, folder, local):
 
 def test_nothing_is_overwritten(store, folder, local):
     (folder / "x").write_bytes(DATA[::-1])
-    with pytest.raises(NotAllowed, match="nas has another object called x; it is not overwritten"):
+    with pytest.raises(
+        NotAllowed, match="nas already has a different object called x; it was not overwritten"
+    ):
         upload_and_verify(store, [UploadItem(local, "x", SUM)])
     with pytest.raises(NotAllowed, match="not overwritten"):
         store.put(local, "x", SUM)
@@ -78,9 +80,9 @@ def test_nothing_is_overwritten(store, folder, local):
 
 
 def test_a_local_file_that_rotted_is_not_sent(store, local):
-    with pytest.raises(NotAllowed, match="is not what was verified"):
+    with pytest.raises(NotAllowed, match="has changed since it was verified"):
         upload_and_verify(store, [UploadItem(local, "x", "0" * 64)])
-    with pytest.raises(DigestMismatch, match="was not read as it was verified"):
+    with pytest.raises(DigestMismatch, match="differs from what was verified"):
         store.put(local, "x", "0" * 64)
     assert store.list() == []
 
@@ -88,7 +90,7 @@ def test_a_local_file_that_rotted_is_not_sent(store, local):
 def test_a_share_that_is_not_mounted(tmp_path, local, folder):
     away = DirectoryStore("nas", tmp_path / "away")
     for call in (away.list, lambda: away.stat("x"), lambda: away.put(local, "x", SUM)):
-        with pytest.raises(StoreFault, match="nas is not there: there is no folder"):
+        with pytest.raises(StoreFault, match="nas is unavailable: there is no directory"):
             call()
     assert not (tmp_path / "away").exists()
     with pytest.raises(StoreFault, match="nothing is mounted at"):
@@ -103,8 +105,8 @@ def test_only_what_is_mounted_where_it_should_be_counts(tmp_path, folder, monkey
     for point in (folder, folder.parent.parent, Path("/"), tmp_path / "none"):
         with pytest.raises(StoreFault, match="nothing is mounted at") as said:
             DirectoryStore("nas", folder, mount_point=point).list()
-        assert "name that folder" in said.value.hint
-    with pytest.raises(StoreFault, match="is not on what is mounted at"):
+        assert "set that directory" in said.value.hint
+    with pytest.raises(StoreFault, match="is not under the mount point"):
         DirectoryStore("nas", Path("/"), mount_point=tmp_path).list()
 
 
@@ -113,7 +115,9 @@ def test_a_full_share(store, local, monkeypatch):
         raise LocalFileError("/share has 1M free, and 3M are needed.", disk_full=True)
 
     monkeypatch.setattr(directory, "require_free_space", full)
-    with pytest.raises(StoreFull, match=r"nas: /share has 1M free, and 3M are needed\. The local copy stays"):
+    with pytest.raises(
+        StoreFull, match=r"nas: /share has 1M free, and 3M are needed\. The local copy is kept"
+    ):
         upload_and_verify(store, [UploadItem(local, "x", SUM)])
 
 
@@ -160,7 +164,7 @@ def test_a_folder_that_cannot_be_made_leaves_none_above_it(store, folder, local,
 
 def test_a_cancel_leaves_nothing(store, folder, local):
     stop = threading.Event()
-    with pytest.raises(Cancelled, match="Bringing x to nas was stopped"):
+    with pytest.raises(Cancelled, match="The upload of x to nas was stopped"):
         store.put(local, "x", SUM, lambda _: stop.set(), stop)
     assert os.listdir(folder) == []
 
@@ -187,7 +191,7 @@ def test_what_is_deleted_leaves_nothing_of_itself_after_a_crash(store, folder, l
 
 
 class Liar(DirectoryStore):
-    """A store that keeps something else than it was sent."""
+    """A store that alters the data it was sent."""
 
     def put(self, file, name, digest, progress=None, cancelled=None):
         super().put(file, name, digest, progress, cancelled)
@@ -207,7 +211,7 @@ def test_a_store_that_keeps_something_else(folder, local, keep, says):
     store.keep = keep
     with pytest.raises(DigestMismatch, match=says) as said:
         upload_and_verify(store, [UploadItem(local, "x", SUM)])
-    assert store.list() == [] and said.value.hint.startswith("It was taken away there again; the local copy")
+    assert store.list() == [] and said.value.hint.startswith("It was deleted from the store. The local copy")
 
 
 def test_what_is_wrong_and_cannot_be_taken_away_is_named(folder, local, monkeypatch):
@@ -221,15 +225,15 @@ def test_what_is_wrong_and_cannot_be_taken_away_is_named(folder, local, monkeypa
     with pytest.raises(DigestMismatch, match="bytes in nas") as said:
         upload_and_verify(store, [UploadItem(local, "prod/x", SUM)])
     assert said.value.hint == (
-        "A wrong object prod/x is still there (nas: prod/x cannot be deleted: Permission denied): take it "
-        "away; the local copy stays. If this repeats, do not rely on nas."
+        "The corrupt object prod/x is still there (nas: prod/x cannot be deleted: Permission denied). "
+        "Delete it. The local copy is kept. If this happens again, do not rely on nas."
     )
 
 
 def test_a_store_that_forgets(folder, local, monkeypatch):
     store = DirectoryStore("nas", folder)
     monkeypatch.setattr(store, "put", lambda *_: None)
-    with pytest.raises(StoreFault, match="took x and has no such object now"):
+    with pytest.raises(StoreFault, match="accepted x, but the object is not there"):
         upload_and_verify(store, [UploadItem(local, "x", SUM)])
 
 
@@ -265,7 +269,7 @@ def test_reading_back_can_be_stopped(store, local):
 
 @pytest.mark.parametrize("name", ["", "/x", "../x", "a/../x", "a//b", "a/.b", "a b", "-x", "x\n", "a/", "ä"])
 def test_names_that_no_store_takes(name, store, local):
-    with pytest.raises(ConfigError, match="cannot be the name of an object"):
+    with pytest.raises(ConfigError, match="is not a valid object name"):
         check_object_name(name)
     with pytest.raises(ConfigError):
         store.put(local, name, SUM)

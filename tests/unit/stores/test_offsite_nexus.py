@@ -1,4 +1,4 @@
-"""Addresses and logins of a Nexus store; what its server does is in tests/live/test_stores.py."""
+"""URLs, logins and proxies of a Nexus store. tests/live/test_stores.py tests it against a server."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ URL = "https://nexus.example.com/repository/etcd"
     ],
 )
 def test_what_is_no_address(url):
-    with pytest.raises(ConfigError, match="is no repository") as wrong:
+    with pytest.raises(ConfigError, match="is not a valid repository") as wrong:
         NexusStore("nexus", url)
-    assert "word" not in str(wrong.value).replace("without user and password", "")
+    assert "word" not in str(wrong.value).replace("without a user or password", "")
 
 
 def test_a_login_is_looked_for_before_the_address_is_known_to_be_one(tmp_path):
@@ -40,7 +40,7 @@ def test_a_login_is_looked_for_before_the_address_is_known_to_be_one(tmp_path):
 
 def test_an_authority_that_is_none(tmp_path):
     (tmp_path / "ca").write_text("nonsense")
-    with pytest.raises(ConfigError, match="of nexus cannot be used: the file holds no certificate"):
+    with pytest.raises(ConfigError, match="of nexus cannot be used: it contains no certificate"):
         NexusStore("nexus", URL, ca=str(tmp_path / "ca"))
 
 
@@ -88,21 +88,21 @@ def test_no_netrc(tmp_path):
 
 
 def test_what_a_server_says_is_cleaned():
-    said = make_status_error("nexus", "x cannot be brought", 500, "Oh\x1b[2J no", "")
+    said = make_status_error("nexus", "x cannot be uploaded", 500, "Oh\x1b[2J no", "")
     assert "\x1b" not in str(said) and "Oh" in str(said)
 
 
 WRONG_PROXIES = {
     "socks5://proxy:1080": "its scheme is neither http nor https",
     "sesame://open@proxy": "its scheme is neither http nor https",
-    "http://me:sesame#open@proxy:3128": "its host or its port cannot be one",
-    "http://me:sesame/open@proxy": "its host or its port cannot be one",
+    "http://me:sesame#open@proxy:3128": "its host or port is invalid",
+    "http://me:sesame/open@proxy": "its host or port is invalid",
     "http://me:8080#sesame@proxy": "something other than a port follows its host",
     "http://proxy/sesame": "something other than a port follows its host",
-    "http://me:sesame@": "it names no host",
-    "http://me:sesame@proxy:99999": "its host or its port cannot be one",
-    "http://sesame open:3128": "its host or its port cannot be one",
-    "http://me:sesame@[::1": "its host or its port cannot be one",
+    "http://me:sesame@": "it has no host",
+    "http://me:sesame@proxy:99999": "its host or port is invalid",
+    "http://sesame open:3128": "its host or port is invalid",
+    "http://me:sesame@[::1": "its host or port is invalid",
 }
 
 
@@ -112,7 +112,7 @@ def test_a_proxy_that_cannot_be_used_is_told_without_its_text(monkeypatch, proxy
     with pytest.raises(ConfigError) as said:
         NexusStore("nexus", URL)
     message = said.value.message
-    assert message == f"The proxy for https that the environment names cannot be used: {says}."
+    assert message == f"The https proxy set in the environment cannot be used: {says}."
     assert "sesame" not in str(said.value) and said.value.__context__ is None
 
 

@@ -1,4 +1,4 @@
-"""From the configuration of a store to the store itself."""
+"""Opening stores and backup locations from their configuration."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_all_that_a_cluster_keeps(tmp_path, local):
         upload_and_verify(nas.open(), sealed)
     assert (tmp_path / "nas/x.age").read_bytes().startswith(b"age-encryption.org/v1\n")
     with (
-        pytest.raises(ConfigError, match=r"^bad: age_recipients: 'age1xyz' is no recipient"),
+        pytest.raises(ConfigError, match=r"^bad: age_recipients: 'age1xyz' is not a valid age recipient"),
         bad.encrypt([local], tmp_path, None, None),
     ):
         pass
@@ -94,19 +94,19 @@ def test_the_login_of_nexus(tmp_path):
 
 
 def test_what_is_wrong_is_said_with_the_name(monkeypatch):
-    with pytest.raises(ConfigError, match="nexus: 'nonsense' is no repository"):
+    with pytest.raises(ConfigError, match="nexus: 'nonsense' is not a valid repository"):
         StoreConfig("nexus", NexusSettings("nonsense")).open({})
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    with pytest.raises(ConfigError, match="minio is a store of kind s3, and boto3 is not installed"):
+    with pytest.raises(ConfigError, match="minio is a store of kind s3, but boto3 is not installed"):
         StoreConfig("minio", S3Settings("etcd")).open()
 
 
 def test_only_what_is_needed_is_imported():
     code = (
         "import sys\nfrom pathlib import Path\n"
-        "from etcdtui.stores.factory import KINDS, StoreConfig, settings_of\n"
-        "StoreConfig('nas', settings_of('directory')(Path('/nas'))).open()\n"
-        "[settings_of(kind) for kind in KINDS]\n"
+        "from etcdtui.stores.factory import SETTINGS_CLASS_NAMES, StoreConfig, load_settings_class\n"
+        "StoreConfig('nas', load_settings_class('directory')(Path('/nas'))).open()\n"
+        "[load_settings_class(kind) for kind in SETTINGS_CLASS_NAMES]\n"
         "print([name for name in ('boto3', 'pyrage', 'urllib3') if name in sys.modules])"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

@@ -1,4 +1,4 @@
-"""What is wrong with a store of kind s3 before anything is sent; its servers are in tests/live/test_s3.py."""
+"""S3 store settings that are rejected before any request. tests/live/test_s3.py tests real servers."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ def boto3_is_there(monkeypatch):
 
 def test_without_boto3_the_command_is_named(monkeypatch):
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    with pytest.raises(ConfigError, match=r"boto3 is not installed\. .* extra \[s3\]"):
+    with pytest.raises(ConfigError, match=r"boto3 is not installed\. .* \[s3\] extra"):
         S3Store("minio", "etcd")
 
 
 @pytest.mark.parametrize("bucket", ["", "s3://etcd", "etcd/prod"])
 def test_what_is_no_bucket(bucket):
-    with pytest.raises(ConfigError, match=r"minio: .* is no bucket"):
+    with pytest.raises(ConfigError, match=r"minio: .* is not a valid bucket name"):
         S3Store("minio", bucket)
 
 
@@ -42,9 +42,9 @@ def test_what_is_no_bucket(bucket):
     ],
 )
 def test_what_is_no_endpoint(endpoint):
-    with pytest.raises(ConfigError, match="is no endpoint") as wrong:
+    with pytest.raises(ConfigError, match="is not a valid endpoint") as wrong:
         S3Store("minio", "etcd", endpoint=endpoint)
-    assert "word" not in str(wrong.value).replace("without user and password", "")
+    assert "word" not in str(wrong.value).replace("without a user or password", "")
 
 
 def test_nothing_goes_unencrypted():
@@ -55,11 +55,11 @@ def test_nothing_goes_unencrypted():
 
 def test_an_authority_that_cannot_be_read(tmp_path):
     (tmp_path / "ca").write_text("nonsense")
-    told = {"none": "cannot be read: No such file or directory.", "ca": "cannot be used: the file holds no"}
+    told = {"none": "cannot be read: No such file or directory.", "ca": "cannot be used: it contains no"}
     for name, said in told.items():
         with pytest.raises(ConfigError) as wrong:
             S3Store("minio", "etcd", ca=str(tmp_path / name))
-        assert f"The authority {tmp_path / name} of minio {said}" in wrong.value.message
+        assert f"The CA file {tmp_path / name} of minio {said}" in wrong.value.message
         assert "_ssl.c" not in str(wrong.value) and "Errno" not in str(wrong.value)
 
 
@@ -77,6 +77,6 @@ def test_boto3_is_imported_when_the_store_is_used():
 def test_a_proxy_that_cannot_be_used_is_told_without_its_text(monkeypatch, proxy):
     pytest.importorskip("boto3")
     monkeypatch.setenv("https_proxy", proxy)
-    with pytest.raises(ConfigError, match="The proxy for https that the environment names") as said:
+    with pytest.raises(ConfigError, match="The https proxy set in the environment") as said:
         S3Store("minio", "etcd", endpoint="https://minio").list()
     assert "sesame" not in str(said.value)

@@ -1,4 +1,4 @@
-"""Buckets with rules of their own: Object Lock, servers without newer checksums, others who write too."""
+"""S3 uploads with Object Lock, servers without the newer checksums, concurrent writers and lost responses."""
 
 from __future__ import annotations
 
@@ -22,8 +22,11 @@ LOST = (0, "", "")
 
 
 class Bucket(ThreadingHTTPServer):
-    """What the tests need of S3. ``rule(method, query, headers)`` gives code and text of a refusal; LOST: the
-    request is done, and its answer does not arrive."""
+    """A minimal S3 server.
+
+    ``rule(method, query, headers)`` returns the status, code and message of a refusal, or None to accept. If
+    it returns LOST_RESPONSE, the request is carried out but gets no response.
+    """
 
     def __init__(self, rule):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -98,7 +101,8 @@ def put(tmp_path, monkeypatch):
             store = S3Store("s", "etcd", endpoint=endpoint, plain=True, region="eu")
             try:
                 store.put(tmp_path / "file", "prod/file", digest)
-                store.put(tmp_path / "file", "prod/file", digest)  # it is there: read back and compared
+                # already exists: read back and compared
+                store.put(tmp_path / "file", "prod/file", digest)
             finally:
                 bucket.shutdown()
             return bucket
@@ -115,7 +119,7 @@ def locked(method, query, headers):
 
 
 def without_checksums(method, query, headers):
-    """As Backblaze B2."""
+    """Reject the newer checksum headers, as Backblaze B2 does."""
     for name in headers:
         if name.lower().startswith(("x-amz-checksum", "x-amz-sdk-checksum")):
             return 400, "InvalidArgument", f"Unsupported header '{name}' received for this API call."
@@ -130,7 +134,7 @@ def test_a_bucket_with_rules(put, rule, size):
 
 @pytest.mark.parametrize("size", [500, 2500])
 def test_somebody_else_writes_there_at_the_same_moment(put, size):
-    """Then S3 wants the upload once more; nothing of that name is there."""
+    """S3 asks for a retry, and no object with that name exists yet."""
     refused = []
 
     def rule(method, query, headers):
@@ -145,7 +149,7 @@ def test_somebody_else_writes_there_at_the_same_moment(put, size):
 
 @pytest.mark.parametrize("condition", [True, False])
 def test_an_upload_whose_last_answer_is_lost_is_there(put, monkeypatch, condition):
-    """boto asks again, and S3 knows no such upload any more, for it is complete."""
+    """boto retries, and S3 no longer knows the upload because it is already complete."""
     monkeypatch.setattr("botocore.retries.standard.ExponentialBackoff.delay_amount", lambda *_: 0.0)
     lost = []
 
@@ -167,5 +171,5 @@ def test_an_upload_that_the_store_gave_up_is_not_there(put):
             return 404, "NoSuchUpload", "It may have been aborted."
         return None
 
-    with pytest.raises(NotFound, match="prod/file was sent to s, and there is no such object now"):
+    with pytest.raises(NotFound, match="prod/file was uploaded to s, but the object is not there"):
         put(rule, 2500)

@@ -1,4 +1,6 @@
-"""Encrypted copies: nothing damaged is sealed, nothing whole gives way, and what is there is told exactly."""
+"""Encrypted copies: corrupt files are never encrypted, intact objects are never replaced, and the manifest
+matches the store.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +38,7 @@ def item(tmp_path: Path) -> UploadItem:
 
 
 def broken_off(item: UploadItem) -> Path:
-    """What an upload that broke off leaves."""
+    """Interrupt an upload and return the encrypted file that it leaves behind."""
     with (
         contextlib.suppress(ZeroDivisionError),
         encrypt_for_upload(load_recipients("nas", [KEY]), [item], item.path.parent) as sealed,
@@ -46,7 +48,7 @@ def broken_off(item: UploadItem) -> Path:
 
 
 def opened(item: UploadItem) -> bytes:
-    """What a store would hold of it."""
+    """Encrypt the item for upload and return what the result decrypts to."""
     (folder := item.path.parent / "opened").mkdir()
     (folder / "identity").write_text(str(IDENTITY))
     with encrypt_for_upload(load_recipients("nas", [KEY]), [item], item.path.parent) as (sealed,):
@@ -65,10 +67,10 @@ def test_a_file_that_was_damaged_since_it_was_proven_is_not_sealed(item: UploadI
         broken_off(item)
     item.path.write_bytes(DATA[:-1] + b"?")
     with (
-        pytest.raises(NotAllowed, match="is not what was verified: its SHA-256 is another"),
+        pytest.raises(NotAllowed, match="has changed since it was verified: its SHA-256 does not match"),
         encrypt_for_upload(load_recipients("nas", [KEY]), [item], item.path.parent),
     ):
-        pytest.fail("it was sealed")
+        pytest.fail("the file was encrypted")
     assert earlier or not left(item)
 
 
@@ -96,7 +98,7 @@ class Full(DirectoryStore):
         progress: TransferCallback | None = None,
         cancelled: CancelEvent | None = None,
     ) -> None:
-        raise StoreFull("share is full.", "Make room there.")
+        raise StoreFull("share is full.", "Free some space.")
 
 
 @pytest.fixture
@@ -160,7 +162,7 @@ def test_what_lies_beside_another_manifest_never_gives_way(ground: Ground, conte
         path.write_bytes(content if path == made.manifest else b"another one")
     before = digests(made.stored)
     finished, human = made.take(UserAnswer(UserChoice.STOP))
-    assert finished.ending is Ending.FAILED and "it is not overwritten" in human.questions[0].message
+    assert finished.ending is Ending.FAILED and "it was not overwritten" in human.questions[0].message
     assert digests(made.stored) == before
 
 
@@ -192,5 +194,5 @@ def test_an_encrypted_copy_is_proven_at_the_sizes_it_was_put_there_with(
     (pair,) = group_files_into_sets(found)
     copy = BackupCopy(Location(LocationKind.STORE, "share"), pair, told, encrypted=True)
     assert copy.is_complete and copy.is_verified == (damage is None)
-    whole = replace(told, copies=())  # of a manifest that does not tell them
+    whole = replace(told, copies=())  # a manifest that does not record the sizes
     assert damage is not None or replace(copy, manifest=whole).is_verified

@@ -1,4 +1,4 @@
-"""Stored values as objects. Kubernetes' kinds have their judge in tests/rig/test_objects.py."""
+"""Decoding of stored values into objects. tests/rig/test_objects.py checks them against real Kubernetes."""
 
 import json
 import os

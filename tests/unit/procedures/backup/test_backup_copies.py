@@ -1,4 +1,4 @@
-"""What becomes of a backup after it was taken: real files, a real shell, a real folder as the store."""
+"""Downloading, verifying and uploading a backup, with real files, a real shell and a directory store."""
 
 from __future__ import annotations
 
@@ -42,6 +42,7 @@ from tests.support.backups.copies import (
     rehearsed,
     view,
 )
+from tests.support.backups.copies import ground as ground  # a fixture
 from tests.support.backups.resources import GOOD, packed
 from tests.support.records import rebuild_from_record
 from tests.waiting import GIVE_UP
@@ -80,16 +81,16 @@ def test_what_was_proven_once_and_is_damaged_now_no_longer_counts(ground: Ground
     work = verify_local_backup(lambda context: BackupPaths.for_backup(ground.backup_locations, STAMP, HOST))
     step = Step(
         key="prove",
-        title="Prove them",
-        explanation="A disk has time.",
+        title="Verify the files",
+        explanation="Files can become corrupt on disk.",
         action=LocalWork(work),
     )
-    again = Procedure("test", "test-1", "prod", "Prove it again", Decision(), (step,), ())
+    again = Procedure("test", "test-1", "prod", "Verify again", Decision(), (step,), ())
     finished, human = run(
         again, Journal(ground.root / "other"), UserAnswer(UserChoice.STOP), context=ground.context
     )
     assert finished.ending is not Ending.DONE
-    assert "is not verified any more; its manifest was renamed" in human.questions[0].message
+    assert "no longer counts as verified. Its manifest was renamed" in human.questions[0].message
     assert not list(ground.kept.glob(f"*{MANIFEST_SUFFIX}"))
 
 
@@ -103,7 +104,7 @@ def test_a_snapshot_of_another_cluster_is_refused(ground: Ground, monkeypatch: p
 
 class Down(DirectoryStore):
     def stat(self, name: str) -> None:
-        raise StoreFault("nexus does not answer: connection refused.", "Look whether it runs.")
+        raise StoreFault("nexus does not answer: connection refused.", "Check that it is running.")
 
 
 def test_a_store_that_is_down_is_passed_over_and_the_verdict_says_so(ground: Ground) -> None:
@@ -111,12 +112,12 @@ def test_a_store_that_is_down_is_passed_over_and_the_verdict_says_so(ground: Gro
     finished, human = ground.take(UserAnswer(UserChoice.SKIP, "it is down"))
     assert finished.ending is Ending.DONE
     assert "connection refused" in human.questions[0].message
-    assert "It is NOT in “nexus”; the next start offers the upload again." in finished.message
+    assert "It is NOT in “nexus”. The upload is offered again at the next start." in finished.message
     assert digests(ground.kept) == digests(ground.stored) == digests(ground.host)
 
 
 def upload_to_share(ground: Ground) -> Finished:
-    """An upload of what lies here, as it is offered where a store lacks it."""
+    """Upload the local backup to the store “share”, as offered when a store lacks it."""
     from etcdtui.procedures.backup import upload_plan
 
     pair = next(b for b in ground.context.refresh_backup_listings(0.0).known_backups if b.is_verified)
@@ -129,14 +130,14 @@ def test_only_copies_that_are_still_there_and_count_are_named(ground: Ground) ->
     ground.stores["nexus"] = lambda: DirectoryStore("nexus", ground.root / "nexus")
     (ground.root / "nexus").mkdir()
     ground.take()
-    half = (ground.root / "nexus").rglob("snapshot_*")  # the removal there broke off
+    half = (ground.root / "nexus").rglob("snapshot_*")  # an interrupted removal
     for path in (*ground.host.iterdir(), *half, *ground.stored.iterdir()):
         path.unlink()
     finished = upload_to_share(ground)
     assert finished.message == f"The backup {STAMP} is stored here and in “share”: 2 copies."
     assert not list(
         (ground.root / "nexus").rglob(f"*{MANIFEST_SUFFIX}")
-    )  # nor does a manifest come back there
+    )  # and no manifest is written back there
 
 
 def test_what_is_not_known_to_be_there_is_not_named(ground: Ground) -> None:
@@ -148,19 +149,20 @@ def test_what_is_not_known_to_be_there_is_not_named(ground: Ground) -> None:
 
     ground.take()
     ground.context.silent = ("share",)
-    assert said() == "stored on masternode2, here and in “share”: 3 copies."  # it is asked for each file
+    # each file is checked in the store
+    assert said() == "stored on masternode2, here and in “share”: 3 copies."
     ground.stores["share"] = lambda: Down("share", ground.store)
     assert said() == (
         "stored on masternode2 and here: 2 copies. "
-        "share does not answer: whether it has the backup is unknown."
+        "share is not responding, so it may or may not have the backup."
     )
     ground.context.silent = ()
     ground.stores["share"] = lambda: DirectoryStore("share", ground.store)
     next(ground.stored.glob(f"*{MANIFEST_SUFFIX}")).unlink()
-    assert "stored on masternode2 and here: 2 copies. share has its files without a manifest" in said()
+    assert "stored on masternode2 and here: 2 copies. share has the files but no manifest" in said()
     for path in ground.stored.iterdir():
         path.unlink()
-    assert "It is NOT in “share”; the next start offers the upload again." in said()
+    assert "It is NOT in “share”. The upload is offered again at the next start." in said()
 
 
 def test_a_store_that_comes_back(ground: Ground) -> None:
@@ -325,7 +327,7 @@ def test_what_an_upload_that_broke_off_left_gives_way(ground: Ground) -> None:
     torn.write_bytes(SNAPSHOT[:1000])
     finished, human = ground.take()
     assert finished.ending is Ending.DONE
-    assert "is from an interrupted upload" in human.output
+    assert "left by an interrupted upload" in human.output
     assert digests(ground.kept) == digests(ground.stored)
 
 
@@ -335,12 +337,12 @@ def test_what_belongs_to_a_whole_backup_never_gives_way(ground: Ground) -> None:
     (ground.stored / f"snapshot_{STAMP}{MANIFEST_SUFFIX}").write_text("{}")
     finished, human = ground.take(UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED
-    assert "it is not overwritten" in human.questions[0].message
+    assert "it was not overwritten" in human.questions[0].message
     assert (ground.stored / NAMES[0]).read_bytes() == b"another one"
 
 
 class Host(LocalRunner):
-    """The host, until it is switched off."""
+    """A host that responds until ``off`` is set."""
 
     off = False
 
@@ -380,7 +382,7 @@ def test_a_file_that_changed_here_after_it_came_is_not_proven(ground: Ground) ->
     human.on.append((arrived, lambda engine: (ground.kept / NAMES[1]).write_bytes(other)))
     finished, _ = ground.take(human=human)
     assert finished.ending is Ending.FAILED
-    assert "is not the one that was fetched" in finished.message
+    assert "has changed since it was fetched" in finished.message
     assert not list(ground.root.rglob(f"*{MANIFEST_SUFFIX}"))
 
 
@@ -391,12 +393,12 @@ def test_whose_it_is_cannot_be_told_then_that_is_minded_and_recorded(
     from etcdtui.procedures.backup import download
 
     monkeypatch.setattr(
-        download, "identify_origin", lambda *_: OriginVerdict(Origin.UNKNOWN, "Nobody can tell.")
+        download, "identify_origin", lambda *_: OriginVerdict(Origin.UNKNOWN, "Origin unknown.")
     )
     finished, human = ground.take()
     assert finished.ending is Ending.DONE
     said = [event.message for event in human.events if isinstance(event, StepChanged)]
-    assert any("Nobody can tell. A restore asks" in sentence for sentence in said)
+    assert any("Origin unknown. A restore will ask" in sentence for sentence in said)
     _, manifest = manifests.load_manifest(ground.kept)
     assert manifest.is_good and not manifest.is_identified
 
@@ -464,17 +466,18 @@ def test_an_old_backup_that_was_copied_to_the_host_is_as_old_as_its_name_says(gr
         (14, 4, True),
         (-12, 4, True),
         (5.75, 30, True),
-        (0, 1500, True),  # copied: the stamp tells
+        (0, 1500, True),  # copied later: the stamp gives the time
         (0, 25 * 3600, True),
         (0, 10 * 3600 + 1700, True),
         (0, 400 * 86400, True),
-        (-5, 8 * 3600 + 1700, False),  # copied, and the zone is not known: older than it is, never younger
+        # Copied later, from an unknown zone: the estimate may be too old, never too new.
+        (-5, 8 * 3600 + 1700, False),
     ],
 )
 def test_the_time_of_a_file_is_when_it_was_taken_only_where_a_time_zone_explains_it(
     zone: float, later: float, right: bool
 ) -> None:
-    """Its script ran in a zone so many hours ahead of UTC, its file was written so many seconds later."""
+    """The script ran ``zone`` hours ahead of UTC, and the file was written ``later`` seconds afterwards."""
     stamp = datetime(2026, 11, 24, 2, 0, 0)
     ran = stamp.replace(tzinfo=UTC).timestamp() - zone * 3600
     file = ListedFile(HOST, "/b", f"snapshot_{STAMP}.db", 544, ran + later)
@@ -515,11 +518,11 @@ def test_one_at_a_time_on_a_backup(ground: Ground) -> None:
     finished, _ = ground.take(human=human)
     for held in context:
         held.__exit__(None, None, None)
-    assert finished.ending is Ending.FAILED and "Another etcdtui is at work" in finished.message
+    assert finished.ending is Ending.FAILED and "Another etcdtui process is working on" in finished.message
 
 
 class Meanwhile(DirectoryStore):
-    """Something is done to the backup here while its snapshot goes there."""
+    """A store that calls ``on_snapshot_upload`` in the middle of uploading a backup."""
 
     what: Callable[[], object]
 
@@ -542,7 +545,7 @@ def test_what_is_refuted_while_it_is_sent_stays_refuted(
     ground.stores = {"share": lambda: store}
     finished, human = ground.take(UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED
-    assert "was found to be bad" in human.questions[0].message
+    assert "failed verification or was removed" in human.questions[0].message
     found = list(ground.kept.glob(f"*{MANIFEST_SUFFIX}"))
     assert not any(manifests.decode_manifest(path.read_bytes(), "").is_good for path in found)
     assert not list(ground.stored.glob(f"*{MANIFEST_SUFFIX}"))

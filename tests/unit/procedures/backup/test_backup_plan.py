@@ -1,4 +1,4 @@
-"""Where a backup is taken, why, and when not; what is made of the files it wrote."""
+"""Choosing the host for a backup, reasons to refuse, and checks of the files that the script wrote."""
 
 from __future__ import annotations
 
@@ -73,9 +73,9 @@ class TestChoice:
         assert made.decision.host == "masternode2"
         text = "\n".join(made.reasons)
         assert "masternode2 is chosen: a healthy follower" in text
-        assert "50G are free on /var" in text and "284M are wanted" in text
-        assert "masternode1 is possible too, but it is the leader" in text
-        assert "masternode3 is possible too, but masternode2 is as good" in text
+        assert "50G free on /var" in text and "284M needed" in text
+        assert "masternode1 would also work, but it is the leader" in text
+        assert "masternode3 would also work, but masternode2 is just as good" in text
         assert "are not rolling out anything" in text
 
     def test_the_quicker_follower(self) -> None:
@@ -110,8 +110,12 @@ class TestChoice:
                 {},
                 "its etcd started only 20 s ago",
             ),
-            ({"serializable": LatencySeries((None,) * 9 + (0.001,) * 5)}, {}, "it was away a moment ago"),
-            ({}, {"nodes": (NodeFacts(NAMES[1], "", True, cordoned=True),)}, "its node is on its way down"),
+            (
+                {"serializable": LatencySeries((None,) * 9 + (0.001,) * 5)},
+                {},
+                "it was unreachable a moment ago",
+            ),
+            ({}, {"nodes": (NodeFacts(NAMES[1], "", True, cordoned=True),)}, "its node is about to go down"),
         ],
     )
     def test_not_one_that_has_just_come_back_or_is_about_to_go(
@@ -125,8 +129,8 @@ class TestChoice:
         )
         made = plan(view)
         assert made.decision.host == "masternode3"
-        assert any(r.startswith("masternode2 is possible too, but") and why in r for r in made.reasons)
-        # Even the leader is better than one that has just come back.
+        assert any(r.startswith("masternode2 would also work, but") and why in r for r in made.reasons)
+        # Even the leader is preferred over such a member.
         assert plan(replace(view, hosts=view.hosts[:2])).decision.host == "masternode1"
         assert plan(replace(view, hosts=view.hosts[1:2])).decision.host == "masternode2"
 
@@ -160,7 +164,7 @@ class TestChoice:
 
     def test_the_host_that_was_asked_for(self) -> None:
         assert plan(name="masternode1").decision.host == "masternode1"
-        assert "masternode9 is no host of prod" in refused(healthy(), "masternode9")
+        assert "masternode9 is not a host of prod" in refused(healthy(), "masternode9")
 
     def test_a_host_known_by_its_address(self) -> None:
         view = healthy(hosts=(replace(host(3), name="10.0.0.3", node=""),), api=quiet())
@@ -178,7 +182,7 @@ class TestChoice:
             "/lab/n2/usr/local/bin/cluster-backup.sh",
             "/lab/n2/home/core/backup",
         )
-        # The plan shows the command, and starting it is the consent.
+        # The plan shows the command, so starting the plan confirms it.
         assert isinstance(take.action, HostJob) and take.gate.kind is GateKind.NONE
         assert take.action.directory == "/lab/n2/var/tmp/etcdtui"
         assert take.action.expected_bytes == 92 * MIB + 32
@@ -232,7 +236,7 @@ class TestRefusals:
     def test_no_room(self) -> None:
         full = DiskSpace("/var", 1000 * MIB, 200 * MIB)
         text = refused(each(lambda n: with_facts(n, backup_disk=full)))
-        assert "only 200M are free on /var" in text and "284M are wanted" in text
+        assert "only 200M free on /var" in text and "284M is needed" in text
         assert "Remove old backups" in text
 
     def test_room_on_one_only(self) -> None:
@@ -240,7 +244,7 @@ class TestRefusals:
         view = each(lambda n: with_facts(n, backup_disk=full) if n != 1 else host(n))
         made = plan(view)
         assert made.decision.host == "masternode1"
-        assert any("Not possible: on masternode2 only 200M" in r for r in made.reasons)
+        assert any("masternode2 has only 200M" in r for r in made.reasons)
 
     def test_a_clock_that_is_off(self) -> None:
         made = plan(each(lambda n: with_facts(n, clock_offset=-7200.0 if n == 1 else 0.0)))
@@ -253,7 +257,7 @@ class TestRefusals:
         assert "masternode2 is unhealthy." in made.reasons and ("Failed", "masternode2") in made.summary
 
     def test_the_arbiter_comes_last(self) -> None:
-        """cluster-backup.sh wants the resources of an API server, which runs on the masters alone."""
+        """cluster-backup.sh needs the resources of an API server, which the arbiter does not run."""
         etcd = ("etcd-pod.yaml",)
         beside = ("kube-apiserver-pod.yaml", *etcd)
         made = plan(each(lambda n: with_facts(n, manifests=etcd if n == 3 else beside)))
@@ -267,36 +271,40 @@ class TestRefusals:
     def test_no_root(self) -> None:
         problem = Problem(Fault.LOGIN, "sudo wants a password.")
         text = refused(each(lambda n: host(n, facts=Reading(None, None, problem, NOW - 9))))
-        assert "as root: sudo wants a password" in text and "without a password" in text
+        assert "as root on masternode1: sudo wants a password" in text and "passwordless sudo" in text
 
     def test_old_facts(self) -> None:
-        assert "unknown now" in refused(each(lambda n: host(n, facts=Reading(HostFacts("x"), NOW - 300))))
+        assert "no current information" in refused(
+            each(lambda n: host(n, facts=Reading(HostFacts("x"), NOW - 300)))
+        )
 
     def test_a_backup_under_way(self) -> None:
-        assert "being taken on masternode3" in refused(
+        assert "already running on masternode3" in refused(
             healthy(backups_in_progress=frozenset({("masternode3", STAMP)}))
         )
         jobs = ("backup-20260921-take",)
         text = refused(each(lambda n: with_facts(n, running_jobs=jobs) if n == 3 else host(n)))
-        assert "is being taken on masternode3 (as the job backup-20260921-take) right now" in text
+        assert "already running on masternode3 (as the job backup-20260921-take)" in text
 
     def test_without_the_api_it_goes_on_and_says_so(self) -> None:
         problem = Problem(Fault.REFUSED, "The API refuses the connection.")
         made = plan(healthy(api=Reading(None, None, problem, NOW - 9)))
-        assert "could not be checked (The API refuses" in made.reasons[-1]
+        assert "Could not check whether a rollout is in progress (The API refuses" in made.reasons[-1]
         made = plan(healthy(api=Reading(), api_configured=False))
         assert "no API is configured" in made.reasons[-1]
-        made = plan(healthy())  # tells of one operator only
+        made = plan(healthy())  # this view has only one operator
         assert "of kube-apiserver, kube-controller-manager and kube-scheduler" in made.reasons[-1]
 
     def test_what_could_not_be_checked_is_said_and_forbids_nothing(self) -> None:
         made = plan(replace(each(lambda n: with_facts(n, clock_offset=None)), api=Reading()))
         told = " ".join(made.reasons)
-        assert "Whether prod is older than its first 24 hours could not be checked." in told
-        assert "Whether the clock of masternode2 is right could not be checked." in told
+        assert "Could not check whether prod is more than 24 hours old." in told
+        assert "Could not check whether the clock of masternode2 is correct." in told
         known = plan(healthy(api=api(installed=NOW - 1e7)))
         assert not any("24 hours" in r or "clock" in r for r in known.reasons)
-        assert next(step for step in made.steps if step.key == "take").needs_screen, "--yes is for old ones"
+        assert next(step for step in made.steps if step.key == "take").needs_screen, (
+            "--yes is only for established clusters"
+        )
 
 
 class TestTaken:
@@ -306,7 +314,7 @@ class TestTaken:
         assert (
             f"snapshot_{STAMP}.db (92M)" in sentence and "are in /home/core/backup on masternode2" in sentence
         )
-        assert "fits its checksum" in sentence
+        assert "matches its checksum" in sentence
 
     def test_recognised_without_the_scripts_words(self, tmp_path: Path) -> None:
         jobs = FakeJobs(out=b"done\n", err=b"")
@@ -316,13 +324,13 @@ class TestTaken:
     @pytest.mark.parametrize(
         ("files", "words"),
         [
-            (OLD, "holds no backup of this run"),
-            ((*OLD, GOOD[0]), "static resources are missing"),
-            ((*OLD, GOOD[1]), "snapshot is missing"),
+            (OLD, "has no backup from this run"),
+            ((*OLD, GOOD[0]), "is missing the static resources"),
+            ((*OLD, GOOD[1]), "is missing the snapshot"),
             ((*OLD, GOOD[1], f"5 2 600 root snapshot_{STAMP}.db.part"), "is half-written"),
             ((*OLD, GOOD[1], f"96469000 2 600 root snapshot_{STAMP}.db"), "is half-written"),
             ((*OLD, GOOD[0], f"0 2 600 root static_kuberesources_{STAMP}.tar.gz"), "empty file"),
-            ((*OLD, GOOD[1], f"20512 2 600 root snapshot_{STAMP}.db"), "while the database holds 61M"),
+            ((*OLD, GOOD[1], f"20512 2 600 root snapshot_{STAMP}.db"), "but the database holds 61M"),
         ],
     )
     def test_bad_files(self, tmp_path: Path, files: tuple[str, ...], words: str) -> None:
@@ -334,8 +342,8 @@ class TestTaken:
     @pytest.mark.parametrize(
         ("proof", "words"),
         [
-            (f"sum {SUM} {'cd' * 32}\ntar 42\n", "does not fit its own checksum"),
-            (f"sum {SUM} {SUM}\ntar 0\n", "holds nothing"),
+            (f"sum {SUM} {'cd' * 32}\ntar 42\n", "its checksum does not match"),
+            (f"sum {SUM} {SUM}\ntar 0\n", "the archive is empty"),
             (f"sum {SUM} {SUM}\nbroken gzip: unexpected end of file\n", "unexpected end of file"),
         ],
     )
@@ -347,7 +355,7 @@ class TestTaken:
     def test_files_that_others_may_read(self, tmp_path: Path) -> None:
         open_ = (GOOD[0].replace("600 root", "644 core"), GOOD[1])
         _, sentence, _ = taken(tmp_path, runner_with(listing(*open_)))
-        assert f"Others may read snapshot_{STAMP}.db (mode 644)" in sentence and "(core)" in sentence
+        assert f"Other users can read snapshot_{STAMP}.db (mode 644)" in sentence and "(core)" in sentence
 
     def test_no_root_now(self, tmp_path: Path) -> None:
         runner = runner_with("", status=1, err="sudo: a password is required\n")
@@ -356,7 +364,7 @@ class TestTaken:
 
     def test_the_script_went_away(self, tmp_path: Path) -> None:
         ending, sentence, _ = taken(tmp_path, runner_with("", status=1))
-        assert ending is Ending.REFUSED and "is not on masternode2" in sentence
+        assert ending is Ending.REFUSED and "is missing on masternode2" in sentence
 
     def test_a_rollout_that_began_after_the_plan(self, tmp_path: Path) -> None:
         view = healthy(api=quiet("kube-apiserver"))
@@ -371,7 +379,7 @@ class TestTaken:
         context = FakeWorld(healthy(api=quiet()), runner_with(listing(*OLD, left)))
         finished, _ = run(on_the_host(), Journal(tmp_path), context=context, jobs=jobs, human=human)
         assert finished.ending is Ending.CANCELLED
-        assert f"Left behind in {FOLDER} on masternode2, and no backup: snapshot_{STAMP}.db.part (20K)" in (
+        assert f"in {FOLDER} on masternode2 are not a usable backup: snapshot_{STAMP}.db.part (20K)" in (
             finished.message
         )
 
@@ -412,17 +420,20 @@ def cancel(human: Human) -> None:
         ("This script must be run as root", "was not run as root"),
         (
             "required dependencies not found, please ensure this script is run on a node with a functional",
-            "finds no etcd on masternode2",
+            "cannot find etcd on masternode2",
         ),
         (
             "Currently the kube-scheduler operator is progressing. A reliable backup requires",
-            "The operator kube-scheduler is rolling out",
+            "The kube-scheduler operator is rolling out",
         ),
         (
             "Could not find the status of the kube-apiserver. Check if the API server is running.",
-            "could not ask the API about the operator kube-apiserver,",
+            "could not get the status of the kube-apiserver operator,",
         ),
-        ("Backup integrity verification failed. Backup appears corrupted. Aborting!", "found it corrupted"),
+        (
+            "Backup integrity verification failed. Backup appears corrupted. Aborting!",
+            "was corrupted, and removed",
+        ),
         (
             "tar: /home/core/backup/x.tar.gz: Cannot write: No space left on device",
             "The disk of /home/core/backup",
@@ -431,7 +442,7 @@ def cancel(human: Human) -> None:
             "Error: write /home/core/backup/x.db.part: no space left on device",
             "The disk of /home/core/backup",
         ),
-        ("Error: write /home/core/backup/x.db.part: file too large", "takes no file so large"),
+        ("Error: write /home/core/backup/x.db.part: file too large", "The file is too large for"),
         ("sudo: a password is required", "“sudo: a password is required”"),
         ("sudo: /usr/local/bin/cluster-backup.sh: command not found", "cannot be run on masternode2"),
         ("error finding manifests for the etcd pod. please check if it is running.", "The static pod etcd"),

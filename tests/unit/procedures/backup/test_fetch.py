@@ -1,4 +1,4 @@
-"""A backup that is only in a store comes back: compared, opened, proven, and only then it counts."""
+"""Fetching a backup from a store: it counts only after it was compared, decrypted and verified."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ MANIFEST = f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
 
 
 def seen(ground: Ground, *places: Location) -> ClusterView:
-    """The view of somebody for whom the hosts are gone: what lies here and in the store."""
+    """Return a view without hosts that lists only the local backups and those in the store."""
     found = {LOCAL_MACHINE: ground.here, SHARE: ground.store}
     views = []
     for place, root in found.items():
@@ -65,7 +65,7 @@ def _below(place: Location, root: Path, file: ListedFile) -> Path:
 
 @pytest.fixture
 def stored(ground: Ground) -> Ground:
-    """A backup that was taken, and of which only the store has a copy now."""
+    """A backup whose only remaining copy is in the store."""
     assert ground.take()[0].ending is Ending.DONE
     for folder in (ground.kept, ground.host):
         for path in folder.iterdir():
@@ -122,14 +122,14 @@ def test_what_a_rehearsal_refuted_here_is_not_made_good_by_fetching_it_again(sto
 
 def test_what_is_here_already_is_not_fetched_and_what_is_nowhere_cannot_be(stored: Ground) -> None:
     bring(stored)
-    with pytest.raises(NotAllowed, match="is on this machine already, and verified"):
+    with pytest.raises(NotAllowed, match="is already on this machine and verified"):
         bring(stored)
     with pytest.raises(NotAllowed, match="No backup is called 2026-01-01_000000"):
         fetch_plan.find_backup_by_stamp(seen(stored), "2026-01-01_000000")
     (backup,) = seen(stored).known_backups
     only_here = replace(backup, copies=tuple(c for c in backup.copies if c.location != SHARE))
     lost = replace(only_here, copies=tuple(replace(c, manifest=None) for c in only_here.copies))
-    with pytest.raises(NotAllowed, match="is not in a store, it is in here"):
+    with pytest.raises(NotAllowed, match=r"is not in a store\. Known locations: here"):
         fetch_plan.plan_fetch(seen(stored), stored.backup_locations, lost, procedure_id="fetch-2")
 
 
@@ -142,7 +142,7 @@ def test_what_was_damaged_in_the_store_never_counts_here(
     path.write_bytes(damage(path.read_bytes()))
     finished, human = bring(stored, UserAnswer(UserChoice.STOP))
     assert finished.ending is Ending.FAILED
-    assert "is not what was verified" in human.questions[0].message
+    assert "differs from what was verified" in human.questions[0].message
     assert not proven(stored) and not (stored.kept / NAMES[number]).exists()
 
 
@@ -151,7 +151,7 @@ def test_what_was_damaged_in_the_store_never_counts_here(
     [
         (lambda g: (g.stored / MANIFEST).unlink(), "it has no manifest"),
         (lambda g: (g.stored / MANIFEST).write_text("{}"), "The manifest is not valid"),
-        (lambda g: (g.stored / NAMES[1]).unlink(), "not both files are there"),
+        (lambda g: (g.stored / NAMES[1]).unlink(), "one of its two files is missing"),
         (lambda g: os.truncate(g.stored / NAMES[1], 5), "its files do not match its manifest"),
     ],
 )
@@ -183,14 +183,14 @@ def test_a_store_that_closes_early_is_gone_on_with_after_a_resume(stored: Ground
     fetching.setattr(
         fetch_plan.fetch_steps.download_from_store,
         "__kwdefaults__",
-        {**fetch_plan.fetch_steps.download_from_store.__kwdefaults__, "pauses": ()},
+        {**fetch_plan.fetch_steps.download_from_store.__kwdefaults__, "retry_delays": ()},
     )
     try:
         finished, human = bring(stored, UserAnswer(UserChoice.STOP))
     finally:
         fetching.undo()
     assert finished.ending is not Ending.DONE
-    assert "ended prod/" in human.questions[0].message
+    assert "stopped sending prod/" in human.questions[0].message
     assert (stored.kept / f"{NAMES[0]}.part").stat().st_size == 9000 and not proven(stored)
     Cut.cut = False
     finished, _ = go_on(stored, UserAnswer(UserChoice.RETRY))
@@ -255,7 +255,7 @@ def test_what_another_etcdtui_is_fetching_is_left_to_it(stored: Ground) -> None:
     with PartialFile(stored.kept / NAMES[0]) as landing:
         landing.write(b"half")
         _, human = bring(stored, UserAnswer(UserChoice.STOP))
-        assert "Another etcdtui is just writing" in human.questions[0].message
+        assert "Another etcdtui process is writing" in human.questions[0].message
     assert not proven(stored)
 
 
@@ -271,7 +271,7 @@ def test_prune_takes_away_what_a_fetch_that_was_given_up_has_left(stored: Ground
 
 
 class TestEncrypted:
-    """The same where the store holds it encrypted with age."""
+    """Fetching a backup that the store holds encrypted with age."""
 
     @pytest.fixture
     def sealed(self, ground: Ground) -> Ground:
@@ -293,7 +293,7 @@ class TestEncrypted:
         key = sealed.root / "mine"
         finished, human = bring(sealed, identity=key)
         assert finished.ending is Ending.DONE and proven(sealed)
-        assert any("opened here" in str(event) for event in human.events)
+        assert any(", decrypted" in str(event) for event in human.events)
         names = {path.name for path in sealed.kept.iterdir()}
         assert names == {*NAMES, MANIFEST, fetch_plan.fetch_steps.FETCHED_MANIFEST_FILE}
         secret = key.read_text().split()[-1].encode()
@@ -312,7 +312,7 @@ class TestEncrypted:
         assert bring(sealed)[0].ending is Ending.DONE and proven(sealed)
 
     def test_without_an_identity_it_is_refused_before_anything_is_fetched(self, sealed: Ground) -> None:
-        with pytest.raises(NotAllowed, match="is encrypted with age, and no identity is known") as refused:
+        with pytest.raises(NotAllowed, match="encrypted with age, and no identity is set") as refused:
             bring(sealed)
         assert "age_identity" in refused.value.hint and not sealed.kept.exists()
 
@@ -329,7 +329,7 @@ class TestEncrypted:
         finished, human = bring(sealed, UserAnswer(UserChoice.STOP), identity=sealed.root / identity)
         assert finished.ending is not Ending.DONE and says in human.questions[0].message
         assert not proven(sealed) and not (sealed.kept / NAMES[0]).exists()
-        # The large file was not fetched in vain.
+        # The error comes before the large file is downloaded.
         assert not (sealed.kept / f".{NAMES[0]}.age").exists()
         (sealed.root / identity).write_text((sealed.root / "mine").read_text())
         assert go_on(sealed)[0].ending is Ending.DONE and proven(sealed)

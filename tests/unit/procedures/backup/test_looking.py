@@ -1,4 +1,4 @@
-"""Looking into backups that are here, with recorded snapshots; the pure parts of comparing and listing."""
+"""Inspecting, verifying, searching and comparing local backups, using recorded snapshots."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def test_proven_again(backup: Backup) -> None:
     path.write_bytes(REAL[NEW])
     again = reverify_backup(backup, ReadProgress())
     assert again.snapshot.is_good and not again.is_good
-    assert "is not the file that was verified then" in again.manifest_checks[0].message
+    assert "is not the file that was verified earlier" in again.manifest_checks[0].message
 
 
 def test_what_is_shown_to_be_bad_no_longer_counts_as_proven(backup: Backup) -> None:
@@ -70,7 +70,7 @@ def test_what_is_shown_to_be_bad_no_longer_counts_as_proven(backup: Backup) -> N
     (folder / copy.file_set.snapshot.name).write_bytes(REAL[OLD][:-5] + b"xxxxx")
     again = reverify_backup(backup, ReadProgress())
     assert not again.snapshot.is_good
-    assert "not verified any more" in again.manifest_checks[-1].message
+    assert "no longer counts as verified" in again.manifest_checks[-1].message
     assert not list(folder.glob("*.manifest.json")) and list(folder.glob("*.refuted"))
 
 
@@ -90,7 +90,7 @@ def test_stopped(backup: Backup) -> None:
 
 
 class Noted(ReadProgress):
-    """Remembers everything it was told."""
+    """Records every progress update."""
 
     def __init__(self) -> None:
         super().__init__()

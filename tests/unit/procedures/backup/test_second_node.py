@@ -1,4 +1,4 @@
-"""The copy on a second control plane node: when it is made, on which node, and what happens if that fails."""
+"""Copying a backup to a second control plane node: when it happens, which node is used, and failures."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class TestPlan:
         assert made.decision.host == "masternode2" and made.decision.second == SECOND
         assert made.get_step("second node").skippable
         assert ("To", "this machine and masternode3") in made.summary
-        assert any(reason.startswith("masternode3 gets a copy: 50G are free") for reason in made.reasons)
+        assert any(reason.startswith("masternode3 gets a copy: it has 50G free") for reason in made.reasons)
 
     @pytest.mark.parametrize(
         ("request_", "stores"),
@@ -79,8 +79,8 @@ class TestPlan:
         made = plan(view, second_node=True)
         assert "second node" not in keys(made)
         (to,) = [words for label, words in made.summary if label == "To"]
-        assert to.startswith("this machine only: on masternode1 only 200M are free on /var")
-        assert "on masternode3 only 200M are free" in " ".join(made.reasons)
+        assert to.startswith("this machine only: masternode1 has only 200M free on /var")
+        assert "masternode3 has only 200M free" in " ".join(made.reasons)
 
     def test_a_single_node_has_no_second(self) -> None:
         alone = healthy(
@@ -113,13 +113,13 @@ class TestPlan:
 
 @pytest.fixture
 def two(ground: Ground) -> Ground:
-    """Without a store, and with a second node."""
+    """A backup environment with a second node and no store."""
     ground.stores, ground.second = {}, True
     return ground
 
 
 def copied(ground: Ground) -> Path:
-    """The folder on the second node."""
+    """Return the backup's directory on the second node."""
     return ground.hosts[SECOND] / f"{STAMP}-{HOST}"
 
 
@@ -145,37 +145,37 @@ def test_a_copy_on_its_way_is_not_called_incomplete(old: float, incomplete: bool
 
 
 class Refusing(LocalRunner):
-    """A node that fails when the first file comes."""
+    """A node that fails when the first file is sent."""
 
     def stream(self, argv, **more):  # type: ignore[no-untyped-def]
-        raise Forbidden("masternode3 takes no file.")
+        raise Forbidden("masternode3 refused the file.")
 
 
 def test_a_second_node_that_fails_is_skipped_and_the_answer_says_so(two: Ground) -> None:
     two.context.runners[SECOND] = Refusing(SECOND)  # type: ignore[assignment]
     finished, human = two.take(UserAnswer(UserChoice.SKIP, "its disk is old"))
     assert finished.ending is Ending.DONE
-    assert human.questions[0].message == "masternode3 takes no file."
-    told = "stored on masternode2 and here: 2 copies. There is none on masternode3. Skipped: its disk is old."
-    assert told in finished.message
+    assert human.questions[0].message == "masternode3 refused the file."
+    assert "stored on masternode2 and here: 2 copies." in finished.message
+    assert "There is no copy on masternode3. Skipped: its disk is old." in finished.message
     assert digests(two.host) == digests(two.kept)
 
 
 def test_a_disk_that_filled_up_since_the_plan_gets_nothing(
     two: Ground, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    from tests.support.backups import copies as test_backup_copies
+    from tests.support.backups import copies
 
     made = two.plan()
     full = DiskSpace("/var", 1000 * MIB, 50 * MIB)
     monkeypatch.setattr(
-        test_backup_copies,
+        copies,
         "host",
         lambda n, **more: replace(with_facts(n, backup_disk=full) if n == 3 else host(n), **more),
     )
     monkeypatch.setattr(two, "plan", lambda: made)
     finished, human = two.take(UserAnswer(UserChoice.SKIP, "full"))
-    assert "on masternode3 only 50M are free on /var" in human.questions[0].message
+    assert "masternode3 has only 50M free on /var" in human.questions[0].message
     assert finished.ending is Ending.DONE and not two.hosts[SECOND].exists()
 
 

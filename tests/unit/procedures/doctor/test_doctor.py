@@ -1,4 +1,4 @@
-"""How the doctor judges what it is told, and what its script says of real folders."""
+"""The doctor's checks of hosts, permissions, directories, stores and backups."""
 
 import os
 import re
@@ -53,7 +53,7 @@ def list_codes(results):
 
 
 class Answering:
-    """A host that gives these answers in turn."""
+    """A host that returns or raises these responses in order."""
 
     host = "masternode1"
 
@@ -219,7 +219,7 @@ def keep(folder, stamp, rehearsal=None):
 @pytest.mark.parametrize(
     ("kept", "codes"),
     [
-        ({}, [DoctorCode.BACKUP_UNVERIFIED]),  # the view has one on a host
+        ({}, [DoctorCode.BACKUP_UNVERIFIED]),  # the view has a backup on a host
         ({JULY: None}, [DoctorCode.OK, DoctorCode.REHEARSAL_MISSING]),
         ({JULY: CheckOutcome.OK}, [DoctorCode.OK, DoctorCode.OK]),
         ({MAY: CheckOutcome.OK}, [DoctorCode.BACKUP_OLD, DoctorCode.OK]),

@@ -1,4 +1,4 @@
-"""An incident as Markdown: what was found, done and answered, and when; no secrets, no foreign markup."""
+"""The Markdown incident report: findings, procedures and commands, without secrets or injected markup."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_a_timeline_is_bounded_and_says_what_it_forgot() -> None:
         timeline.update(NOW + n, [DOWN] if n % 2 == 0 else [])
     assert len(timeline.events) == 4
     assert timeline.dropped_count == 2
-    assert "2 older lines forgotten" in format_markdown(incident(None, timeline), ())
+    assert "2 older lines dropped" in format_markdown(incident(None, timeline), ())
 
 
 def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
@@ -100,8 +100,8 @@ def test_all_that_is_known_is_in_it(tmp_path: Path) -> None:
     assert text.startswith("# Incident on prod\n")
     assert "| masternode1 | 00000000000000a1 | healthy | leader |" in text or "| masternode1 |" in text
     assert "**critical**: masternode3 is down. connection refused" in text
-    assert "over: masternode3 is down." in text
-    assert text.index("  **critical**: masternode3 is down.") < text.index("over: masternode3 is down.")
+    assert "cleared: masternode3 is down." in text
+    assert text.index("  **critical**: masternode3 is down.") < text.index("cleared: masternode3 is down.")
     assert "### Maintenance of masternode2" in text
     assert "masternode1 $ sudo -n etcdctl member list  [exit 1 after 0.5 s, 3 times: refused]" in text
 
@@ -153,7 +153,7 @@ def test_it_is_kept_for_its_owner_alone(tmp_path: Path) -> None:
     first = save_report(folder, "prod/../[red]", "one\n", NOW)
     second = save_report(folder, "prod/../[red]", "two\n", NOW)
     assert first.parent == folder
-    assert first != second, "none is written over"
+    assert first != second, "no report is overwritten"
     assert (first.read_text(), second.read_text()) == ("one\n", "two\n")
     assert stat.S_IMODE(first.stat().st_mode) == 0o600
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
@@ -176,7 +176,7 @@ def test_the_time_line_is_a_picture_of_what_came_and_went() -> None:
     assert all(len(line) <= 76 for line in picture)
     assert down.startswith("masternode3 is down.") and slow.startswith("masternode2 is slow.")
     assert len(down) == slow.index("━"), "the second begins where the first ends"
-    assert len(slow) == 76, "it is still there"
+    assert len(slow) == 76, "the finding is still active"
     assert down.count("━") == slow.count("━")
 
 

@@ -1,4 +1,4 @@
-"""The Kubernetes API over TLS on loopback, as it answers and as it fails."""
+"""The Kubernetes API client against a TLS server on loopback: responses, failures and logins."""
 
 from __future__ import annotations
 
@@ -90,13 +90,13 @@ def pem(thing) -> bytes:
 
 
 class Server:
-    """Answers as ``pages`` says: path to (status, body)."""
+    """Serves ``pages``, which maps a path to (status, body)."""
 
     def __init__(self, folder: Path, *, days: int = 2) -> None:
         self.pages: dict[str, tuple[int, bytes]] = {}
         self.seen: list[tuple[str, dict[str, list[str]], str]] = []
         self.hang = threading.Event()
-        self.forgets = False  # it resets a connection at its second request
+        self.forgets = False  # closes a connection at its second request
         ca_key, self.ca = authority("ca")
         key = ec.generate_private_key(ec.SECP256R1())
         (folder / "server.pem").write_bytes(pem(key) + pem(certificate("api", key, "ca", ca_key, days=days)))
@@ -153,7 +153,7 @@ class Server:
             daemon_threads = True
 
             def handle_error(self, *_):
-                pass  # broken handshakes are what some tests are about
+                pass  # some tests break the handshake on purpose
 
         self.http = Quiet(("127.0.0.1", 0), Handler)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -256,7 +256,7 @@ def test_a_watch_brings_its_events_and_a_410_is_the_one_it_stands_for(api, serve
 
 
 def test_an_idle_connection_that_is_reset_is_no_dead_server(api, server):
-    """A virtual IP moves with each restart of a master, to a server that does not know the connection."""
+    """When a node restarts, the virtual IP moves to a server that does not know the connection."""
     server.pages["/x"] = (200, b"{}")
     server.forgets = True
     try:
@@ -274,7 +274,7 @@ def test_a_list_without_end_is_given_up(api, server):
 def test_a_list_that_keeps_expiring_is_given_up(api, server):
     server.pages["/l"] = (200, b'{"items": [], "metadata": {"continue": "old"}}')
     server.pages["/l?old"] = (410, b'{"message": "expired"}')
-    with pytest.raises(Unreachable, match="changes too fast"):
+    with pytest.raises(Unreachable, match="is changing too fast"):
         api.get_list("/l")
     assert len(server.seen) == 4
 
@@ -283,7 +283,7 @@ def test_a_list_that_keeps_expiring_is_given_up(api, server):
     ("status", "error", "words"),
     [
         (401, AuthFailed, "does not accept the credentials of .*config: why"),
-        (403, Forbidden, "does not let us get /x: why"),
+        (403, Forbidden, "denied the request to get /x: why"),
         (404, NotFound, "has no /x: why"),
         (500, Unreachable, "answers /x with error 500: why"),
         (503, Unreachable, "error 503"),
@@ -303,7 +303,7 @@ def test_a_refusal_without_a_status_object(api, server):
     with pytest.raises(Unreachable, match="error 502: <html>bad gateway"):
         api.get("/x")
     server.pages["/x"] = (500, b"")
-    with pytest.raises(Unreachable, match="without a word"):
+    with pytest.raises(Unreachable, match="no reason given"):
         api.get("/x")
 
 
@@ -521,7 +521,8 @@ def test_a_login_may_be_a_certificate(server, tmp_path):
             user=plugin(tmp_path, credential(**pair).replace("\\n", "\\\\n")),
         )
     )
-    with pytest.raises(TlsFailed, match=r"values mismatch|KEY_VALUES"):  # it is used: the key is another's
+    # The key mismatch shows that the certificate is used
+    with pytest.raises(TlsFailed, match=r"values mismatch|KEY_VALUES"):
         api.get("/x", timeout=QUICK)
     api.close()
 
@@ -529,13 +530,13 @@ def test_a_login_may_be_a_certificate(server, tmp_path):
 @pytest.mark.parametrize(
     ("script", "words"),
     [
-        ("echo please log in >&2; exit 3\n", "plugin failed with exit 3: please log in"),
-        ("exit 4\n", "exit 4: it said nothing"),
-        ("echo secret-token\n", "something that is no JSON"),
-        ("echo '{}'\n", "without a login"),
+        ("echo please log in >&2; exit 3\n", "plugin failed with exit code 3: please log in"),
+        ("exit 4\n", "exit code 4: no error message"),
+        ("echo secret-token\n", "output that is not JSON"),
+        ("echo '{}'\n", "returned no credentials"),
         (credential(other="x"), "neither a token nor a certificate"),
         (credential(clientCertificateData="x"), "neither a token nor a certificate"),
-        (credential(token="x").replace("io/v1", "io/v9"), "another version"),
+        (credential(token="x").replace("io/v1", "io/v9"), "a different apiVersion"),
     ],
 )
 def test_a_login_program_that_fails_is_told_and_prints_nothing(server, tmp_path, capfd, script, words):
@@ -586,10 +587,10 @@ def test_a_login_program_has_no_terminal_and_knows_it(server, tmp_path):
 
 def test_a_login_program_that_hangs_is_ended_with_what_it_started(tmp_path):
     user = plugin(tmp_path, 'sleep 60 & echo $! >"$0.child"; wait\n')
-    with pytest.raises(AuthFailed, match="did not end within"):
+    with pytest.raises(AuthFailed, match="did not finish within"):
         LoginProgram().run(user["exec"], {}, timeout=0.5)
     child = int((tmp_path / "plugin.child").read_text())
-    until(lambda: has_ended(child), "it lives on")
+    until(lambda: has_ended(child), "the child is still running")
 
 
 def test_closing_ends_a_login_program(server, tmp_path):
@@ -611,7 +612,7 @@ def test_closing_ends_a_login_program(server, tmp_path):
     api.close()
     thread.join(GIVE_UP)
     assert failed and not thread.is_alive()
-    until(lambda: has_ended(int(pid.read_text())), "it lives on")
+    until(lambda: has_ended(int(pid.read_text())), "the login program is still running")
 
 
 def test_a_kubeconfig_that_changed_is_noticed_and_read_anew(server, tmp_path):

@@ -1,4 +1,4 @@
-"""Whose name a kubeconfig takes on, and the proxy it goes through: as kubectl does both."""
+"""Impersonation and proxy settings in a kubeconfig are handled the way kubectl handles them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.support.clusters.api_identity import Served
 
 
 class Socks(socketserver.StreamRequestHandler):
-    """As ``ssh -D`` speaks it. All names lead to the API behind it."""
+    """A SOCKS5 proxy like ``ssh -D``. It forwards every host name to the fake API server."""
 
     def handle(self):
         _, count = self.rfile.read(2)
@@ -89,7 +89,7 @@ def test_a_user_who_acts_as_another(served, tmp_path):
 
 
 def test_groups_without_a_user_are_refused_as_by_kubectl(tmp_path):
-    with pytest.raises(ConfigError, match="without naming one"):
+    with pytest.raises(ConfigError, match="without naming a user"):
         api(tmp_path, "https://127.0.0.1:1", {"as-groups": ["system:masters"]})
 
 

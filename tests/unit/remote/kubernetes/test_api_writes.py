@@ -1,4 +1,4 @@
-"""Writing through the Kubernetes API: what goes over the wire, what is logged, how it may fail."""
+"""Writes through the Kubernetes API: the requests that are sent, the command log, and failures."""
 
 from __future__ import annotations
 
@@ -177,10 +177,14 @@ def test_a_trial_says_so_to_the_server(api: ApiClient, server: Server, log: Comm
         ),
         (status(400, "bad"), InvalidObject, "bad"),
         (status(429, "slow down"), Unreachable, "too busy.*Nothing was written"),
-        (status(500, "etcdserver: request timed out"), WriteUnconfirmed, "request timed out.*not known"),
+        (
+            status(500, "etcdserver: request timed out"),
+            WriteUnconfirmed,
+            "request timed out.*unknown whether",
+        ),
         (status(500, "etcdserver: mvcc: database space exceeded"), DatabaseFull, "etcd is full"),
-        ((502, b"<html>"), WriteUnconfirmed, "error 502: <html>.*not known"),
-        ((200, b"gone well"), UnexpectedOutput, "no JSON.*By its status it was done"),
+        ((502, b"<html>"), WriteUnconfirmed, "error 502: <html>.*unknown whether"),
+        ((200, b"success"), UnexpectedOutput, "not JSON.*the request succeeded"),
     ],
 )
 def test_refusals_say_whether_it_was_done(
@@ -194,7 +198,7 @@ def test_refusals_say_whether_it_was_done(
     server.answer = answer
     with pytest.raises(error, match=says) as caught:
         api.patch(ETCD, GUARD_OFF)
-    assert len(server.seen) == 1  # a write is never repeated by itself
+    assert len(server.seen) == 1  # a write is never retried automatically
     assert log.records()[0].error == caught.value.message
 
 
@@ -211,7 +215,9 @@ def test_the_missing_right_is_named(api: ApiClient, server: Server) -> None:
         'group "" in the namespace "openshift-etcd"'
     )
     server.answer = status(403, told, "Forbidden")
-    with pytest.raises(Forbidden, match="jane lacks the right to delete secrets in namespace openshift-etcd"):
+    with pytest.raises(
+        Forbidden, match="jane lacks permission to delete secrets in namespace openshift-etcd"
+    ):
         api.delete(SECRET)
     told = (
         'etcds.operator.openshift.io "cluster" is forbidden: User "jane" cannot patch resource "etcds" in '
@@ -227,7 +233,7 @@ def test_the_missing_right_is_named(api: ApiClient, server: Server) -> None:
 def test_an_api_that_goes_away_in_the_middle(api: ApiClient, server: Server, manner: str) -> None:
     server.manner = manner
     with pytest.raises(
-        WriteUnconfirmed, match=r"was asked to patch etcd/cluster.*Whether it was done is not known"
+        WriteUnconfirmed, match=r"was asked to patch etcd/cluster.*unknown whether this took effect"
     ):
         api.patch(ETCD, GUARD_OFF, timeout=(1.0, 0.4))
     assert len(server.seen) == 1
@@ -250,7 +256,7 @@ def test_read_only_nothing_is_sent(tmp_path: Path, server: Server, log: CommandL
         lambda: api.create(MACHINES, {}),
         lambda: api.put(APPROVAL, {}),
     ):
-        with pytest.raises(NotAllowed, match="opened read-only"):
+        with pytest.raises(NotAllowed, match="is read-only"):
             write()
     assert (server.seen, log.records()) == ([], ())
     api.close()

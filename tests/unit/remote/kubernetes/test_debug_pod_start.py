@@ -1,4 +1,4 @@
-"""The start of a debug pod, which takes as long as the node needs."""
+"""Starting, replacing and deleting a debug pod when the API or the node is slow."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.waiting import GIVE_UP
 
 
 class PendingApi:
-    """Its pods never leave the state Pending."""
+    """An API whose pods stay Pending forever."""
 
     namespace = ""
 
@@ -61,11 +61,11 @@ def test_whoever_leaves_does_not_wait_for_it() -> None:
     assert api.asked.wait(GIVE_UP)
     pod.close()
     starting.join()
-    assert "was not awaited" in errors[0].message
+    assert "stopped waiting for the debug pod" in errors[0].message
 
 
 class RunningApi(PendingApi):
-    """Its pods run at once."""
+    """An API whose pods run immediately."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -84,7 +84,7 @@ class RunningApi(PendingApi):
 
 
 def test_a_command_that_finds_its_pod_removed_makes_no_other(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It would stay, with every right on the host, until etcdtui ends."""
+    """A new pod would keep full privileges on the host until etcdtui exits."""
     api = RunningApi()
     node = NodeRunner("m1", lambda: "node1", "/jobs", lambda: api)  # type: ignore[arg-type, return-value]
 
@@ -95,7 +95,7 @@ def test_a_command_that_finds_its_pod_removed_makes_no_other(monkeypatch: pytest
     monkeypatch.setattr(debug_pod, "is_job_running", lambda *_: False)
     monkeypatch.setattr(PodRunner, "run", too_late)
     node.allow_debug_pod()
-    with pytest.raises(Unreachable, match="let go of its debug pod"):
+    with pytest.raises(Unreachable, match="released its debug pod"):
         node.run(("true",), timeout=GIVE_UP)
     assert api.made == 1
     node.close()
@@ -148,7 +148,7 @@ def test_pod_that_two_commands_find_gone_is_replaced_once():
 
 
 class BusyApi(RunningApi):
-    """Its answers to the creation and to the first look are lost."""
+    """An API that loses its responses to the pod's creation and to the first poll."""
 
     def __init__(self) -> None:
         super().__init__()

@@ -61,7 +61,10 @@ def test_long_command_is_not_started_long_after_its_checks(clock, monkeypatch):
 
 @pytest.fixture
 def time_start(clock, monkeypatch):
-    """Gives the seconds until a command runs, or None, when the handshakes take ``durations``."""
+    """Return a function that measures how long a command takes to start, given its handshake durations.
+
+    The function returns None if the start times out.
+    """
     client = api_client.ApiClient()
 
     def time_start(*durations):

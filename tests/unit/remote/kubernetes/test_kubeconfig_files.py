@@ -1,4 +1,4 @@
-"""What kubectl reads of a kubeconfig, and the Kubernetes library otherwise or not at all."""
+"""Kubeconfig features that kubectl supports and the Kubernetes library handles differently or not at all."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def served(authority):
 
 
 def written(path, cluster=None, user=None, current="x"):
-    """A kubeconfig of one file, or the part of one that holds only the cluster or only the user."""
+    """Write a kubeconfig, or a partial one that holds only the cluster or only the user."""
     path.parent.mkdir(exist_ok=True)
     text = {"current-context": current, "contexts": [{"name": "x", "context": {"cluster": "c", "user": "u"}}]}
     text["clusters"] = [{"name": "c", "cluster": cluster}] if cluster else None
@@ -48,7 +48,7 @@ def written(path, cluster=None, user=None, current="x"):
 
 
 def token_seen(served, kubeconfig=None):
-    """What the API was shown as the login."""
+    """Return the Authorization header that the API receives, which must be the same for WebSockets."""
     api = ApiClient(kubeconfig)
     api.load()
     try:
@@ -66,7 +66,7 @@ def token_seen(served, kubeconfig=None):
     "user",
     [
         {"token": "secret\n"},
-        {"tokenFile": "token"},  # relative, and with the end of the line that echo writes
+        {"tokenFile": "token"},  # relative, and with the trailing newline that echo writes
         {"tokenFile": "token", "token": "of yesterday"},
     ],
 )
@@ -107,12 +107,12 @@ def test_without_a_current_context_the_way_to_choose_one_is_named(tmp_path):
 
 
 def test_a_file_far_too_large_is_refused_by_its_size(tmp_path, monkeypatch):
-    """Before it is parsed: YAML of that size takes minutes and gigabytes."""
+    """Parsing a huge YAML file takes minutes and gigabytes."""
     monkeypatch.setattr(kubeconfig_loader, "MAX_KUBECONFIG_BYTES", 1 << 20)
     path = tmp_path / "config"
     path.write_bytes(b"#" * (1 << 20) + b"\n")
     monkeypatch.setattr(kubeconfig_loader, "safe_load", None)
-    with pytest.raises(ConfigError, match=f"{path} cannot be used: it has more than 1 MiB"):
+    with pytest.raises(ConfigError, match=f"{path} cannot be used: it is larger than 1 MiB"):
         ApiClient(str(path)).load()
 
 
@@ -121,8 +121,8 @@ def test_a_file_far_too_large_is_refused_by_its_size(tmp_path, monkeypatch):
     [
         ("", "is empty"),
         ("apiVersion: v1\nclusters:\n\t- name: x", "line 3: found character"),
-        ("apiVersion:\u00a0v1\nkind: x", "Line 1 has a no-break space"),
-        ("```yaml\napiVersion: v1\n```", "Line 1 has the mark of a code block"),
+        ("apiVersion:\u00a0v1\nkind: x", "Line 1 contains a no-break space"),
+        ("```yaml\napiVersion: v1\n```", "Line 1 contains a Markdown code fence"),
     ],
 )
 def test_a_file_that_was_not_saved_well_is_told_by_its_line(tmp_path, text, words):
@@ -139,7 +139,7 @@ def test_a_pipe_cannot_be_read_twice(tmp_path):
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):
-    """It lets nobody through, and keeps what it was shown."""
+    """A proxy that rejects every request and records the credentials it received."""
 
     def do_CONNECT(self):
         self.server.shown.append(self.headers.get("Proxy-Authorization"))
@@ -153,7 +153,7 @@ class Proxy(http.server.BaseHTTPRequestHandler):
 
 @pytest.mark.parametrize("named", ["proxy-url", "https_proxy"])
 def test_the_login_of_a_proxy(tmp_path, monkeypatch, named):
-    """In the environment many name it without a scheme."""
+    """The environment variable often holds the proxy without a scheme."""
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy) as proxy:
         proxy.shown = []
         threading.Thread(target=proxy.serve_forever, args=(0.02,), daemon=True).start()
@@ -179,8 +179,8 @@ def test_the_login_of_a_proxy(tmp_path, monkeypatch, named):
     ("proxy", "says"),
     [
         ("socks4://joe:secret@127.0.0.1:1", "socks4://"),
-        ("http://joe:secret@127.0.0.1:port", "its host or its port cannot be one"),
-        ("http://joe:secret#more@127.0.0.1:1", "its host or its port cannot be one"),
+        ("http://joe:secret@127.0.0.1:port", "its host or port is invalid"),
+        ("http://joe:secret#more@127.0.0.1:1", "its host or port is invalid"),
     ],
 )
 def test_the_password_of_a_proxy_that_cannot_be_used_is_not_shown(tmp_path, proxy, says):
@@ -200,7 +200,7 @@ def test_two_that_log_in_at_once_both_get_the_whole_authority(served, authority,
 
     def slowly(*words):
         begun.set()
-        second.wait(0.5)  # it comes first only where nothing holds it back
+        second.wait(0.5)  # without a lock, the second load finishes first
         return open(*words)
 
     def load():
@@ -225,5 +225,5 @@ def test_two_that_log_in_at_once_both_get_the_whole_authority(served, authority,
 def test_a_server_that_is_none_is_named(tmp_path, server):
     cluster = {"server": server} if server else {"certificate-authority": "ca.crt"}
     (tmp_path / "ca.crt").write_text("")
-    with pytest.raises(ConfigError, match="config names no server that can be asked"):
+    with pytest.raises(ConfigError, match="config has an invalid server address"):
         ApiClient(written(tmp_path / "config", cluster, {"token": "x"})).load()

@@ -1,4 +1,4 @@
-"""Debug pods that earlier runs left: deleted once the process that made them is gone."""
+"""Debug pods left by earlier runs are deleted once the process that created them has exited."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ ME = get_current_process()
         ("", False),
         (f"{ME} x", False),
     ],
-    # The values hold a PID, and every worker has to collect the same names.
+    # The values contain a PID, and every xdist worker must collect the same test IDs.
     ids=["running", "PID reused", "ended", "other host", "other user", "no owner", "no PID"],
 )
 def test_only_one_whose_process_is_gone_is_deleted(made_by: str, left: bool) -> None:

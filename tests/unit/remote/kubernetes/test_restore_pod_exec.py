@@ -1,4 +1,4 @@
-"""Commands for etcd's pod while that is the pod of a restore, which has no container etcdctl."""
+"""Running commands in the etcd pod during a restore, when the pod has no etcdctl container."""
 
 import json
 from unittest.mock import Mock
@@ -17,7 +17,7 @@ NOT_ON_NODE = (500, 'unable to upgrade connection: container not found ("{}")')
 
 
 class Pod:
-    """Answers requests for ``pods/exec``; ``refusals`` has status and message by container."""
+    """Handles ``pods/exec`` requests. ``refusals`` maps a container to an HTTP status and message."""
 
     def __init__(self, monkeypatch, **refusals):
         self.refusals, self.requested = refusals, []
@@ -37,7 +37,7 @@ class Pod:
         return Mock()
 
     def start_command(self):
-        """The container in which a command starts."""
+        """Start a command and return the name of the container that runs it."""
         return self._runner.stream(
             (*etcd_pod.build_exec_prefix("etcd-node1"), "cat"), timeout=60
         ).container.name

@@ -1,4 +1,4 @@
-"""Both ends of a WebSocket, fed with frames that are written out here and not by the library."""
+"""The WebSocket client and the lab's server, tested with frames built here instead of by the library."""
 
 import http.server
 import select
@@ -74,14 +74,14 @@ def test_ping_between_fragments_is_answered_and_is_no_data(pair):
     ("end", "why"),
     [
         (make_frame(CLOSE, b"\x03\xe8going away") + make_frame(BINARY, b"late"), "going away"),
-        (make_frame(CLOSE, b""), "ended"),
-        (make_frame(BINARY, b"half", last=False) + make_frame(CLOSE, b""), "ended"),
+        (make_frame(CLOSE, b""), "the connection closed"),
+        (make_frame(BINARY, b"half", last=False) + make_frame(CLOSE, b""), "the connection closed"),
         (make_frame(BINARY, b"x" * 101), "more than"),
         (make_frame(BINARY, b"x" * 60, last=False) + make_frame(MORE, b"x" * 60, last=False), "more than"),
         (b"\x82\x7f\x7f" + b"\xff" * 7 + b"x" * 101, "more than"),
-        (make_frame(MORE, b"of nothing"), "no WebSocket message"),
-        (make_frame(BINARY, b"x", masked=True), "no WebSocket message"),
-        (b"HTTP/1.1 502 Bad Gateway\r\n", "no WebSocket message"),
+        (make_frame(MORE, b"of nothing"), "not a WebSocket message"),
+        (make_frame(BINARY, b"x", masked=True), "not a WebSocket message"),
+        (b"HTTP/1.1 502 Bad Gateway\r\n", "not a WebSocket message"),
     ],
 )
 def test_messages_before_an_end_arrive_and_none_after_it(pair, monkeypatch, end, why):
@@ -132,7 +132,7 @@ class Tunnel(http.server.BaseHTTPRequestHandler):
 
 @pytest.fixture
 def make_settings(tmp_path):
-    """Gives the settings for a server that answers once, behind a proxy if that has a scheme."""
+    """Return a factory of settings for a server that responds once, optionally behind a proxy."""
     authority = Authority(tmp_path)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*authority.issue("server"))
@@ -182,7 +182,7 @@ def test_handshake_without_an_answer_ends_at_its_deadline(scheme):
 
 
 class Client:
-    """What the lab sees of a client that has sent ``data``."""
+    """The socket of a client that has sent ``data`` to the lab."""
 
     def __init__(self, data):
         self.unread, self.sent = [data], b""

@@ -1,4 +1,4 @@
-"""What a person reads when a host is slow, busy or let go of."""
+"""Connection handling and error messages when a host is slow, busy or disconnected."""
 
 from __future__ import annotations
 
@@ -51,12 +51,12 @@ def test_a_script_that_takes_too_long_is_called_by_its_name() -> None:
     with pytest.raises(TimedOut) as caught:
         local.run(("sh", "-c", "# a script\nsleep 20", "etcdtui-look", "/var"), timeout=0.2)
     local.close()
-    assert caught.value.message == "On m1 etcdtui-look did not end within 0.2 s."
-    assert "hangs" in caught.value.hint
+    assert caught.value.message == "On m1, etcdtui-look did not finish within 0.2 s."
+    assert "hung disk" in caught.value.hint
 
 
 class Transport:
-    """A connection that is up until somebody closes it."""
+    """A connection that stays active until it is closed."""
 
     def __init__(self) -> None:
         self.active = True
@@ -85,7 +85,7 @@ def test_commands_that_end_because_another_hung_tell_that() -> None:
     one = link()
     with one.close_on_timeout(0.05):
         until(lambda: not one.transport.is_active())
-    assert broken(one) == "A command on m1 was cut short: the host did not answer for 0.05 s."
+    assert broken(one) == "A command on m1 was interrupted: the host did not answer for 0.05 s."
     one.close()
     assert "did not answer" in broken(one)
 
@@ -95,8 +95,8 @@ def test_commands_that_end_because_nobody_waits_any_more_tell_that() -> None:
     pool = ConnectionPool("m1", lambda phase: one)
     assert pool.acquire(time.monotonic() + GIVE_UP) is one
     pool.close()
-    assert broken(one) == "A command on m1 was cut short: etcdtui let go of that host."
-    with pytest.raises(Unreachable, match="Nothing was asked of m1: etcdtui let go of that host"):
+    assert broken(one) == "A command on m1 was interrupted: etcdtui has disconnected from that host."
+    with pytest.raises(Unreachable, match="Nothing was run on m1: etcdtui has disconnected from that host"):
         pool.acquire(time.monotonic() + GIVE_UP)
 
 
@@ -143,7 +143,7 @@ def test_a_busy_host_is_not_called_silent() -> None:
         pool.acquire(time.monotonic() + GIVE_UP)
     with pytest.raises(TimedOut) as caught:
         pool.acquire(time.monotonic() + 0.2)
-    said = "m1 is still busy with 8 other commands of etcdtui: none ended within 0."
+    said = "m1 is still busy with 8 other commands from etcdtui: none finished within 0."
     assert caught.value.message.startswith(said)
     assert "hang" in caught.value.hint
     pool.close()
@@ -163,7 +163,7 @@ def test_a_machine_without_a_free_thread_connects_later(monkeypatch: pytest.Monk
 
 
 def test_much_data_has_a_connection_of_its_own_where_one_can_be_made() -> None:
-    """On a slow line it would hold up the others, and their hosts and members would look dead."""
+    """On a slow link it would delay other commands, and their hosts and members would appear to be down."""
     broken, end = False, time.monotonic() + GIVE_UP
 
     def connect(phase: Any) -> SshConnection:
@@ -177,7 +177,7 @@ def test_much_data_has_a_connection_of_its_own_where_one_can_be_made() -> None:
     assert own is not shared
     assert [pool.acquire(end) for _ in range(7)] == [shared] * 7
     pool.release(own)
-    assert pool.acquire(end) is own, "free for all afterwards"
+    assert pool.acquire(end) is own, "the connection is shared again after its release"
     broken = True
     assert pool.acquire(end, exclusive=True) is own
     pool.close()
@@ -186,7 +186,7 @@ def test_much_data_has_a_connection_of_its_own_where_one_can_be_made() -> None:
 def test_no_reason_is_no_closed_connection() -> None:
     assert (
         convert_connection_error(EOFError(), "m1").message
-        == "The SSH connection to m1 broke: the other side hung up."
+        == "The SSH connection to m1 broke: the other side closed it."
     )
 
 
@@ -196,10 +196,10 @@ def test_a_runner_that_is_let_go_of_says_who_did_it() -> None:
     assert echo.ping(GIVE_UP) > 0
     stream = local.stream(("cat",), timeout=GIVE_UP)
     stream.close()
-    with pytest.raises(Unreachable, match="etcdtui let go of it"):
+    with pytest.raises(Unreachable, match="was stopped by etcdtui"):
         stream.receive(1)
     local.close()
-    with pytest.raises(Unreachable, match="etcdtui let go of that host"):
+    with pytest.raises(Unreachable, match="etcdtui has disconnected from that host"):
         local.run(("true",), timeout=1)
 
 
@@ -214,7 +214,7 @@ def test_a_runner_that_is_let_go_of_says_who_did_it() -> None:
 def test_of_several_addresses_the_one_that_was_reached_counts(
     monkeypatch: pytest.MonkeyPatch, errors: list[OSError], words: str
 ) -> None:
-    """A host has an IPv6 address, too, and this machine no way to it."""
+    """The host also has an IPv6 address, to which this machine has no route."""
     left = list(errors)
 
     def refuse(*_: object) -> None:
@@ -230,7 +230,7 @@ def test_of_several_addresses_the_one_that_was_reached_counts(
 
 
 def test_whoever_has_to_touch_a_key_has_the_time_for_it() -> None:
-    """An agent asks for one host after another."""
+    """An agent prompts for the hosts one at a time."""
     given: list[float] = []
 
     class Login:

@@ -1,4 +1,4 @@
-"""From configuration and ssh_config to an SshTarget."""
+"""Resolving an SshTarget from etcdtui's configuration and ssh_config."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ identityagent none
 
 
 def from_g(text):
-    """A reader that always gives the settings in ``text``."""
+    """Return a reader that always returns the settings in ``text``, which is output of ``ssh -G``."""
     return lambda *_: parse_settings(text)
 
 
@@ -49,7 +49,7 @@ def test_ssh_config_fills_what_the_configuration_leaves_open():
 
 
 def test_who_has_no_name_on_this_machine_is_known_by_a_number(monkeypatch):
-    """As in a pod of OpenShift, which runs under a number that nobody listed."""
+    """OpenShift runs pods under an arbitrary UID that is not in /etc/passwd."""
 
     def nobody():
         raise KeyError("getpwuid(): uid not found: 1000660000")
@@ -134,11 +134,11 @@ def test_a_proxy_command_with_tokens():
 @pytest.mark.parametrize(
     ("host", "text", "words"),
     [
-        (ConfiguredHost("-oProxyCommand=x", "m1"), "", "no name of a host"),
-        (ConfiguredHost("m1", "-x"), "", "no name of a host"),
+        (ConfiguredHost("-oProxyCommand=x", "m1"), "", "not a valid host name"),
+        (ConfiguredHost("m1", "-x"), "", "not a valid host name"),
         (HOST, "port many", "port 'many'"),
         (HOST, "port 70000", "port '70000'"),
-        (HOST, "proxyjump m1", "circle"),
+        (HOST, "proxyjump m1", "forms a loop"),
         (HOST, "proxyjump a:b", "cannot be read"),
     ],
 )
@@ -167,7 +167,7 @@ def test_a_broken_ssh_config_is_told(tmp_path):
     file = tmp_path / "config"
     file.write_text("Nonsense yes\n")
     read_ssh_settings.cache_clear()
-    with pytest.raises(ConfigError, match=r"ssh refuses its configuration for m1: .*[Nn]onsense"):
+    with pytest.raises(ConfigError, match=r"ssh rejected its configuration for m1: .*[Nn]onsense"):
         resolve_target(HOST, SshOptions(config=str(file)))
 
 
@@ -259,7 +259,7 @@ def test_what_cannot_be_followed_is_named():
         "HostbasedAuthentication",
         "VerifyHostKeyDNS",
     )
-    assert target.notes == tuple(f"{option} in ssh_config is not followed." for option in options)
+    assert target.notes == tuple(f"{option} in ssh_config is ignored." for option in options)
 
 
 def test_where_ssh_remembers_no_host_a_file_of_our_own_does(monkeypatch):

@@ -1,4 +1,4 @@
-"""known_hosts files: what a line covers, and what a shown key means."""
+"""Parsing known_hosts files and checking host keys against them."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def test_the_known_key_passes(file):
     known.check_host_key("m1", 22, ED, b"one")
     known.check_host_key("m1", 22, RSA, b"r")
     assert known.list_key_types("m1", 22) == (ED, RSA)
-    # OpenSSH takes a key known without a port for any port.
+    # OpenSSH accepts an entry without a port for any port.
     known.check_host_key("m1", 2222, ED, b"one")
     assert known.list_key_types("m1", 2222) == (ED, RSA)
 
@@ -76,7 +76,7 @@ def test_the_known_key_passes(file):
 def test_a_key_for_the_port_comes_before_one_for_the_host(file):
     known = known_hosts.read_known_hosts([file(f"m1 {ED} {text(b'one')}", f"[m1]:2222 {ED} {text(b'two')}")])
     known.check_host_key("m1", 2222, ED, b"two")
-    with pytest.raises(HostKeyChanged, match=r"\[m1\]:2222 shows another SSH host key"):
+    with pytest.raises(HostKeyChanged, match=r"\[m1\]:2222 presented a different SSH host key"):
         known.check_host_key("m1", 2222, ED, b"one")
 
 
@@ -121,7 +121,7 @@ def test_what_is_left_out_is_told(file):
     known = known_hosts.read_known_hosts([path, "/nonexistent/known_hosts"])
     assert [e.line for e in known.entries] == [4]
     assert len(known.notes) == 3
-    assert f"{path}, line 1: @other" in known.notes[0]
+    assert f"{path}, line 1 has the unknown marker @other" in known.notes[0]
 
 
 def test_trust_adds_a_line_and_keeps_what_was_there(tmp_path):
