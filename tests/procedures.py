@@ -77,7 +77,7 @@ class FakeRunner:
         raises: Exception | None = None,
         does: Callable[[], None] | None = None,
     ) -> None:
-        """Register a response to commands with all these words. The latest match counts."""
+        """Register a response to commands that contain all these arguments. The latest match wins."""
 
         def answer() -> CommandResult:
             if does is not None:
@@ -95,7 +95,7 @@ class FakeRunner:
             if fits(command):
                 self.ran.append(command)
                 return answer()
-        raise AssertionError(f"nobody said what {command} answers")
+        raise AssertionError(f"no response is registered for {command}")
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
         raise AssertionError("no stream is expected")
@@ -165,7 +165,7 @@ class FakeWorld:
 
 
 def plan_of(request: PlanRequest, context: FakeWorld, view: ClusterView | None = None) -> Procedure:
-    """The plan of a cluster whose journal is empty."""
+    """Return the plan for a cluster whose journal is empty."""
     return make_plan(
         request, PlanContext(cast(Cluster, context), view or context.shown, Journal(Path("/nowhere")), NOW)
     )
@@ -183,8 +183,10 @@ class Lying:
 
 @dataclass
 class FakeJobs:
-    """Jobs that end after ``needs`` checks. ``trouble``: exceptions raised by
-    the next calls (None: no exception)."""
+    """Jobs that finish after a number of polls.
+
+    ``errors`` holds the exceptions that the next calls raise (None: no exception).
+    """
 
     needs: int = 3
     status: int = 0
@@ -318,7 +320,7 @@ def run(
     pace: Intervals = QUICK,
     within: float = JOIN,
 ) -> tuple[Finished, Human]:
-    """Run it in a thread, so that a hanging test fails."""
+    """Run the procedure in a thread, so that a test that hangs fails."""
     who = human or Human(*answers)
     engine = Engine(procedure, context or FakeWorld(), journal, who, jobs=jobs or FakeJobs(), intervals=pace)
     who.engine = engine
@@ -336,7 +338,7 @@ def run(
     thread.join(within)
     if thread.is_alive():
         engine.leave()
-        raise AssertionError(f"it waits for ever after {who.states[-3:]}, {who.awaited[-1:]}")
+        raise AssertionError(f"the run hangs after {who.states[-3:]}, {who.awaited[-1:]}")
     if broke:
         raise broke[0]
     return ended[0], who
@@ -391,7 +393,7 @@ PHRASE = Gate(GateKind.PHRASE, phrase="masternode2", prompt="Type masternode2.")
 
 
 class CutJournal(Journal):
-    """A journal whose process is killed at line ``cut``: before, in the middle of, or after its write."""
+    """A journal whose process is killed before, during or after the write of a given line."""
 
     def __init__(self, directory: Path, cut: int, how: str) -> None:
         super().__init__(directory)

@@ -1,4 +1,4 @@
-"""Fake cluster with a dead member, its API and hosts, for tests of the replacement."""
+"""A fake cluster with a failed member, its API and its hosts, for tests of member replacement."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ WORD = OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is 
 
 
 def one_down(*, crashing: bool = False, **changes: object) -> ClusterView:
-    """masternode3 is dead: its machine is gone, or its host is up and its etcd crash-loops."""
+    """Return a view in which masternode3 is down: its machine is gone, or its etcd crash-loops."""
     nodes = tuple(NodeFacts(n, "192.168.50.1", n != "masternode3" or crashing) for n in NAMES)
     crashed = PodFacts("etcd-masternode3", "masternode3", 3, 4, "Running", 9, "CrashLoopBackOff")
     pods = tuple(PodFacts(f"etcd-{n}", n, 4, 4, "Running") for n in NAMES[:2])
@@ -210,7 +210,7 @@ class Hosts:
 
 
 class Situation(FakeWorld):
-    """Persistent state: member list, API, files on hosts. ``ran``: commands that changed something."""
+    """A cluster with a member list, API objects and files, which records the commands that change them."""
 
     def __init__(self, view: ClusterView | None = None, objects: FakeApi | None = None) -> None:
         super().__init__(view or one_down())
@@ -219,7 +219,8 @@ class Situation(FakeWorld):
         self.lying = {"manifest", "data", "running"}
         self.seen = MemberProbeResult(attempts=(tried("masternode1"), tried("masternode2")), duration=0.1)
         self.examined = self.renewals = 0
-        self.refuses: dict[str, str] = {}  # error messages of etcd by a word of the command
+        # etcd's error messages, by an argument of the command
+        self.refuses: dict[str, str] = {}
         self.api_.on_write = self._operate
         self.locked: dict[str, str] = {}  # run by host
         self.comes = 4  # number of the node that joins next
@@ -234,7 +235,7 @@ class Situation(FakeWorld):
         return "masternode1", ClientAccess("/ca", "/crt", "/key")
 
     def get_api_client(self) -> Any:
-        """With an operator that works, and has finished its rollout to the nodes of the view."""
+        """Return the API, in which the operator is running and has finished its rollout to all nodes."""
         facts = self.shown.api.value
         if ETCD_PATH in self.api_.objects and facts is not None:
             self.renewals += 1
@@ -294,17 +295,17 @@ class Situation(FakeWorld):
             return _good(argv)
         if "hashkv" in argv or "status" in argv:
             return _good(argv, _answer(argv))
-        raise AssertionError(f"nobody said what {argv} answers on {host}")
+        raise AssertionError(f"no response is defined for {argv} on {host}")
 
     def _lock(self, host: str, argv: tuple[str, ...]) -> str:
-        """Locks on hosts: one run for each host."""
+        """Simulate the lock scripts. One run at a time holds the lock of a host."""
         run, known = argv[5], self.locked.get(host)
-        verbs = {load_script(f"locks/{verb}"): verb for verb in ("take", "lift", "break")}
+        verbs = {load_script(f"locks/{verb}"): verb for verb in ("take", "release", "break")}
         verb = verbs.get(argv[2], "refresh")
         word = "held" if known not in (None, run) else "gone" if known is None else "mine"
         if verb == "break" or (verb == "take" and known is None):
             self.locked[host], word = run, "taken"
-        if verb == "lift" and known in (None, run):
+        if verb == "release" and known in (None, run):
             self.locked.pop(host, None)
             word = "gone"
         holder = self.locked.get(host)
@@ -327,7 +328,7 @@ class Situation(FakeWorld):
         self.shown = replace(self.shown, members=told, endpoints=kept)
 
     def joined(self, number: int) -> None:
-        """The new member votes and is healthy, and the API agrees."""
+        """Add the new member as a healthy voter, in etcd and in the API."""
         name, address = f"masternode{number}", f"https://192.168.50.{number + 9}"
         made = member(number, id=NEW, name=name)
         rest = [m for m in self.members if m.id not in (NEW, DEAD)]
@@ -353,7 +354,7 @@ class Situation(FakeWorld):
         self.shown = replace(self.shown, endpoints=(*self.shown.endpoints, new), api=facts)
 
     def _operate(self, verb: str, path: str) -> None:
-        """Immediate actions of the etcd operator and the machine controller."""
+        """React to a write at once, as the etcd operator and the machine controller would."""
         if verb == "create" and path.startswith(MACHINES_PATH):
             self.joined(self.comes)
         if verb == "patch" and "forceRedeploymentReason" in self.api_.objects[ETCD_PATH]["spec"]:
@@ -374,7 +375,7 @@ class Situation(FakeWorld):
 
 
 def reply(question: Any, phrases: Mapping[str, str]) -> UserAnswer:
-    """Confirms questions with the required text, declines a backup or skips it with a reason."""
+    """Confirm a question with the required phrase. Decline a backup, or skip it with a reason."""
     if UserChoice.NO in question.choices:
         return UserAnswer(UserChoice.NO, step=question.step)
     if question.step == "backup":

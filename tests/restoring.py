@@ -29,13 +29,13 @@ from etcdtui.remote.runner import CommandResult, Stream
 from tests.procedures import FakeWorld, Human, run
 from tests.views import gone, healthy, leaderless
 
-WITHIN = 60.0  # seconds for one run; it usually takes one
+WITHIN = 60.0  # seconds; a run usually takes about one second
 WAITS = ("etcd", "etcdctl", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 OLD, RESTORED = "of before", "of the backup"
 
 
 def decided() -> RestoreDecision:
-    """masternode1 is restored, masternode2 is stopped before."""
+    """Return a decision to stop masternode2 and then restore masternode1."""
     masters = [ControlPlaneNode(f"masternode{n}", f"masternode{n}", Layout(sudo=()), "") for n in (1, 2)]
     files = (
         ManifestFile("snapshot_x.db", 1, "ab" * 32),
@@ -57,7 +57,7 @@ def decided() -> RestoreDecision:
 
 @dataclass
 class Node:
-    """A host with the interface of a Runner. ``paths``: relevant files and folders with their contents."""
+    """A host with the interface of a Runner. ``paths`` maps files and directories to their contents."""
 
     host: str
     paths: dict[str, str] = field(default_factory=dict)
@@ -123,7 +123,7 @@ class Node:
                 return self.move(source, target), ""
         if any("etcdtui-page" in word or "member/snap/db" in word or "etcdtui" in word for word in argv):
             raise UnreadableDatabase("The database cannot be read here.")
-        raise AssertionError(f"nobody said what {argv} answers")
+        raise AssertionError(f"no response is defined for {argv}")
 
     def move(self, source: str, target: str) -> int:
         """Simulates ``mv -n``."""
@@ -230,7 +230,7 @@ class NodeJobs:
 
 
 class Restoring:
-    """The changing steps of a restore, on simulated hosts."""
+    """The steps of a restore that change something, run on simulated hosts."""
 
     def __init__(self, directory: Path) -> None:
         self.decided = decided()

@@ -1,6 +1,6 @@
-"""The simulated etcd operator on a cluster in memory, with OpenShift's real delays on a clock that jumps.
+"""The simulated etcd operator on an in-memory cluster, with OpenShift's real delays on a fake clock.
 
-The cluster is also the context of a step, so that the product's waits can be tried against it.
+The cluster also serves as a step context, so that etcdtui's waits can be tested against it.
 """
 
 import threading
@@ -57,7 +57,8 @@ class OperatedCluster:
             for number, name in enumerate(NAMES, 10)
         }
         self.node_names, self.dead = list(NAMES), set()
-        self.pods = {name: (FIRST_REVISION, 0.0) for name in NAMES}  # revision (0: a restore's), start
+        # revision (0 for a restore pod) and start time
+        self.pods = {name: (FIRST_REVISION, 0.0) for name in NAMES}
         self.member_list = [self._make_member(name, 0xA1 + n) for n, name in enumerate(NAMES)]
         self.events, self.forbidden, self.api_is_up = [], set(), True
         self.other_operators = {}  # name -> "Progressing", or "Degraded" and not available
@@ -91,7 +92,7 @@ class OperatedCluster:
         raise AssertionError(f"not within {limit} s: {self.rollout}, {self.events}")
 
     def wait_for(self, check, limit=3600):
-        """Poll a check every 5 s, as the engine would. Returns its results, of which the last may allow."""
+        """Poll a check every 5 s until it passes, as the engine would. Return all of its results."""
         results = [check(self)]
         for _ in range(limit // 5):
             if results[-1].allowed:
@@ -101,7 +102,7 @@ class OperatedCluster:
         return results
 
     def run_step(self, step):
-        """Its work and its verification, unless it is skipped. Returns the last result, and all texts."""
+        """Run and verify a step, unless it is skipped. Return the last result and all messages."""
         texts = []
         if step.skip_if and (result := step.skip_if(self)).allowed:
             return result, texts
@@ -117,10 +118,10 @@ class OperatedCluster:
         results = self.wait_for(step.goal.check)
         return results[-1], [*texts, *(result.reason for result in results)]
 
-    # -- what happens to it
+    # -- changes to the cluster
 
     def stop(self, name):
-        """As disable-etcd.sh."""
+        """Stop the node's etcd, as disable-etcd.sh does."""
         del self.pods[name]
 
     def remove_member(self, name):
@@ -145,7 +146,7 @@ class OperatedCluster:
         )
 
     def restore(self, *, dead=()):
-        """The first node runs a restore pod alone, after an outage. The others are stopped, or ``dead``."""
+        """Run a restore pod on the first node after an outage. The other nodes are stopped or down."""
         self.dead |= set(dead)
         self.pods = {name: pod for name, pod in self.pods.items() if name in dead} | {ONE: (0, 0.0)}
         self.member_list = []
@@ -161,7 +162,7 @@ class OperatedCluster:
         return next((condition for condition in found if condition["type"] == kind), None)
 
     def stays_calm(self):
-        """Whether the operator does nothing more, and all three run its usual pod."""
+        """Return whether the operator changes nothing more, and all three nodes run the latest revision."""
         before = (self.rollout, len(self.events))
         self.advance(900)
         same = before == (self.rollout, len(self.events)) and len(self.list_members()) == len(NAMES)

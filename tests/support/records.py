@@ -1,4 +1,4 @@
-"""Records of runs, as the journal would hand them back."""
+"""Run records, as the journal returns them."""
 
 import json
 from pathlib import Path
@@ -13,7 +13,7 @@ RELEASED = Path(__file__).parents[1] / "data" / "released"
 
 
 def store(decision):
-    """A decision as the parameters of a header."""
+    """Return a decision as the parameters of a journal header."""
     return json.loads(json.dumps(msgspec.to_builtins(decision)))
 
 
@@ -34,7 +34,7 @@ def record_plan(made, entries=()):
 
 
 def rebuild_from_record(made, *, without=()):
-    """The plan as it comes back from the journal; ``without``: fields that an older version did not have."""
+    """Return the plan as rebuilt from the journal. ``without`` lists fields that an older version lacked."""
     run = record_plan(made)
     for name in without:
         del run.parameters[name]

@@ -1,4 +1,4 @@
-"""A backup of the namespace shop, and an API that stores what it is given."""
+"""A backup of the namespace "shop", and a fake API that stores the objects created in it."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def make(kind, name, metadata=None, **fields):
 
 
 def own(owner, *, controller=True):
-    """The metadata of an object that ``owner`` owns."""
+    """Return the metadata of an object that ``owner`` owns."""
     entry = {field: owner[field] for field in ("apiVersion", "kind")} | {"controller": controller}
     return {"ownerReferences": [entry | {field: owner["metadata"][field] for field in ("name", "uid")}]}
 
@@ -73,7 +73,7 @@ def find_path(body):
 
 
 class StoringApi:
-    """``admit`` sees each new object, and may raise."""
+    """A fake API. ``admit`` is called for each new object, and may raise an error."""
 
     def __init__(self, *bodies):
         self.objects = {find_path(body): deepcopy(body) for body in bodies}

@@ -1,4 +1,4 @@
-"""Recovery of a namespace: what must make each step refuse."""
+"""The faults that must block each step of a namespace recovery."""
 
 from __future__ import annotations
 

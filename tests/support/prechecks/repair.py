@@ -1,4 +1,4 @@
-"""Repairs of masternode3 in place: what must make each step refuse."""
+"""The faults that must block each step of a repair of masternode3."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ FAULTS = {
 
 
 class Repair(Scene):
-    """``own``: what the member's host tells; ``third``: what the others see of it when the plan is made."""
+    """A repair of masternode3, planned from the inspection of its host and the state of its endpoint."""
 
     faults = FAULTS
     own, third, expired = HEALTHY, gone(3), False

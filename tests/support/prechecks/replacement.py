@@ -1,4 +1,4 @@
-"""The replacement of masternode3, and the removal of a surplus member: what must make each step refuse."""
+"""The faults that must block each step of replacing masternode3 or removing a surplus member."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def swap_machine(scene: Scene) -> None:
 
 
 def swap_machine_unnoticed(scene: Scene) -> None:
-    """The name of its node is still remembered."""
+    """Swap the machine while the view still shows the old node name."""
     scene.change_view(hosts=(host(1), host(2), host(3, facts=host(7).facts)))
 
 

@@ -1,4 +1,4 @@
-"""Restore, quorum restore and undo: what must make each step refuse.
+"""The faults that must block each step of a restore, a quorum restore and an undo.
 
 masternode1 is the recovery host, masternode2 and masternode4 are stopped, masternode3 is off.
 """
@@ -52,7 +52,7 @@ class Host(Node):
         self.hostname, self.off, self.free = host, False, 50 << 20
         self.tools, self.beside = TOOLS, ["quorum-restore.sh", "quorum-restore-pod.yaml"]
         self.digests = {file.name: file.sha256 for file in decided().backup.files}
-        self.state: list[str] = []  # further lines of the script that tells its state
+        self.state: list[str] = []  # added to the output of the state script
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if self.off:
@@ -326,7 +326,7 @@ class OvnRestore(Restore):
 
 
 class EtcdOnlyRestore(Restore):
-    """Since OpenShift 4.18. masternode2 has disable-etcd.sh, masternode4 has not."""
+    """OpenShift 4.18 and later. masternode2 has disable-etcd.sh, and masternode4 does not."""
 
     faults = ETCD_ONLY
 
@@ -344,7 +344,7 @@ class QuorumRestore(EtcdOnlyRestore):
 
 
 class Undo(Restore):
-    """After a whole restore, which also moved a file that is neither data nor a manifest."""
+    """The undo of a complete restore, which also moved a file that is neither data nor a manifest."""
 
     faults = UNDO
 

@@ -1,4 +1,4 @@
-"""Leadership, maintenance, backup and leftover data: what must make each step refuse."""
+"""The faults that must block each step of a leadership transfer, maintenance, backup and data cleanup."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ from tests.views import gone
 
 
 class Scene:
-    """A plan and its cluster. ``faults``: by a pattern of step keys, what must make those steps refuse."""
+    """A plan and its cluster. ``faults`` maps a pattern of step keys to the faults that must block them."""
 
     context: Any
     steps: Sequence[Step]
@@ -32,7 +32,7 @@ class Scene:
         return [fault for keys, faults in self.faults.items() if fnmatchcase(key, keys) for fault in faults]
 
     def advance_to(self, key: str) -> Scene:
-        """Leave the cluster as the steps before this one would."""
+        """Put the cluster into the state in which the earlier steps would leave it."""
         for step in self.steps:
             if step.key == key:
                 self.step = step
@@ -41,7 +41,7 @@ class Scene:
         raise KeyError(key)
 
     def apply(self, step: Step) -> None:
-        """Give the cluster the effect of a step, without the engine."""
+        """Apply the effect of a step to the cluster, without the engine."""
 
     def change_view(self, **changes: object) -> None:
         self.context.shown = replace(self.context.shown, **changes)
@@ -51,7 +51,7 @@ class Scene:
         self.change_view(endpoints=(*others, endpoint))
 
     def find_refusing_prechecks(self) -> list[int]:
-        """The positions of all that refuse; the engine stops at the first."""
+        """Return the indexes of all prechecks that fail. The engine would stop at the first."""
         return [position for position, check in enumerate(self.step.prechecks) if not self._passes(check)]
 
     def _passes(self, check: Check) -> bool:
@@ -111,7 +111,7 @@ class Confirmer(Human):
 
 
 def confirm_after(change: Callable[[], object]) -> Human:
-    """Confirms the first gate after ``change`` has happened, and stops at the next question."""
+    """Return a user who calls ``change``, confirms the first gate, and stops at the next question."""
 
     def answer() -> None:
         change()

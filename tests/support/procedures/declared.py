@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_declared.py)."""
+"""One plan for each variant of a restore, including a quorum restore and an undo."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.views import healthy, host
 
 def plans() -> Iterator[tuple[str, Procedure]]:
     made = plan(looked(placed()))
-    yield "of a backup", made
+    yield "from a backup", made
     answers = looked(placed(version="4.15.1", dirty=True), view=healthy())
     yield "with risks to accept", plan(answers, backup=placed().file_set.stamp)
     yield "without an API", plan(looked(placed(), view=lost(api_configured=False)))
@@ -27,7 +27,7 @@ def plans() -> Iterator[tuple[str, Procedure]]:
     hosts = (host(1), replace(host(2), link=silent), host(3))
     yield "with a host that is off", plan(looked(placed(), view=lost(hosts=hosts), reports={2: "No answer."}))
     yield "since 4.18", test_restore_etcd_alone.made()
-    yield "of the quorum", test_restore_quorum.plan(test_restore_quorum.seen(900, 950, 900))
+    yield "quorum restore", test_restore_quorum.plan(test_restore_quorum.seen(900, 950, 900))
     yield "undone", undone(made)
 
 

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_engine_work.py)."""
+"""A step that runs local work, for tests of the engine."""
 
 from __future__ import annotations
 

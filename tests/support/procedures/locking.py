@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_locking.py)."""
+"""Local directories that act as hosts, and procedures that lock them."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ PACE = replace(QUICK, request_timeout=10.0)
 
 
 class Host(LocalRunner):
-    """A folder of this machine as a host that can go away."""
+    """A local directory that acts as a host, and can become unreachable."""
 
     reach = AccessMethod.SSH
 
@@ -39,7 +39,7 @@ class Host(LocalRunner):
         super().__init__(name)
         self.asking = self.looking = layout
         self.down = False
-        self.then: Callable[[], object] = lambda: None  # happens after each command
+        self.then: Callable[[], object] = lambda: None
 
     def run(
         self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"", limit: int = 1 << 20
@@ -52,7 +52,7 @@ class Host(LocalRunner):
 
 
 class Hosts(FakeWorld):
-    """Three of them, and what commands wrote."""
+    """Three such hosts, and a log of the commands that ran on them."""
 
     read_only = False
 
@@ -71,7 +71,6 @@ class Hosts(FakeWorld):
         return self.folder / host / "var/tmp/etcdtui/lock"
 
     def claim(self, host: str, claim: LockClaim = OTHER, silent: float = 0.0) -> None:
-        """Somebody else's lock."""
         lock.acquire_lock(self.runner(host), self.get_layout(host), claim, 10.0)
         then = time.time() - silent
         os.utime(self.lock_of(host), (then, then))
@@ -95,7 +94,7 @@ def world(tmp_path: Path):
 
 
 def change(context: Hosts, key: str = "first", **changes: object) -> Step:
-    """A command that notes that it ran."""
+    """Return a step whose command logs that it ran."""
     argv = ("sh", "-c", f"echo {key} >>{context.folder}/done")
     return command_step(**({"key": key, "title": f"Do the {key}", "argv": argv} | changes))
 

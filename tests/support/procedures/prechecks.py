@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_prechecks.py)."""
+"""All precheck scenarios, and an instance of each."""
 
 from tests.support.prechecks import recovery, repair, replacement, restore, routine
 

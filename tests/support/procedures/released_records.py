@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_released_records.py)."""
+"""Journal headers that released versions wrote."""
 
 import json
 

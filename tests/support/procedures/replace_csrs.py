@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_replace_csrs.py)."""
+"""Certificate signing requests of new nodes, for the fake API."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.replacing import FakeApi
 
 
 def asked(api: FakeApi, name: str, node: str, requestor: str = BOOTSTRAPPER) -> None:
-    """A kubelet that wants to be ``node`` asks for its first certificate."""
+    """Add the request for a first certificate from a kubelet that claims to be ``node``."""
     subject = x509.Name(
         [
             x509.NameAttribute(NameOID.ORGANIZATION_NAME, "system:nodes"),

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_replace_five.py)."""
+"""A fake cluster of five members, two of which are down."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def two_down(**changes: object) -> ClusterView:
 
 
 class Five(Situation):
-    """The operator adds whoever has a machine, once all members of the list are well; never before."""
+    """The operator adds a member for each new machine, but only once all listed members are healthy."""
 
     def __init__(self) -> None:
         super().__init__(two_down())
@@ -48,7 +48,7 @@ class Five(Situation):
             self.api_.objects[f"{MACHINES_PATH}/prod-master-{number}"] = machine(number)
 
     def joined(self, number: int) -> None:
-        assert not {FOUR, FIVE} & {m.id for m in self.members}, "nobody is added while one is not well"
+        assert not {FOUR, FIVE} & {m.id for m in self.members}, "no member is added while another is down"
         assert not self.api_.get_list(NODES_PATH), "the installer waits for a dead node"
         made = member(number, id=0xB0 + number)
         self.set_members([*self.members, made])

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_back.py)."""
+"""The responses of etcdctl on a restored member."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 
 
 def raised(told: RestoreDecision, runner: FakeRunner, count: int, *, to: int = RAISED) -> None:
-    """What came before the raised revision is forgotten; a watch from there says up to where."""
+    """Respond as etcd does after a revision bump: older revisions are compacted, and a watch reports it."""
     runner.on("endpoint", "status", out=status(told, revision=to + 12))
     runner.on("get", "--rev=800", status=1, err=COMPACTED)
     said = (

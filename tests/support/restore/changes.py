@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_changes.py)."""
+"""A journal that contains a restore, and builders for its entries."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def entry(step: str, kind: str, **facts: object) -> JournalEntry:
 
 
 def ended(step: str, sentence: str, *, status: int = 0, said: str = "") -> list[JournalEntry]:
-    """A command that ran and was verified, as the engine writes it."""
+    """Return the entries that the engine writes for a command that ran and was verified."""
     return [
         entry(step, "state", state="running", sentence=""),
         entry(step, "command", host="h", argv=["x"]),
@@ -34,7 +34,7 @@ def ended(step: str, sentence: str, *, status: int = 0, said: str = "") -> list[
 
 
 def kept(folder: Path, *entries: JournalEntry) -> tuple[Operations, Procedure]:
-    """A journal that holds a restore with these lines."""
+    """Write a journal that contains a restore with these entries."""
     context = FakeWorld(looked(placed()).view)
     context.name, context.read_only = "prod", False  # type: ignore[attr-defined]
     journal, planned = Journal(folder / "journal"), made()

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_crashes.py)."""
+"""A fixture that replaces checksums and fsync in tests that run a simulated restore many times."""
 
 from __future__ import annotations
 
@@ -12,5 +12,5 @@ from tests.restoring import decided
 def digest(monkeypatch: pytest.MonkeyPatch) -> None:
     sums = {f"{decided().restore_directory}/{f.name}": f.sha256 for f in decided().backup.files}
     monkeypatch.setattr(run_script, "compute_digest_on_host", lambda runner, sudo, path: sums[path])
-    # Thousands of lines: that each is on the disk is a matter of the journal's own tests.
+    # These tests write thousands of journal lines. The journal's own tests cover durability.
     monkeypatch.setattr("os.fsync", lambda descriptor: None)

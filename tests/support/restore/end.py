@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_end.py)."""
+"""A context and helpers for the last steps of a restore."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.views import healthy
 
 
 class Found(FakeWorld):
-    """With what the steps before have found."""
+    """A context in which earlier steps have recorded these revisions."""
 
     def __init__(self, *, etcd: int = 0, safe: int = 0) -> None:
         super().__init__(healthy())

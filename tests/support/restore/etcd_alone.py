@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_etcd_alone.py)."""
+"""Surveys, plans and hosts of OpenShift 4.18 and later, where a restore stops only etcd."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def made() -> Procedure:
 
 @pytest.fixture
 def newest(place: Place, monkeypatch: pytest.MonkeyPatch) -> Place:
-    """The two hosts with the scripts of that release, as a lab has them."""
+    """The two hosts, with the scripts that a lab of the newest release has."""
     monkeypatch.setenv("LAB_SUDO", "yes")
     for host in (place.one, place.two):
         scripts = {"/usr/local/bin/disable-etcd.sh": "disable-etcd.sh"}

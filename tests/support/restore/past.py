@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_past.py)."""
+"""A fake API that responds to watch requests."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ GONE = {"type": "ERROR", "object": {"kind": "Status", "code": 410, "reason": "Ex
 
 
 class Asked(Found):
-    """An API that answers a watch as it is told to; ``ended`` keeps what the step found, as a record does."""
+    """A context whose API responds to each watch with the given events or error."""
 
     def __init__(self, said: list[dict[str, Any]] | EtcdTuiError, **revisions: int) -> None:
         super().__init__(**revisions)

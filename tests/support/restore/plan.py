@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_plan.py)."""
+"""Builders for the backups, host reports, surveys and plans of a restore."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_quorum.py)."""
+"""Builders for the survey, plan and decision of a quorum restore."""
 
 from __future__ import annotations
 

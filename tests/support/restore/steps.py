@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_steps.py)."""
+"""Two hosts in local directories, on which the commands of a restore really run."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ echo "0123456789abcdef  Running  $name"
 
 
 class Host:
-    """One control plane host in a folder; all of them share one container runtime, named by ``running``."""
+    """A control plane host in a directory. All hosts share one fake container runtime."""
 
     def __init__(self, root: Path, name: str) -> None:
         self.root, self.name = root / name, name
@@ -57,7 +57,7 @@ class Host:
 
 
 class Place:
-    """Two hosts, the plan for them, and a world in which they are reached."""
+    """Two hosts, the decision to restore them, and a context that reaches them."""
 
     def __init__(self, tmp_path: Path, hostname: str) -> None:
         self.running = tmp_path / "running"
@@ -135,7 +135,7 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Place]:
 
 
 class Quiet:
-    """A Reporter that nobody listens to."""
+    """A Reporter that only collects the log lines."""
 
     def __init__(self) -> None:
         import threading

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_undo.py)."""
+"""Helpers that plan and run the undo of a restore in the sandbox."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ OLD = "of before the restore"
 def run_of(
     place: Place, done: Sequence[str], ended: Sequence[str] | None = None, *, abandoned: bool = True
 ) -> RunRecord:
-    """A restore that ended after these steps."""
+    """Return the record of a restore that stopped after these steps."""
     entries = [JournalEntry("r", 1.0, "command", step) for step in done]
     entries += [JournalEntry("r", 2.0, "ended", step) for step in (done if ended is None else ended)]
     entries.append(JournalEntry("r", 3.0, "finished", "", {"ending": "stopped", "sentence": "Stopped."}))
@@ -33,7 +33,7 @@ def undo(place: Place, done: Sequence[str]) -> Procedure:
 
 
 def carry_out(place: Place, made: Procedure) -> None:
-    """Every command, as the engine does it: what is so already is not done again, and each is verified."""
+    """Run and verify each command as the engine does, skipping those that are already done."""
     for step in made.steps:
         if not step.argv:
             continue
@@ -58,7 +58,7 @@ def mark(place: Place) -> None:
 
 
 def script_ran(place: Place) -> None:
-    """What cluster-restore.sh leaves, and the rollouts after it."""
+    """Leave the hosts as cluster-restore.sh and the rollouts after it would."""
     one = place.one
     for pod in STATIC_PODS[1:]:
         stopped = Path(place.decided.moved_manifests, f"{pod}-pod.yaml")

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore_words.py)."""
+"""The output of cluster-restore.sh at three stages of a run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every step that runs something declares what it changes: whoever reads a plan learns it there."""
+"""Every step that runs something declares what it changes, so that the plan can show it."""
 
 import ast
 from pathlib import Path
@@ -9,7 +9,10 @@ RUNS = {"HostCommand", "HostJob", "LocalWork"}
 
 
 def running_steps():
-    """Place and named arguments of each Step that runs something, from the source: no plan has them all."""
+    """Yield the location and keywords of each Step that runs something.
+
+    They are read from the source, because no single plan has all steps.
+    """
     for path in sorted(Path(procedures.__path__[0]).rglob("*.py")):
         for call in ast.walk(ast.parse(path.read_text("utf-8"))):
             if not isinstance(call, ast.Call) or getattr(call.func, "id", "") != "Step":

@@ -1,4 +1,4 @@
-"""Runs that released programs recorded under a shared name go to the cluster that they name, and no other."""
+"""Runs that released versions recorded under a shared name are attributed only to their own cluster."""
 
 import json
 from contextlib import closing

@@ -24,13 +24,13 @@ from tests.support.restore.plan import placed as placed_backup
 from tests.support.shown_runs import join_lines, replay
 from tests.views import NOW
 
-OWN_WORK = {"create", "deliver", "thin", "measure"}  # no command does the same
+OWN_WORK = {"create", "deliver", "thin", "measure"}  # no shell command is equivalent to these
 WIDTH, HEIGHT = 78, 12  # what is left for the facts at 80x24 below a long question
 
 
 @pytest.fixture(scope="module")
 def plans(tmp_path_factory):
-    """Those of released records have every kind but recover; the scenes have today's variants."""
+    """Released records cover every kind except recover, and the scenarios cover the current variants."""
     directory = tmp_path_factory.mktemp("journal")
     recorded = [registry.rebuild_procedure(read(header, directory)) for header in HEADERS]
     current = [
@@ -68,7 +68,7 @@ def test_every_gate_of_every_kind_shows_the_command_that_it_starts(plans):
                 continue
             effect = find_first_effect(built_plan, step)
             if effect is None:
-                expected = "starts no command"
+                expected = "runs no command"
             elif gate.command or effect.argv:
                 expected = f"$ {gate.command or format_shell_command(effect.argv)}"[:60]
             elif isinstance(effect.action, ManualTask):
@@ -77,8 +77,8 @@ def test_every_gate_of_every_kind_shows_the_command_that_it_starts(plans):
                 assert isinstance(effect.action, LocalWork)
                 expected = effect.title
                 without_command.add(effect.key.split()[0])
-            shown = render_gate(wait_at(plan, step, gate))
-            assert "".join(expected.split()) in "".join(shown.split()), (plan.kind, step.key)
+            shown = render_gate(wait_at(built_plan, step, gate))
+            assert "".join(expected.split()) in "".join(shown.split()), (built_plan.kind, step.key)
     assert without_command <= OWN_WORK
 
 
@@ -102,7 +102,7 @@ def test_command_stays_on_screen_below_more_facts_than_fit():
     step = command_step(gate=gate)
     lines = render_facts(wait_at(procedure(step), step, gate), WIDTH, HEIGHT)
     assert len(lines) == HEIGHT
-    assert join_lines(lines).endswith("$ short-thing on masternode2 Type prod and press enter:")
+    assert join_lines(lines).endswith("$ short-thing on masternode2 Type prod and press Enter:")
 
 
 def test_restore_gate_shows_the_age_of_the_backup_at_each_moment():

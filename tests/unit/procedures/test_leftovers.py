@@ -1,4 +1,4 @@
-"""Old data in etcd's folder: found, and moved out of it, for a restore by hand wants that folder empty."""
+"""Old data in etcd's directory is reported and moved out, because a manual restore needs it empty."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ OLD = "member-replaced-2026-09-01_120000"
 
 
 def having(*names: str, **changes: object) -> ClusterView:
-    """masternode2 has these in its data folder."""
+    """Return a view in which masternode2 has these files in its data directory."""
     facts = host(2).facts
     assert isinstance(facts.value, HostFacts)
     told = replace(facts.value, data_directory="/var/lib/etcd", leftover_files=names, **changes)  # type: ignore[arg-type]
@@ -42,7 +42,7 @@ def sentences(view: ClusterView) -> list[tuple[str, str, str]]:
 
 def test_it_is_named_with_its_reason_and_the_command() -> None:
     ((sentence, evidence, step),) = sentences(having(OLD))
-    assert sentence == ("masternode2: old data in etcd's folder would break a restore.")
+    assert sentence == ("masternode2: old data in etcd's directory would break a restore.")
     assert f"/var/lib/etcd/{OLD}" in evidence and step == "Move it out: :leftovers"
 
 
@@ -106,8 +106,8 @@ def test_nothing_is_written_over(world: FakeWorld, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("view", "said"),
     [
-        (having(), "No old data was found in etcd's folder on masternode1, masternode2 and masternode3."),
-        (having(OLD, data_is_mount_point=True), "is a mount of its own"),
+        (having(), "No old data was found in etcd's directory on masternode1, masternode2 and masternode3."),
+        (having(OLD, data_is_mount_point=True), "is a separate mount"),
     ],
 )
 def test_what_cannot_be_done_is_refused(view: ClusterView, said: str) -> None:

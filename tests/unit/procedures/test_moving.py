@@ -1,4 +1,4 @@
-"""Setting a manifest aside, with real files."""
+"""Moving a manifest aside, with real files."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def moved(source: Path, target: Path) -> int:
 def test_it_may_be_run_again_and_is_never_over_anything(tmp_path: Path) -> None:
     source, target = tmp_path / "etcd-pod.yaml", tmp_path / "kept"
     source.write_text("first")
-    assert moved(source, target) == 0 and moved(source, target) == 0, "gone on with after it was moved"
+    assert moved(source, target) == 0 and moved(source, target) == 0, "resumed after the move"
     assert target.read_text() == "first" and not source.exists()
     source.write_text("second")
     moved(source, target)

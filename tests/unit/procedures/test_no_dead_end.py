@@ -1,7 +1,7 @@
-"""Over pairs of troubles, no two commands contradict each other, and no advice leads in a circle.
+"""For any pair of faults, the commands agree with each other, and their advice never leads in a circle.
 
-Every pair of troubles of members is tried, with a seeded choice of alarm, update and access; and every single
-trouble with each alarm by each access, and with each update. Only codes are compared.
+Every pair of member faults is tested with a seeded choice of alarm, update and access method. Every single
+fault is tested with each alarm over each access method, and with each update. Only codes are compared.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def list_situations(third: str) -> list[Situation]:
 
 
 class Commands:
-    """What each command says in one situation. Each probes for itself, as in a process of its own."""
+    """The result of each command in one situation. Each probes on its own, as a separate process would."""
 
     def __init__(self, situation: Situation, monkeypatch: pytest.MonkeyPatch) -> None:
         self.situation, self.context = situation, TroubledWorld(situation)
@@ -91,7 +91,7 @@ class Commands:
         return seen.cause if seen else None
 
     def list_advice(self) -> list[NextStep]:
-        """Where a user may begin."""
+        """Return every piece of advice from which a user could start."""
         ways = [finding.action for finding in self.findings]
         ways += [reason.next_step for reason in check_take_down(self.view, 0xA1).reasons]
         ways += [
@@ -108,7 +108,7 @@ class Commands:
         return [way for way in ways if way is not None]
 
     def take(self, way: NextStep) -> NextStep | None:
-        """Do as advised; returns the next advice, or None at an action or a task."""
+        """Follow the advice. Return the next advice, or None once it ends in an action or a manual task."""
         if way.kind is NextStepKind.MANUAL:
             assert way.message
         elif way.kind is NextStepKind.WAIT:
@@ -129,13 +129,14 @@ class Commands:
         return None
 
     def _check_start(self, made: Procedure, member_id: int) -> None:
-        """A plan is an action only if it can begin."""
+        """Check that the plan can start. Otherwise it does not count as an action."""
         keys = [step.key for step in made.steps]
         if self.situation.alarm == "NOSPACE" and self.situation.quorum:
             assert not [key for key in keys if key.startswith(("guard", "secret", "open"))], (
                 "it writes to the API"
             )
-        if made.kind != "replace":  # its checks ask the hosts much more, and have tests of their own
+        # its checks query the hosts much more, and have their own tests
+        if made.kind != "replace":
             context: Any = self.context
             if self.context.reach is AccessMethod.API:  # its first step makes a debug pod
                 context = TroubledWorld(replace(self.situation, reach=AccessMethod.SSH))

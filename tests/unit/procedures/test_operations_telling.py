@@ -1,4 +1,4 @@
-"""What the screen is told of the past and asks of the leadership, on one cluster."""
+"""Operations on one cluster: listing runs, saving an incident, and planning a leadership transfer."""
 
 from __future__ import annotations
 

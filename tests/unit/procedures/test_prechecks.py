@@ -1,7 +1,7 @@
-"""Every precheck has a fault that it alone refuses, so that dropping it fails a test.
+"""Every precheck has a fault that only it detects, so that dropping the precheck fails a test.
 
-The tables of faults are in ``tests/support/prechecks``. A new precheck needs a fault there; a new plan, or a
-step that no plan there has, needs a scene.
+The tables of faults are in ``tests/support/prechecks``. A new precheck needs a fault there. A new plan, or a
+step that no plan there has, needs a scenario.
 """
 
 import ast

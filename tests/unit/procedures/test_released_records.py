@@ -1,4 +1,4 @@
-"""Runs that released programs recorded are resumed with the very steps they were planned with."""
+"""Runs that released versions recorded are resumed with exactly the steps that they were planned with."""
 
 import json
 from contextlib import suppress
@@ -76,7 +76,7 @@ def test_run_resumes_after_its_scripts_have_changed(header, tmp_path):
 @pytest.mark.parametrize("schema", [1, SCHEMA_VERSION])
 @each_header
 def test_damaged_record_raises_nothing_but_a_refusal(header, schema, junk, tmp_path):
-    """Every start reads the records of interrupted runs, and must not end over one."""
+    """etcdtui reads the records of interrupted runs at every start, and must not crash on any of them."""
     run = read(header | {"parameters": dict.fromkeys(header["parameters"], junk), "schema": schema}, tmp_path)
     with suppress(NotAllowed):
         registry.rebuild_for_resume(run)
@@ -138,7 +138,7 @@ def test_recorded_etcdctl_command_resumes_without_the_script_that_finds_other_po
 
 
 def assert_contains(present, former, path):
-    """Later versions add fields. ``lost`` is a sentence; ``watches`` now follows ``api``."""
+    """Later versions add fields. ``lost`` is a message, and ``watches`` now follows ``api``."""
     if isinstance(former, dict):
         for name in former:
             assert name in present, f"{path}.{name}"

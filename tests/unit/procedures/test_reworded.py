@@ -1,4 +1,4 @@
-"""Every sentence gets other words, and every decision stays the same: no logic reads what people read."""
+"""Every message is reworded, and every decision stays the same: no logic depends on text for people."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.sources.problems import Problem
-from etcdtui.procedures.engine.procedure import Failure, Gate, JobStatus, Step, StepContext
+from etcdtui.procedures.engine.procedure import Failure, Gate, Goal, JobStatus, Step, StepContext
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace import guard_reminder
@@ -37,20 +37,21 @@ OTHER = "Other words."
 WORDED: dict[type, tuple[str, ...]] = {
     CheckResult: ("reason",),
     Problem: ("message", "hint"),
-    Failure: ("sentence", "onward"),
-    JobStatus: ("sentence", "alarm"),
-    ClusterHealth: ("sentence",),
-    Survivor: ("trouble",),
+    Failure: ("message", "continue_message"),
+    JobStatus: ("message", "alarm"),
+    ClusterHealth: ("summary",),
+    Survivor: ("error",),
     Gate: ("prompt",),
-    Step: ("title", "why", "cancel", "alternatives"),
+    Step: ("title", "explanation", "cancel_note"),
+    Goal: ("alternatives",),
     EtcdTuiError: ("message", "hint"),
 }
-"""What holds sentences, and in which fields. An empty one stays empty."""
+"""The fields that hold messages, by class. An empty message stays empty."""
 
 
 @contextmanager
 def other_words() -> Iterator[None]:
-    """Within it every sentence that is made, shown or recorded says something else."""
+    """Replace every message that is created, shown or recorded within the block."""
     with pytest.MonkeyPatch.context() as patch:
         for kind, names in WORDED.items():
             patch.setattr(kind, "__init__", _reworded(kind.__init__, names))  # type: ignore[misc]
@@ -69,14 +70,14 @@ def _reworded(made: Callable[..., None], names: tuple[str, ...]) -> Callable[...
     def init(self: Any, *values: Any, **named: Any) -> None:
         made(self, *values, **named)
         for name in names:
-            if getattr(self, name, ""):
+            if getattr(self, name):
                 object.__setattr__(self, name, OTHER)
 
     return init
 
 
 def same(decide: Callable[[Path], object], folder: Path) -> object:
-    """What was decided, the same with both words."""
+    """Check that the outcome is the same with both wordings, and return it."""
     plain = decide(folder / "plain")
     with other_words():
         reworded = decide(folder / "reworded")
@@ -85,7 +86,7 @@ def same(decide: Callable[[Path], object], folder: Path) -> object:
 
 
 def told(human: Human) -> list[tuple[str, str, tuple[UserChoice, ...]]]:
-    """Every state of every step, and what could be answered."""
+    """Return every state of every step, with the choices that were offered."""
     return [(e.step, e.state.value, e.choices) for e in human.events if isinstance(e, procedures.StepChanged)]
 
 

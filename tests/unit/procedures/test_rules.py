@@ -39,7 +39,7 @@ def find_request(kind):
 @pytest.mark.parametrize("kind", KINDS)
 def test_kind_has_a_request_and_a_typed_decision(kind):
     assert callable(find_request(kind).plan)
-    assert hasattr(get_type_hints(import_kind(kind).build)["decided"], "__dataclass_fields__")
+    assert hasattr(get_type_hints(import_kind(kind).build)["decision"], "__dataclass_fields__")
 
 
 @pytest.mark.parametrize("kind", sorted(set(KINDS) - READING))

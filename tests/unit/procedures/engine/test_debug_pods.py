@@ -9,7 +9,7 @@ from tests.views import healthy
 
 
 def opened(made):
-    """Keys of the steps where no host is reached by SSH. The procedure runs a command on masternode2."""
+    """Return the step keys when no host is reachable by SSH. The plan runs a command on masternode2."""
     view = healthy()
     view = replace(view, hosts=tuple(replace(host, access_method=AccessMethod.API) for host in view.hosts))
     return [step.key for step in add_debug_pod_steps(made, view).steps]
@@ -20,6 +20,6 @@ def test_the_host_on_which_something_runs():
 
 
 def test_every_host_where_a_second_operator_is_locked_out():
-    """Whose commands may run on another one."""
+    """The commands of a second user could run on any host."""
     made = replace(procedure(command_step()), kind="repair")
     assert opened(made) == ["open masternode1", "open masternode2", "open masternode3", "short"]

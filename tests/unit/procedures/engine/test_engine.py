@@ -1,4 +1,4 @@
-"""The engine with a fake world: every way a step can go."""
+"""The engine in a fake context: every path that a step can take."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ class TestBefore:
     def test_one_look_serves_both_whether_it_is_so_already_and_what_must_be_so_before(
         self, journal: Journal
     ) -> None:
-        """Nothing ran in between; where a host is off a look takes seconds."""
+        """Nothing runs between them, and a refresh takes seconds when a host is off."""
         context = world_with()
         step = command_step(already_done=no("Not yet."), prechecks=(yes("It is well."),))
         assert run(procedure(step), journal, context=context)[0].ending is Ending.DONE
@@ -144,10 +144,10 @@ class TestBefore:
 
     def test_an_error_in_a_precheck_is_a_refusal_in_its_words(self, journal: Journal) -> None:
         def check(context: StepContext) -> CheckResult:
-            raise AuthFailed("masternode2 does not let core in.", "Add the key.")
+            raise AuthFailed("masternode2 rejected the login.", "Add the key.")
 
         finished, _ = run(procedure(command_step(prechecks=(check,))), journal)
-        assert finished.message == "masternode2 does not let core in. Add the key."
+        assert finished.message == "masternode2 rejected the login. Add the key."
         assert finished.ending is Ending.REFUSED
 
 
@@ -171,7 +171,7 @@ class TestGate:
         answers = (go("masternode3"), go(""), go(" masternode2 "))
         finished, human = run(procedure(command_step(gate=PHRASE)), journal, *answers, context=world_with())
         assert finished.ending is Ending.DONE
-        assert "“masternode3” was typed, not “masternode2”" in human.questions[1].message
+        assert "You typed “masternode3”, not “masternode2”" in human.questions[1].message
         assert len(human.questions) == 3
 
     def test_an_answer_to_another_question_does_not_count(self, journal: Journal) -> None:
@@ -211,7 +211,7 @@ class TestGate:
             if asleep:  # the lid of a laptop was closed, which stops its monotonic clock
                 monkeypatch.setattr(time, "time", lambda: clock() + 3600.0)
             else:
-                time.sleep(0.6)  # longer than Intervals.stale
+                time.sleep(0.6)  # longer than Intervals.max_precheck_age
             engine.answer(go())
 
         verdicts = [CheckResult(True, "Well."), CheckResult(False, "It went down meanwhile.")]
@@ -268,13 +268,13 @@ class TestCommand:
             procedure(command_step()), journal, UserAnswer(UserChoice.STOP), context=world_with(status=1)
         )
         assert finished.ending is Ending.FAILED
-        assert "without any output" in finished.message
+        assert "and no output" in finished.message
 
     def test_a_skip_needs_a_reason(self, journal: Journal) -> None:
         answers = (UserAnswer(UserChoice.SKIP), UserAnswer(UserChoice.SKIP, "done by hand"))
         finished, human = run(procedure(command_step()), journal, *answers, context=world_with(status=1))
         assert finished.ending is Ending.DONE
-        assert "why" in human.questions[1].message
+        assert "give a short reason" in human.questions[1].message
         assert human.states[-1] == ("short", StepState.SKIPPED)
 
     def test_what_may_not_be_skipped_is_not_offered(self, journal: Journal) -> None:
@@ -302,7 +302,7 @@ class TestCommand:
             Ending.STOPPED,
             (UserChoice.RETRY, UserChoice.STOP),
         )
-        assert "Whether the command ran there is unknown" in human.questions[0].message
+        assert "may or may not have run" in human.questions[0].message
 
     def test_known_failures_are_explained(self, journal: Journal) -> None:
         step = command_step(explain=lambda status, said: f"It said {status}." if "disk" in said else "")
@@ -372,7 +372,7 @@ class TestVerify:
         assert len(context.runners["masternode2"].ran) == runs
 
     def test_what_was_seen_last_stays_to_be_read_while_it_is_looked_again(self, journal: Journal) -> None:
-        """Else the reason flickers away with every question to the sources."""
+        """Otherwise the reason would flicker with every refresh."""
         count = iter(range(9))
         context = world_with()
 
@@ -484,7 +484,7 @@ class TestJob:
 
         human.on.append((lambda e: isinstance(e, Progress) and "command on" in e.awaiting, vanish))
         finished, _ = run(procedure(job_step()), journal, jobs=jobs, human=human)
-        assert "left no exit code" in human.questions[0].message
+        assert "vanished without an exit code" in human.questions[0].message
         assert jobs.begun == ["test-1-long", "test-1-long-2"]
         assert finished.ending is Ending.DONE
 
@@ -493,7 +493,7 @@ class TestJob:
 
         def look(context: StepContext, status: int, said: str) -> Failure:
             statuses.append(status)
-            return Failure("It may be done all the same.", can_retry=False, continue_message="Gone on with.")
+            return Failure("It may have finished anyway.", can_retry=False, continue_message="Continued.")
 
         def vanish(engine: object) -> None:
             jobs.lying["test-1-long"].vanished = True
@@ -507,7 +507,7 @@ class TestJob:
             and finished.ending is Ending.FAILED
         )
         finished, human = run(procedure(step), journal, UserAnswer(UserChoice.PROCEED), jobs=jobs)
-        assert finished.ending is Ending.DONE and finished.message == "Gone on with."
+        assert finished.ending is Ending.DONE and finished.message == "Continued."
         assert statuses == [NO_STATUS, NO_STATUS] and jobs.begun == ["test-1-long"]
 
     def test_a_failing_job(self, journal: Journal) -> None:
@@ -522,7 +522,7 @@ class TestJob:
         jobs.trouble["look"] = [None, HostKeyChanged("masternode2 shows another host key.")]
         finished, human = run(procedure(job_step()), journal, UserAnswer(UserChoice.STOP), jobs=jobs)
         assert "another host key" in human.questions[0].message
-        assert finished.ending is Ending.STOPPED and "keeps running there" in finished.message
+        assert finished.ending is Ending.STOPPED and "is still running" in finished.message
 
     def test_leaving_lets_it_go_on(self, journal: Journal) -> None:
         jobs = FakeJobs(endless=True)

@@ -1,4 +1,4 @@
-"""Killed at every line of its record, a procedure reaches the same end, and nothing runs twice."""
+"""A run that is killed at any journal line resumes to the same result, and nothing runs twice."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ LINES = 40  # more than an uninterrupted run writes
 
 @dataclass
 class Host:
-    """What lasts when etcdtui is killed: the host with its jobs, and what was done to it."""
+    """The state that survives when etcdtui is killed: the host's jobs and the commands that ran."""
 
     jobs: FakeJobs = field(default_factory=lambda: FakeJobs(needs=2))
     done: list[str] = field(default_factory=list)
@@ -76,7 +76,7 @@ class Host:
         )
 
     def once(self, journal: Journal) -> bool:
-        """One life of etcdtui; False when it was killed."""
+        """Run etcdtui once. Return False if it was killed."""
         try:
             finished, _human = run(
                 self.plan(), journal, *([go()] * 9), context=self.context(), jobs=self.jobs
@@ -133,7 +133,7 @@ def test_a_resumed_run_shows_its_output_from_the_beginning(tmp_path: Path) -> No
     finished, again = run(procedure(job_step()), Journal(tmp_path), jobs=jobs)
     assert finished.ending is Ending.DONE
     assert again.output == "one\ntwo\nthree\n" and jobs.begun == ["test-1-long"]
-    assert any(isinstance(e, StepChanged) and "found again" in e.message for e in again.events)
+    assert any(isinstance(e, StepChanged) and "Found its command" in e.message for e in again.events)
 
 
 def test_a_resumed_run_waits_for_its_host(tmp_path: Path) -> None:
@@ -174,7 +174,7 @@ def test_a_command_without_a_way_to_tell_is_asked_about(tmp_path: Path) -> None:
     with pytest.raises(Killed):
         run(plan, CutJournal(tmp_path, 3, "after"), context=context)  # header, running, command
     finished, human = run(plan, Journal(tmp_path), UserAnswer(UserChoice.RETRY), context=context)
-    assert "Check if it ran" in human.questions[0].message
+    assert "Check whether it ran" in human.questions[0].message
     assert finished.ending is Ending.DONE and len(runner.ran) == 1
 
 
@@ -209,14 +209,14 @@ def test_a_job_that_was_still_on_its_way_is_not_refused_for_its_own_work(tmp_pat
 
 
 class TestCancelled:
-    """A job that was ended, between steps that have moved files on hosts."""
+    """A job is cancelled after earlier steps have moved files on hosts."""
 
     ASIDE = StepChange("the manifest of etcd", "mv back", "masternode2", "/etc/kubernetes/aside.yaml")
 
     def stopped(
         self, journal: Journal, jobs: FakeJobs, *changes: StepChange
     ) -> tuple[Finished, Procedure, FakeWorld]:
-        """The end of a run whose second step was cancelled, and its plan."""
+        """Cancel the second step of a run. Return the result, the plan and the context."""
         runner = FakeRunner()
         runner.on("short-thing")
         context = FakeWorld(None, runner)

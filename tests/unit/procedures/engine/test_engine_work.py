@@ -1,4 +1,4 @@
-"""Steps that etcdtui does itself: told about, stopped, repeated; and gates made when they are reached."""
+"""Steps that run inside etcdtui (progress, cancellation, retries), and gates that are built on demand."""
 
 from __future__ import annotations
 

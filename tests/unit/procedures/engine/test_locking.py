@@ -1,4 +1,4 @@
-"""Two operators at one cluster: locks of procedures on real folders, with real shells."""
+"""Two users on the same cluster: procedure locks in real directories, with real shells."""
 
 from __future__ import annotations
 
@@ -53,24 +53,21 @@ from tests.procedures import (
     procedure,
     run,
 )
-from tests.support.procedures.locking import OTHER, PACE, Hosts, change, locking
+from tests.support.procedures.locking import OTHER, PACE, Hosts, change, locking, world
 from tests.views import NAMES, NOW
 from tests.waiting import GIVE_UP, until
 
-ROOT = Path(__file__).parents[4]
-AT_THE_GATE = """
-import sys
-from pathlib import Path
-from etcdtui.procedures.journal.writer import Journal
-from tests.procedures import CONFIRM, Human, run
-from tests.support.procedures.locking import PACE, Hosts, change, locking
+__all__ = ["world"]
 
-folder = Path(sys.argv[1])
-world = Hosts(folder)
-planned = locking(change(world), change(world, "second", gate=CONFIRM))
-human = Human(lambda: print("at the gate", flush=True))
-run(planned, Journal(folder / "journal"), human=human, world=world, pace=PACE)
-"""
+ROOT = Path(__file__).parents[4]
+
+
+def wait_at_gate(directory: str) -> None:
+    """Run a procedure up to its second gate, and wait there. This runs in a child process."""
+    cluster = Hosts(Path(directory))
+    plan = locking(change(cluster), change(cluster, "second", gate=CONFIRM))
+    user = Human(lambda: print("at the gate", flush=True))
+    run(plan, Journal(Path(directory, "journal")), human=user, context=cluster, pace=PACE)
 
 
 @pytest.fixture
@@ -79,7 +76,7 @@ def journal(tmp_path: Path) -> Journal:
 
 
 def seen(world: Hosts) -> Step:
-    """A check that remembers on which hosts a lock lies when it is made."""
+    """Return a step that reports which hosts are locked when it runs."""
 
     def check(context: StepContext) -> CheckResult:
         return CheckResult(True, f"Locked: {' '.join(world.locked) or 'none'}.")
@@ -144,9 +141,9 @@ class TestStale:
         assert finished.ending is Ending.DONE
         asked = human.questions[0]
         assert asked.choices == (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
-        assert "john@desk began “Replace masternode2” on prod" in asked.message
-        assert "last sign of life 6 min ago" in asked.message and "is running" not in asked.message
-        assert "To break the lock, say in a few words why" in human.questions[1].message
+        assert "john@desk started “Replace masternode2” on prod" in asked.message
+        assert "last active 6 min ago" in asked.message and "john@desk is running" not in asked.message
+        assert "To break the lock, give a short reason" in human.questions[1].message
         assert (world.ran, world.locked) == (["first"], [])
         told = "\n".join(format_run_details(journal.read_run("replace-of-jane")))
         assert "Broke the lock of john@desk (“Replace masternode2”): John's laptop died" in told
@@ -169,7 +166,7 @@ class TestStale:
         assert (world.ran, world.locked) == ([], ["masternode3"])
 
     def test_whose_lock_was_broken_does_not_go_on(self, world: Hosts, journal: Journal) -> None:
-        """A laptop slept; meanwhile another broke its lock."""
+        """The laptop was asleep, and another user broke its lock in the meantime."""
 
         def broken() -> None:
             for name in NAMES:
@@ -188,8 +185,8 @@ class TestStale:
         finished, _ = run(locking(*steps), journal, human=human, context=world, pace=pace)
         assert finished.ending is Ending.STOPPED
         assert "john@desk is running" in finished.message
-        assert "The lock before it was broken: nobody there." in finished.message
-        assert "Its lock stays on the hosts" not in finished.message, "it is that of john"
+        assert "The previous lock was broken: nobody there." in finished.message
+        assert "Its lock stays on the hosts" not in finished.message, "the lock is John's"
         assert world.ran == ["first"]
         assert world.locked == list(NAMES)  # john's
 
@@ -204,7 +201,7 @@ class TestInterrupted:
         planned = locking(first, second)
         with pytest.raises(Killed):
             run(planned, CutJournal(folder, cut, how), context=world, pace=PACE)
-        # Half-way it is always locked.
+        # A half-finished run always holds its locks.
         assert world.locked == list(NAMES) or (world.locked == [] and world.ran in ([], ["first", "second"]))
         finished, _ = run(planned, Journal(folder), context=world, pace=PACE)
         assert finished.ending is Ending.DONE, finished
@@ -213,7 +210,8 @@ class TestInterrupted:
     def test_a_real_kill_leaves_the_lock_to_the_run_that_goes_on(
         self, world: Hosts, journal: Journal, tmp_path: Path
     ) -> None:
-        words = [sys.executable, "-c", AT_THE_GATE, str(tmp_path)]
+        code = f"import runpy; runpy.run_path({__file__!r})['wait_at_gate']({str(tmp_path)!r})"
+        words = [sys.executable, "-c", code]
         process = subprocess.Popen(words, stdout=subprocess.PIPE, text=True, cwd=ROOT)
         try:
             assert process.stdout is not None and process.stdout.readline() == "at the gate\n"
@@ -225,10 +223,10 @@ class TestInterrupted:
             locking(change(world, "x"), id_="other"), Journal(tmp_path / "john"), context=world, pace=PACE
         )
         assert other.ending is Ending.REFUSED
-        assert "is running" in other.message, "of another machine's journal nothing is known"
+        assert "is running" in other.message, "the journal of another machine cannot be read"
         ours, _ = run(locking(change(world, "x"), id_="ours"), journal, context=world, pace=PACE)
-        assert "It is not running any more: its process is gone" in ours.message
-        assert "at work" not in ours.message
+        assert "It is no longer running: its process is gone" in ours.message
+        assert "is running" not in ours.message
         planned = locking(change(world), change(world, "second", gate=CONFIRM))
         finished, _ = run(planned, journal, go(), context=world, pace=PACE)
         assert (finished.ending, world.ran, world.locked) == (Ending.DONE, ["first", "second"], [])
@@ -241,8 +239,8 @@ class TestInterrupted:
         assert world.locked == list(NAMES)
         other, _ = run(locking(change(world, "x"), id_="other"), journal, context=world, pace=PACE)
         assert other.ending is Ending.REFUSED
-        assert "It is a run of your own that was interrupted" in other.message
-        assert "It is not running any more: it was stopped." in other.message
+        assert "an interrupted run of your own" in other.message
+        assert "It is no longer running: it was stopped." in other.message
         finished, _ = run(planned, journal, go(), context=world, pace=PACE)
         assert (finished.ending, world.ran, world.locked) == (Ending.DONE, ["first", "second"], [])
 
@@ -292,7 +290,7 @@ class TestInterrupted:
         assert set(tries) == {LockResult.HELD}
 
     def test_no_host_is_locked_after_the_end(self, world: Hosts, journal: Journal) -> None:
-        """Who leaves while the hosts are being locked does not wait for the last of them."""
+        """A user who leaves while the hosts are being locked does not wait for the remaining hosts."""
         planned = locking(change(world))
         record, past = journal.open_run(planned, NOW)
         history = build_history(past.entries)
@@ -352,7 +350,7 @@ class TestInterrupted:
         world.hosts["masternode1"].down = False
         seen = watched(world, "masternode1", lambda held: explain_lock(journal, held))
         assert seen is not None and seen.end_reason == "it was abandoned"
-        assert "is running" not in seen.description and "It is not running any more" in seen.description
+        assert "is running" not in seen.description and "It is no longer running" in seen.description
         world.claim("masternode2")
         other = watched(world, "masternode2", lambda held: explain_lock(journal, held))
         assert other is not None and (other.run, other.end_reason) == (OTHER.run, "")
@@ -395,7 +393,7 @@ class TestInterrupted:
         record.write(NOW, "finished", ending="stopped", sentence="")
         record.close()
         assert explain_run_end(journal, "replace-of-jane") == (
-            "it was stopped; a command of it may still run on masternode2"
+            "it was stopped; one of its commands may still be running on masternode2"
         )
 
     def test_cancelled_before_anything_ran_it_lifts_the_lock(self, world: Hosts, journal: Journal) -> None:
@@ -405,7 +403,7 @@ class TestInterrupted:
 
 
 def watched(context: Hosts, name: str, explain: Callable[[Lock], Lock]) -> Lock | None:
-    """The lock on a host as whoever watches the cluster sees it."""
+    """Return the lock on a host as the dashboard's watcher reports it."""
     board = ClusterState(ClusterSettings("prod", False, False))
     board.add_host(name, name)
     place = clusters.ConfiguredHost(name, name, layout=context.get_layout(name))
@@ -428,12 +426,12 @@ class TestHostGone:
         assert told == "masternode3 is not locked: masternode3 does not answer.\n"
 
     def test_a_host_on_which_nothing_can_be_run_is_left_out(self, world: Hosts, journal: Journal) -> None:
-        """It joined while the procedure ran, and only the API leads there."""
+        """The host joined during the run, so it has no debug pod."""
         world.hosts["masternode3"].down = True
         joined = replace(world.shown.hosts[2], access_method=AccessMethod.API)
         world.shown = replace(world.shown, hosts=(*world.shown.hosts[:2], joined))
         finished, human = run(locking(change(world), seen(world)), journal, context=world, pace=PACE)
-        assert finished.ending is Ending.DONE and "could not be lifted" not in finished.message
+        assert finished.ending is Ending.DONE and "could not be released" not in finished.message
         assert not [event for event in human.events if "not locked" in getattr(event, "text", "")]
 
     def test_a_host_that_is_known_to_be_down_is_not_waited_for(self, world: Hosts, journal: Journal) -> None:
@@ -451,7 +449,7 @@ class TestHostGone:
             host.down = True
         finished, _ = run(locking(change(world)), journal, context=world, pace=PACE)
         assert finished.ending is Ending.REFUSED
-        assert "No host could be locked against a second operator. masternode1 does" in finished.message
+        assert "No host could be locked against other runs. masternode1 does" in finished.message
 
     def test_a_host_that_is_away_for_a_moment_at_the_end_gives_its_lock_back_after_all(
         self, world: Hosts, journal: Journal
@@ -461,7 +459,7 @@ class TestHostGone:
         def leave(context: StepContext) -> CheckResult:
             host.down = True
             threading.Timer(0.1, lambda: setattr(host, "down", False)).start()
-            return CheckResult(True, "Well.")
+            return CheckResult(True, "Healthy.")
 
         pace = replace(PACE, lock_release_timeout=5.0)
         finished, _ = run(
@@ -470,19 +468,19 @@ class TestHostGone:
             context=world,
             pace=pace,
         )
-        assert (finished.message, world.locked) == ("Well.", [])
+        assert (finished.message, world.locked) == ("Healthy.", [])
 
     def test_gone_at_the_end_it_says_so_and_the_next_run_lifts_it(
         self, world: Hosts, journal: Journal
     ) -> None:
         def leave(context: StepContext) -> CheckResult:
             world.hosts["masternode3"].down = True
-            return CheckResult(True, "Well.")
+            return CheckResult(True, "Healthy.")
 
         steps = (change(world), check_step(key="last", already_done=leave))
         finished, _ = run(locking(*steps), journal, context=world, pace=PACE)
         assert finished.message == (
-            "Well. The lock on masternode3 could not be lifted: masternode3 does not answer."
+            "Healthy. The lock on masternode3 could not be released: masternode3 does not answer."
         )
         assert (finished.ending, world.locked) == (Ending.DONE, ["masternode3"])
         world.hosts["masternode3"].down = False
@@ -500,7 +498,7 @@ def test_it_shows_signs_of_life_while_a_human_thinks(world: Hosts, journal: Jour
     def think() -> None:
         first, second = (world.lock_of(name) for name in NAMES[:2])
         os.utime(first, (0, 0))
-        second.unlink()  # by hand; who is at work takes it again
+        second.unlink()  # deleted by hand; the running procedure takes it again
         until(lambda: first.stat().st_mtime > 0 and second.exists())
         assert human.engine is not None
         human.engine.answer(go())

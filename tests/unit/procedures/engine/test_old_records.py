@@ -1,4 +1,4 @@
-"""Records of the first release tell what a step found in its sentence alone: it is still known."""
+"""Records of the first release have a step's facts only in its message, from which they are parsed."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What every step of a restore declares: what it changes, its phase, and words that are read at a glance."""
+"""Every restore step declares its changes and its phase, and has a short title in plain English."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ STOPPED = re.compile(
     r"\b(anew|masters?|proven|whole again|set aside|lies? (on|in)|goes on|go on|outlives?|the way back|"
     r"mind|mend|debt|owed|nobody|as of now|can lose)\b"
 )
-"""Words that texts for people do without."""
+"""Words that must not appear in text for users."""
 
 
 @pytest.mark.parametrize("made", PLANS.values(), ids=PLANS)

@@ -1,4 +1,4 @@
-"""How long a step took, as a screen counts it from what the engine tells."""
+"""The duration of a step, as the screen computes it from the engine's events."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def test_a_step_took_what_it_ran_and_what_its_proof_took_but_not_the_checks_befo
     run.apply_event(Progress("restore", 170.0))
     clock.now += 10
     run.apply_event(StepChanged("restore", StepState.VERIFYING))
-    assert run.get_step_seconds(step) == 0, "what is waited for now has just begun"
+    assert run.get_step_seconds(step) == 0, "the verification has just started"
     clock.now += 4
     run.apply_event(Progress("restore", 4.0, awaiting="the proof that it worked"))
     clock.now += 1

@@ -1,4 +1,4 @@
-"""A command that may still run is never started a second time, and nobody else works beside it."""
+"""A command that may still be running is never started again, and no other run starts alongside it."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ from tests.waiting import GIVE_UP, HANGS, until
 
 __all__ = ["world"]
 
-LOCKED_OUT = AuthFailed("masternode2 does not let core in.", "Load your SSH key.")
+LOCKED_OUT = AuthFailed("masternode2 rejected the login.", "Load your SSH key.")
 RETRY, STOP = UserAnswer(UserChoice.RETRY), UserAnswer(UserChoice.STOP)
 
 
 def left_running(journal: Journal) -> FakeJobs:
-    """A run whose screen was closed while its job runs."""
+    """Start a run, and close its screen while its job is running."""
     jobs, human = FakeJobs(endless=True), Human()
     human.on.append((lambda e: isinstance(e, Progress) and "command on" in e.awaiting, lambda e: e.leave()))
     finished, _ = run(procedure(job_step()), journal, human=human, jobs=jobs)
@@ -48,7 +48,7 @@ def test_a_host_that_lets_nobody_in_is_asked_again_for_the_same_command(tmp_path
     finished, human = run(procedure(job_step()), journal, RETRY, jobs=jobs)
     (asked,) = human.questions
     assert asked.choices == (UserChoice.RETRY, UserChoice.STOP), "the next step would run beside it"
-    assert "may still run on masternode2" in asked.message
+    assert "may still be running on masternode2" in asked.message
     assert (finished.ending, jobs.begun) == (Ending.DONE, ["test-1-long"])
 
 
@@ -65,7 +65,7 @@ def test_stopped_there_it_can_be_resumed(tmp_path: Path) -> None:
 def test_one_that_does_not_end_by_force_is_ended_again(tmp_path: Path) -> None:
     jobs = FakeJobs(endless=True)
     jobs.trouble["cancel"] = [NotAllowed("It does not end, not even by force.")]
-    human = Human(STOP, RETRY)  # to whether it is stopped, and to what is done then
+    human = Human(STOP, RETRY)  # confirm the cancel, then retry it
     human.on.append((lambda e: isinstance(e, Progress) and not human.questions, lambda e: e.cancel()))
     finished, _ = run(procedure(job_step()), Journal(tmp_path), human=human, jobs=jobs)
     assert (finished.ending, jobs.begun) == (Ending.CANCELLED, ["test-1-long"])
@@ -82,7 +82,7 @@ def hanging(world: Hosts) -> Iterator[Job]:
 
 
 def stopped_with(journal: Journal, context: Hosts, job: Job) -> None:
-    """A run that holds its locks, and of which ``job`` has no recorded end."""
+    """Record a stopped run that holds its locks, and whose ``job`` has no recorded end."""
     planned = locking(change(context), change(context, "second", gate=CONFIRM))
     run(planned, journal, STOP, context=context, pace=PACE)
     record, _ = journal.open_run(planned, NOW)
@@ -93,11 +93,11 @@ def stopped_with(journal: Journal, context: Hosts, job: Job) -> None:
 
 
 def test_a_run_is_not_abandoned_while_its_command_runs(world: Hosts, tmp_path: Path, hanging: Job) -> None:
-    """Its lock keeps others from the hosts on which, for example, cluster-restore.sh is at work."""
+    """Its lock keeps other runs off the hosts on which cluster-restore.sh, for example, is running."""
     journal = Journal(tmp_path / "journal")
     stopped_with(journal, world, hanging)
     operations, left = Operations(cast(Any, world), tmp_path), Interruption("replace-of-jane", "", "")
-    with pytest.raises(NotAllowed, match="still runs on masternode2"):
+    with pytest.raises(NotAllowed, match="still running on masternode2"):
         operations.abandon(left, "It hangs.")
     assert world.locked == list(NAMES) and journal.read_run("replace-of-jane").is_resumable
     background_jobs.cancel_job(world.runner("masternode2"), hanging, GIVE_UP)
@@ -115,14 +115,14 @@ def test_the_lock_of_an_abandoned_run_stays_while_its_command_runs(
     other = locking(change(world, "x"), id_="other")
     finished, _ = run(other, journal, context=world, pace=PACE)
     assert finished.ending is Ending.REFUSED and world.ran == ["first"]
-    assert "a command of it may still run on masternode2" in finished.message
+    assert "one of its commands may still be running on masternode2" in finished.message
     background_jobs.cancel_job(world.runner("masternode2"), hanging, GIVE_UP)
     finished, _ = run(other, journal, context=world, pace=PACE)
     assert (finished.ending, world.locked) == (Ending.DONE, [])
 
 
 def test_what_a_change_needs_is_checked_under_the_lock(world: Hosts, tmp_path: Path) -> None:
-    """Until the lock is taken another run may change it."""
+    """Until the lock is taken, another run can change the cluster."""
     checked: list[tuple[list[str], int]] = []
 
     def precheck(context: StepContext) -> CheckResult:
@@ -132,11 +132,11 @@ def test_what_a_change_needs_is_checked_under_the_lock(world: Hosts, tmp_path: P
     step = change(world, already_done=no(), prechecks=(precheck,))
     finished, _ = run(locking(step), Journal(tmp_path / "journal"), context=world, pace=PACE)
     assert finished.ending is Ending.DONE
-    assert checked == [(list(NAMES), 2)], "the look that came before the lock does not count"
+    assert checked == [(list(NAMES), 2)], "the view must be refreshed after the lock is taken"
 
 
 def test_a_stale_lock_is_not_broken_while_a_command_of_its_run_runs(world: Hosts, tmp_path: Path) -> None:
-    """Whoever began it has closed the laptop, and cluster-restore.sh continues."""
+    """The user who started the run has closed the laptop, and cluster-restore.sh continues."""
     for name in NAMES:
         world.claim(name, silent=LOCK_STALE_SECONDS + 60)
     first, second, third = world.shown.hosts
@@ -146,4 +146,4 @@ def test_a_stale_lock_is_not_broken_while_a_command_of_its_run_runs(world: Hosts
     world.shown = replace(world.shown, hosts=(first, second, third))
     finished, human = run(locking(change(world)), Journal(tmp_path / "journal"), context=world, pace=PACE)
     assert finished.ending is Ending.REFUSED and world.ran == human.questions == []
-    assert "A command of it still runs on masternode2: wait until it has ended." in finished.message
+    assert "is still running on masternode2. Wait for it to finish." in finished.message

@@ -1,4 +1,4 @@
-"""Only the exact phrase opens a gate: the names of hosts are often parts of each other."""
+"""Only the exact phrase confirms a gate, because host names often contain each other."""
 
 import pytest
 

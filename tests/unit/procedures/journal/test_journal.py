@@ -1,4 +1,4 @@
-"""The journal: what is on the disk, and what reading makes of it."""
+"""Writing and reading the journal."""
 
 from __future__ import annotations
 
@@ -205,7 +205,7 @@ class TestReading:
         (journal.directory / "notes.txt").write_text("x")
         (journal.directory / "folder.jsonl").mkdir()
         assert [r.id for r in journal.list_runs()] == ["test-1"]
-        with pytest.raises(JournalError, match="no record"):
+        with pytest.raises(JournalError, match="is not the record of a procedure"):
             journal.read_run("other")
 
     def test_newest_first_and_by_cluster(self, journal: Journal) -> None:
@@ -232,6 +232,12 @@ class TestReading:
             journal.open_run(PLAN, NOW)
 
 
+def open_run_and_die(directory: str) -> None:
+    """Open a run, and kill this process while its record is open. This runs in a child process."""
+    _record, _ = Journal(Path(directory)).open_run(procedure(check_step()), 1.0)
+    os.kill(os.getpid(), 9)
+
+
 class TestAlive:
     def test_while_it_is_written(self, journal: Journal) -> None:
         record, found = journal.open_run(PLAN, NOW)
@@ -239,13 +245,8 @@ class TestAlive:
         record.close()
 
     def test_a_process_that_was_killed(self, journal: Journal) -> None:
-        code = (
-            "import os, sys, pathlib; from etcdtui.procedures.journal.writer import Journal;"
-            "from tests.procedures import *;"
-            "r, _ = Journal(pathlib.Path(sys.argv[1])).begin(procedure(check_step()), 1.0);"
-            "print('begun', flush=True); os.kill(os.getpid(), 9)"
-        )
-        subprocess.run([sys.executable, "-c", code, str(journal.directory)], check=False, timeout=GIVE_UP)
+        code = f"import runpy; runpy.run_path({__file__!r})['open_run_and_die']({str(journal.directory)!r})"
+        subprocess.run([sys.executable, "-c", code], check=False, timeout=GIVE_UP)
         found = journal.read_run("test-1")
         assert found.is_unfinished and not found.is_alive and found.is_resumable
 
@@ -266,7 +267,7 @@ class TestAlive:
 class TestListed:
     def line(self, journal: Journal) -> str:
         *header, line = format_journal(journal, None)
-        assert [one.split()[:3] for one in header] == [["BEGUN", "STATE", "CLUSTER"]] * len(
+        assert [one.split()[:3] for one in header] == [["STARTED", "STATE", "CLUSTER"]] * len(
             journal.list_runs()
         )
         return line

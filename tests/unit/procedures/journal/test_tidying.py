@@ -1,4 +1,4 @@
-"""What lies on hosts is removed after a run: of all its attempts, and of runs that were abandoned."""
+"""Job records on hosts are removed after a run, for all its attempts and for abandoned runs."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_every_attempt_is_forgotten(journal: Journal) -> None:
 
 @dataclass
 class Hosts:
-    """Where jobs lie. ``trouble`` holds hosts or jobs that cannot be tidied, and why."""
+    """Hosts with job records. ``errors`` maps a host or a job to the error that its cleanup raises."""
 
     trouble: dict[str, EtcdTuiError] = field(default_factory=dict)
     asked: list[tuple[str, str]] = field(default_factory=list)

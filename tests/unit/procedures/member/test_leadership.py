@@ -1,4 +1,4 @@
-"""The leadership is moved to one that is fit for it, by the one that leads, or not at all."""
+"""Leadership is transferred only by the current leader, and only to a member that can take it."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def without(number: int) -> ClusterView:
 
 
 def behind(*numbers: int) -> ClusterView:
-    """These are far behind the leader."""
+    """Return a view in which these members are far behind the leader."""
     applied = {n: 1 if n in numbers else 90_000 for n in (1, 2, 3)}
     told = {n: status(n, leader_id=ONE, raft_index=90_000, raft_applied=a) for n, a in applied.items()}
     return healthy(endpoints=tuple(endpoint(n, status=Reading(s, NOW - 0.5)) for n, s in told.items()))
@@ -107,7 +107,7 @@ def test_an_interrupted_one_is_made_again_from_its_record(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("view", "member", "words"),
     [
-        (led_by(1), 0xFF, "has no member ff"),
+        (led_by(1), 0xFF, "has no known member ff"),
         (without(3), THREE, "masternode3 is down: it cannot become leader"),
         (healthy(endpoints=tuple(leaderless(n) for n in (1, 2, 3))), TWO, "no known leader"),
         (behind(2, 3), ONE, "masternode1 stays leader"),
@@ -128,7 +128,7 @@ def test_no_host_with_etcdctl_is_a_refusal() -> None:
 
 
 def test_a_rollout_after_the_plan_does_no_harm() -> None:
-    """Every rollout gives the etcdctl container another ID: the command looks for it when it runs."""
+    """Every rollout gives the etcdctl container a new ID, so the command looks it up when it runs."""
     selector = QueryHostSelector(
         ClusterState(ClusterSettings("prod", False, False), lambda: NOW), lambda: None
     )

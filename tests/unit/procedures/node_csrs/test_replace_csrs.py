@@ -1,4 +1,4 @@
-"""Certificate requests within the guide: those of the new host are approved after a look, others never."""
+"""During a replacement, the new host's CSRs are approved after confirmation, and no others are."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.support.procedures.replace_csrs import asked
 
 
 class Metal(Situation):
-    """A host that a human rebuilds: its node is there once its request was approved."""
+    """A cluster whose host is rebuilt by hand. The node appears once its CSR is approved."""
 
     def __init__(self) -> None:
         super().__init__(objects=FakeApi.openshift(machines=False))
@@ -31,7 +31,7 @@ class Metal(Situation):
         asked(self.api_, "csr-stranger", "intruder")
 
     def lets_in(self, number: int) -> None:
-        """Whose request is approved becomes a node, and a member."""
+        """Make the node join the cluster and etcd as soon as a CSR is approved."""
         plain: Any = self.api_.put
 
         def put(path: str, body: Any) -> dict[str, Any]:

@@ -52,7 +52,7 @@ def decide_restore(*off, **changes):
 
 
 def run_steps(cluster, steps):
-    """All texts that were shown, by step."""
+    """Run the steps, and return the messages of each."""
     shown = {}
     for step in steps:
         result, shown[step.key] = cluster.run_step(step)
@@ -152,7 +152,7 @@ def test_restore_with_two_hosts_off_lists_what_remains_and_following_that_settle
         and assess_cluster_health(cluster.view()).level is HealthLevel.DEGRADED
     )
     assert "2 missing nodes" in findings[FindingCode.MEMBERS_MISSING].next_step
-    assert findings[FindingCode.QUORUM_GUARD_OFF].next_step.startswith("When all 3 members vote")
+    assert findings[FindingCode.QUORUM_GUARD_OFF].next_step.startswith("When all 3 members are voting")
 
     for name in (TWO, THREE):
         cluster.rebuild(name)
@@ -247,7 +247,7 @@ def test_undo_to_a_cluster_with_a_dead_node_does_not_wait_for_its_rollout(cluste
     result, _ = cluster.run_step(undo_steps.make_wait_for_old_cluster_step(decision))
     assert (
         result.allowed
-        and result.facts[INCOMPLETE_FACT] == f"the rollout waits for {THREE}, which is not Ready"
+        and result.facts[INCOMPLETE_FACT] == f"the rollout is waiting for {THREE}, which is not Ready"
     )
 
 
@@ -255,7 +255,7 @@ def test_undo_to_a_cluster_with_a_dead_node_does_not_wait_for_its_rollout(cluste
 
 
 def begin_replacement(cluster):
-    """Up to the new voter. Returns the last check of a replacement."""
+    """Run a replacement until the new member votes. Return its final health check."""
     members = tuple(views.member(number) for number in (1, 2, 3))
     arguments = (
         0xC1,
@@ -280,7 +280,7 @@ def begin_replacement(cluster):
 
 @pytest.mark.parametrize("slow", ["sign", "settle"])
 def test_replacement_ends_only_after_the_rollout_of_the_new_certificates(slow):
-    """Also if the operator pauses for longer than any steady state is watched."""
+    """This holds even if the operator pauses for longer than the stability window."""
     cluster = OperatedCluster(pace=replace(REAL_PACE, **{slow: 2 * STEADY_SECONDS}))
     run_steps(cluster, [begin_replacement(cluster)])
     assert (

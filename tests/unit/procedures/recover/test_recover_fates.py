@@ -1,4 +1,4 @@
-"""What becomes of each object of a backup, in which order, and with which body."""
+"""Which objects of a backup are recovered, in which order, and with which body."""
 
 from dataclasses import replace
 

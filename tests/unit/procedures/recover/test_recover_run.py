@@ -1,4 +1,4 @@
-"""Plan and run of a recovery, against an API that stores what it is given."""
+"""Planning and running a recovery against a fake API."""
 
 import json
 from dataclasses import replace
@@ -111,7 +111,9 @@ def test_namespace_comes_back_in_order_after_its_name_is_typed(world):
     assert world.refuse() is Refusal.NOTHING_TO_DO
 
 
-@pytest.mark.parametrize("choice", [{"wanted": "secret/db"}, {"namespace": "", "keys": (store(SECRET).key,)}])
+@pytest.mark.parametrize(
+    "choice", [{"object_filter": "secret/db"}, {"namespace": "", "keys": (store(SECRET).key,)}]
+)
 def test_single_object_brings_its_missing_namespace(world, choice):
     world.run(world.plan(**choice))
     assert world.list_created() == ["shop", "db"]

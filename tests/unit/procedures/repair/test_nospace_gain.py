@@ -1,4 +1,4 @@
-"""The plan against NOSPACE says what it gains, and what to delete where that is too little."""
+"""The NOSPACE plan predicts how much space it frees, and what to delete if that is not enough."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def fill(*groups: KeyGroup) -> SpaceUsage:
 
 
 class Measured(FakeWorld):
-    """Sends its snapshot in ``seconds``."""
+    """A context whose snapshot takes ``seconds`` to download."""
 
     def __init__(self, space: SpaceUsage, seconds: int = 0) -> None:
         super().__init__(make_full())

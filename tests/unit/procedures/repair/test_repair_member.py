@@ -1,4 +1,4 @@
-"""The repair of one member: chosen by its cause, refused where it costs more than it mends."""
+"""The repair of a member is chosen by its cause, and refused if it would do more harm than good."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ ENDED = ContainerInfo("4f2a", "exited", exit_code=0)
 
 
 class World(FakeWorld):
-    """Everybody tried masternode3 in vain; its own host tells ``own``."""
+    """No host can connect to masternode3, and its own host returns ``inspection``."""
 
     def __init__(self, own: HostInspection, view: ClusterView | None = None) -> None:
         super().__init__(view or with_endpoints(endpoint(1), endpoint(2), gone(3)), FakeRunner("masternode3"))
@@ -96,7 +96,7 @@ def test_the_node_is_known_where_a_former_member_has_the_same_name() -> None:
 
 
 def test_a_kubelet_in_an_unknown_state_is_restarted() -> None:
-    """Where it runs, a start would do nothing."""
+    """Starting it would do nothing if it is already running."""
     made = planned(World(own(kubelet="")))
     assert made.steps[0].argv[-2:] == ("restart", "kubelet.service")
 
@@ -117,7 +117,7 @@ def test_nothing_runs_when_the_cause_is_gone(tmp_path: Path) -> None:
     context = World(own(kubelet="inactive"))
     context.runners["masternode3"].on("etcdtui-repair-state", out="state\nmanifest\nkubelet inactive\nend\n")  # type: ignore[attr-defined]
     finished, _ = run(made, Journal(tmp_path), context=context)
-    assert finished.ending is Ending.REFUSED and "another one by now" in finished.message
+    assert finished.ending is Ending.REFUSED and "The cause has changed" in finished.message
 
 
 def test_no_fitting_repair_says_what_to_do() -> None:
@@ -177,7 +177,10 @@ def test_what_chrony_says_is_read() -> None:
     assert not parse_tracking("Reference ID    : 00000000 ()\nLeap status     : Not synchronised\n").server
     assert describe_time_source(parse_tracking("nonsense")) == "chrony has no time server"
     heard = parse_tracking(f"{text}Ref time (UTC)  : Fri Dec 18 09:00:00 2026\n", 1_797_599_400.0)
-    assert heard.is_unsynchronized and describe_time_source(heard) == "chrony has not heard ntp1 for 4 h 10 m"
+    assert (
+        heard.is_unsynchronized
+        and describe_time_source(heard) == "chrony has not heard from ntp1 for 4 h 10 m"
+    )
 
 
 def test_the_folders_that_fill_a_disk_are_told_once() -> None:
@@ -201,7 +204,7 @@ def test_a_healthy_member_whose_node_waits_for_a_certificate(monkeypatch: pytest
 
 
 def test_a_manifest_is_put_back_by_a_typed_name_where_no_quorum_lists_the_member() -> None:
-    """Somebody may be restoring the cluster: the old member must stay off then."""
+    """Someone may be restoring the cluster, in which case the old member must stay off."""
     found = "state\nkubelet active\nrevision 8 /r/etcd-pod-8/etcd-pod.yaml\nend\n"
 
     def gate(view: ClusterView) -> GateKind:

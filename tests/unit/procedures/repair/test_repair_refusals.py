@@ -1,4 +1,4 @@
-"""Each repair of a member: refused once its cause is gone, or where it could cost the quorum."""
+"""Each repair of a member is refused once its cause is gone, or if it could break quorum."""
 
 from __future__ import annotations
 
@@ -44,12 +44,12 @@ CHRONY = "Reference ID    : C0A83201 (ntp1)\nSystem time     : 90.5 seconds fast
 
 @dataclass(frozen=True)
 class Ailment:
-    """What its host tells, and what the others see of it."""
+    """What the member's host reports, and how its endpoint appears to the other hosts."""
 
     own: HostInspection
     third: EndpointView
-    certificate: int = 0  # openssl's code for what it shows
-    ends: float = NOW + 9e7  # the certificate that lies on its host
+    certificate: int = 0  # openssl's result for the certificate that etcd serves
+    ends: float = NOW + 9e7  # of the certificate file on the host
 
 
 AILMENTS = {
@@ -67,7 +67,7 @@ AILMENTS = {
     Cause.DISK_ALMOST_FULL: Ailment(replace(FINE, disk=replace(FREE, free=6 * MIB)), endpoint(3)),
     Cause.DISK_FULL: Ailment(replace(FINE, disk=FULL), endpoint(3)),
 }
-# A clock that is right and a disk with room are what was wanted.
+# For these causes, a correct clock or enough free space counts as success.
 BY_ITSELF = {Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER, Cause.DISK_FULL, Cause.DISK_ALMOST_FULL}
 RESTARTS_ALL = {
     Cause.CERTIFICATE_EXPIRED,
@@ -78,7 +78,7 @@ RESTARTS_ALL = {
 
 
 class Api:
-    """Every object is there, and has a UID."""
+    """An API in which every object exists and has a UID."""
 
     def get(self, path: str) -> dict[str, Any]:
         return {"metadata": {"uid": f"uid of {path}"}, "spec": {}, "status": {}}
@@ -135,7 +135,8 @@ def test_nothing_runs_once_the_cause_is_gone(cause: Cause, tmp_path: Path) -> No
     assert made.needs_locks, "whoever else changes the cluster is found by the lock"
     context.heal()
     host = context.runners["masternode3"]
-    host.on("etcdtui-repair-state", out="state\nkubelet inactive\nend\n")  # nothing says that it is done
+    # This state does not look repaired
+    host.on("etcdtui-repair-state", out="state\nkubelet inactive\nend\n")
     host.ran.clear()
     finished, _ = run(replace(made, lockless=True), Journal(tmp_path), go(), context=context)
     assert cause in BY_ITSELF or (
@@ -146,7 +147,10 @@ def test_nothing_runs_once_the_cause_is_gone(cause: Cause, tmp_path: Path) -> No
 
 @pytest.mark.parametrize("cause", AILMENTS, ids=lambda cause: cause.name)
 def test_only_what_could_cost_the_quorum_waits_for_another_member(cause: Cause) -> None:
-    """A start, a manifest, a clock and free space take nobody's vote; a frozen process has none."""
+    """Starting etcd, restoring a manifest, setting the clock and freeing space cost no vote.
+
+    A frozen process has no vote to lose.
+    """
     context = World(AILMENTS[cause], gone(2))
     if cause in RESTARTS_ALL | {Cause.HUNG}:
         with pytest.raises(NotAllowed) as told:
@@ -204,7 +208,7 @@ def test_live_tests_plan_a_refused_repair_again_only_if_load_explains_it(ailment
 
 
 class Away(Api):
-    """An API that is away for ``silent`` calls, and remembers what was changed."""
+    """An API that is unreachable for a number of calls, and records what was changed."""
 
     def __init__(self) -> None:
         self.silent, self.changed = 0, list[str]()

@@ -1,4 +1,4 @@
-"""Runs of a defragmentation and of the NOSPACE repair: by either way, with unknown outcomes, and refused."""
+"""Defragmentation and NOSPACE runs over SSH and the API, including unknown outcomes and refusals."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ class World(FakeWorld):
         return plan_of(REQUESTS[self.kind], self)
 
     def run(self, made: Procedure, folder: Path) -> tuple[Ending, list[str]]:
-        """As with --yes; returns the ending and the printed lines."""
+        """Run the plan as with --yes. Return the ending and the printed lines."""
         out = io.StringIO()
         console = Console(made, yes=True, out=out)
         finished, _ = run(
@@ -102,7 +102,7 @@ class World(FakeWorld):
         return finished.ending, out.getvalue().splitlines()
 
     def confirm_all(self, made: Procedure, folder: Path) -> tuple[Finished, Confirmer]:
-        """As a person who types every phrase."""
+        """Run the plan as a user who types every phrase."""
         return run(
             replace(made, lockless=True), Journal(folder), context=self, jobs=self.jobs, human=Confirmer()
         )
@@ -159,7 +159,9 @@ def test_a_failed_defragmentation_is_followed_by_nothing(ssh: tuple[int, ...], t
     context.host.on("defrag", status=1, err="context deadline exceeded")
     ending, lines = context.run(context.plan(), tmp_path)
     assert (ending, context.changes) == (Ending.FAILED, ["defrag"])
-    assert lines[-1].startswith("failed") and lines[-1].endswith("No member is known to be defragmented.")
+    assert lines[-1].startswith("failed") and lines[-1].endswith(
+        "No member is known to have been defragmented."
+    )
 
 
 @pytest.mark.parametrize("kind", REQUESTS)
@@ -193,7 +195,7 @@ def test_a_compaction_found_done_is_awaited_while_pages_are_freed(
     context.host.on("get", status=1, err="required revision has been compacted")
     made = context.plan()
     _, lines = context.run(replace(made, steps=tuple(limit_patience(s, 0) for s in made.steps)), tmp_path)
-    assert context.changes == [] and "The members free pages." in lines[-1]
+    assert context.changes == [] and "The members are still freeing pages." in lines[-1]
 
 
 def test_defrag_by_a_reader_without_exec_names_that_right() -> None:
@@ -206,25 +208,25 @@ def test_defrag_by_a_reader_without_exec_names_that_right() -> None:
 
 TROUBLES = {
     "masternode3 is down": lambda context: context.lose(3),
-    "it leads": lambda context: context.change(*ALL, leader_id=0xA2),
-    "not raised any more": lambda context: context.change(*ALL, errors=()),
-    "disarms all at once": lambda context: context.change(
+    "is the leader": lambda context: context.change(*ALL, leader_id=0xA2),
+    "no longer raised": lambda context: context.change(*ALL, errors=()),
+    "clears all alarms at once": lambda context: context.change(
         *ALL, errors=(*NOSPACE, "memberID:162 alarm:CORRUPT ")
     ),
-    "Too little was freed": lambda context: context.change(3, quota=100 * MIB),
+    "Not enough space was freed": lambda context: context.change(3, quota=100 * MIB),
     "is being updated": lambda context: context.tell_api(update(2)),
-    "does not tell the size": lambda context: context.lose(3),
+    "not reporting its database size": lambda context: context.lose(3),
 }
 REFUSALS = [
     ("defragment", "check", "masternode3 is down"),
     *((kind, "lead a1", "masternode3 is down") for kind in REQUESTS),
-    *((kind, "defragment a2", why) for kind in REQUESTS for why in ("masternode3 is down", "it leads")),
+    *((kind, "defragment a2", why) for kind in REQUESTS for why in ("masternode3 is down", "is the leader")),
     *(("defragment", key, "is being updated") for key in ("check", "lead a1", "defragment a2")),
     ("nospace", "compact", "masternode3 is down"),
-    ("nospace", "compact", "not raised any more"),
-    ("nospace", "disarm", "disarms all at once"),
-    ("nospace", "disarm", "Too little was freed"),
-    ("nospace", "disarm", "does not tell the size"),
+    ("nospace", "compact", "no longer raised"),
+    ("nospace", "disarm", "clears all alarms at once"),
+    ("nospace", "disarm", "Not enough space was freed"),
+    ("nospace", "disarm", "not reporting its database size"),
 ]
 
 
@@ -242,7 +244,7 @@ def test_a_step_after_a_change_since_its_plan_is_refused_and_runs_nothing(
 
 @pytest.mark.parametrize("kind", REQUESTS)
 def test_every_precheck_is_the_only_one_that_refuses_in_some_case_above(kind: str) -> None:
-    """So none can be dropped, or added without a case, unnoticed."""
+    """This way, a precheck cannot be dropped, or added without a test case, unnoticed."""
     made, alone = World(kind).plan(), set()
     for key, why in (case[1:] for case in REFUSALS if case[0] == kind):
         context = World(kind)

@@ -1,4 +1,4 @@
-"""A member replaced in every case, from the plan to the report, with hosts and API played."""
+"""Every kind of member replacement, from the plan to the report, with fake hosts and a fake API."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def said(human: Human, step: str) -> str:
 
 
 def verbs(context: Situation) -> list[str]:
-    """What was changed on hosts and in the member list, in order."""
+    """Return the changes to hosts and to the member list, in order."""
     words = ("remove", "add", "promote")
     return [next((w for w in words if w in argv), argv[-1].rpartition("/")[2]) for argv in context.ran]
 
@@ -71,18 +71,18 @@ def test_a_machine_that_is_gone(tmp_path: Path) -> None:
         ("create", "prod-master-3"),
     ]
     assert not context.api_.guard_off
-    assert "masternode3 (a3) is replaced by masternode4 (b4)" in finished.message
-    assert "asked masternode1 and masternode2" in said(human, "remove")
+    assert "masternode3 (a3) was replaced by masternode4 (b4)" in finished.message
+    assert "checked masternode1 and masternode2" in said(human, "remove")
     assert "tolerates 1 failure" in said(human, "whole")
     assert said(human, "hash") == "All 3 members hold identical keys at revision 900."
     assert "m6i.xlarge" in human.output and "providerID" not in human.output
     asked = next(q.gate for q in human.questions if q.step == "machine new")
-    assert asked is not None and "d shows it in full" in asked.facts[0][1]
+    assert asked is not None and "press d to see it in full" in asked.facts[0][1]
     record = Journal(tmp_path).read_run("replace-1")
     skipped = next(e for e in record.entries if e.step == "backup" and e.get_text("state") == "skipped")
     assert skipped.get_text("sentence") == "Skipped: the last one is good enough"
     assert "# masternode3 was replaced: the node is not ready\n- removed: masternode3, ID a3" in human.output
-    assert "- machine deleted: prod-master-2\n- machine made: prod-master-3\n" in human.output
+    assert "- machine deleted: prod-master-2\n- machine created: prod-master-3\n" in human.output
 
 
 def test_the_name_is_asked_with_the_arithmetic(tmp_path: Path) -> None:
@@ -131,14 +131,14 @@ def test_data_on_a_mount_of_its_own_stays_there_and_that_is_said(tmp_path: Path)
     finished, human = walk(context, Journal(tmp_path))
     assert finished.ending is Ending.DONE, finished.message
     assert context.ran[1][-1].startswith("/var/lib/etcd/member-replaced-20")
-    assert "- /var/lib/etcd on masternode3 is a mount of its own" in human.output
+    assert "- /var/lib/etcd on masternode3 is a separate mount" in human.output
 
 
 def test_data_that_would_be_copied_is_not_moved(tmp_path: Path) -> None:
     context = Situation(one_down(crashing=True))
     context.lying.add("apart")
     finished, _ = walk(context, Journal(tmp_path))
-    assert finished.ending is not Ending.DONE and "is on another mount than" in finished.message
+    assert finished.ending is not Ending.DONE and "are on different mounts" in finished.message
     assert len(context.ran) == 1
 
 
@@ -147,7 +147,7 @@ def test_wiped_data_needs_no_moving(tmp_path: Path) -> None:
     context.lying = {"manifest"}
     finished, human = walk(context, Journal(tmp_path))
     assert finished.ending is Ending.DONE and verbs(context)[-1] == "remove" and len(context.ran) == 2
-    assert said(human, "aside") == "There is no data of etcd on masternode3."
+    assert said(human, "aside") == "There is no etcd data on masternode3."
 
 
 def test_a_machine_set_makes_the_new_machine_itself(tmp_path: Path) -> None:
@@ -258,7 +258,7 @@ def test_different_keys_are_no_success(tmp_path: Path, monkeypatch: pytest.Monke
 
 
 def test_a_young_backup_is_enough(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    young = lambda context: CheckResult(True, "A proven backup off the cluster is 4 min old.")  # noqa: E731
+    young = lambda context: CheckResult(True, "A verified backup off the cluster is 4 min old.")  # noqa: E731
     monkeypatch.setattr("etcdtui.procedures.replace.backup_steps.check_fresh_backup", young)
     _, human = walk(Situation(), Journal(tmp_path))
     assert not [q for q in human.questions if q.step in {"take", "backup"}]
@@ -269,7 +269,7 @@ def test_without_a_backup_it_waits_and_a_reason_is_wanted(tmp_path: Path) -> Non
     finished, human = run(Situation().plan(), Journal(tmp_path), *answers, context=Situation())
     assert finished.ending is Ending.CANCELLED
     assert [q.step for q in human.questions] == ["take", "backup", "backup"]
-    assert "say in a few words why" in human.questions[2].message
+    assert "give a short reason" in human.questions[2].message
 
 
 @pytest.mark.parametrize(
@@ -310,7 +310,7 @@ def test_what_a_backup_would_need_is_passed_over_without_one(tmp_path: Path) -> 
     assert passed.pop("take") == "Skipped: you said no."
     assert passed.pop("backup").startswith("Skipped: the last one")
     assert set(passed) == {"verify", "bring", "prove", "manifest"}
-    assert set(passed.values()) == {"Passed over: no backup was taken."}
+    assert set(passed.values()) == {"Skipped: no backup was taken."}
 
 
 def test_a_removal_that_etcd_refuses_is_explained(tmp_path: Path) -> None:
@@ -325,12 +325,12 @@ def test_a_removal_that_etcd_refuses_is_explained(tmp_path: Path) -> None:
 def test_the_plan_names_the_case_and_the_arithmetic() -> None:
     reasons = " ".join(Situation().plan().reasons)
     assert "masternode3, ID a3, https://192.168.50.12:2380: the node is not ready." in reasons
-    assert "2 of 2 healthy after it" in reasons
-    assert "prod-master-2 is deleted; a new one is made" in reasons
+    assert "2 of 2 healthy afterwards" in reasons
+    assert "prod-master-2 is deleted, and the Machine API creates a new one" in reasons
 
 
 def test_of_two_that_failed_one_is_made_whole_first(tmp_path: Path) -> None:
-    """Five members, two dead, an etcd that adds all the same: the second is left for its own turn."""
+    """Two of five members are down, and this etcd version still allows adding a member."""
     told = (endpoint(1), endpoint(2), gone(3), endpoint(4), gone(5))
     view = one_down(
         crashing=True,
@@ -347,13 +347,13 @@ def test_of_two_that_failed_one_is_made_whole_first(tmp_path: Path) -> None:
         context.set_members([*rest, replace(made, learner=True)])
 
     human.on.append((lambda e: isinstance(e, StepChanged) and e.step == "start", start))
-    with pytest.raises(NotAllowed, match="masternode5 comes after masternode3"):
+    with pytest.raises(NotAllowed, match="masternode5 follows once masternode3 is replaced"):
         context.plan(0xA5, marked=[0xA3, 0xA5])
     finished, _ = run(context.plan(marked=[0xA3, 0xA5]), Journal(tmp_path), context=context, human=human)
     assert finished.ending is Ending.DONE, finished.message
     assert verbs(context)[2:] == ["remove", "add", "promote"]
-    assert "asked masternode1, masternode2 and masternode4" in said(human, "remove")
-    assert "1 other member failed before" in said(human, "whole")
+    assert "checked masternode1, masternode2 and masternode4" in said(human, "remove")
+    assert "1 other member had already failed" in said(human, "whole")
     assert "All 4 members hold identical keys" in said(human, "hash")
 
 
@@ -363,9 +363,9 @@ def in_version(told: EndpointView, version: str) -> EndpointView:
 
 
 def test_what_the_examination_advises_instead_comes_first_in_the_plan() -> None:
-    """A node that may be rebooting only."""
+    """The node may only be rebooting."""
     warning = Situation(objects=FakeApi.openshift()).plan().warning
-    assert warning.startswith("host of masternode3 is down")
+    assert warning.startswith("masternode3's host is down")
     assert "it may be rebooting" in warning
 
 
@@ -381,4 +381,4 @@ def test_stopping_says_what_cannot_be_taken_back() -> None:
     assert "guard stays off" in steps["guard off"].cancel_note
     assert "guard stays off" in steps["guard on"].cancel_note
     assert "has started continues" in steps["machine old"].cancel_note
-    assert "was requested is created" in steps["machine new"].cancel_note
+    assert "has been requested is still created" in steps["machine new"].cancel_note

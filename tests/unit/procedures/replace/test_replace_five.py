@@ -1,4 +1,4 @@
-"""Two of five failed: both leave the list before anybody is added, and come back one after the other."""
+"""When two of five members have failed, both are removed first, and then replaced one at a time."""
 
 from __future__ import annotations
 
@@ -45,9 +45,9 @@ def test_both_leave_before_one_comes_and_the_second_only_after_the_first(tmp_pat
     context, human = Five(), Agrees()
     made = context.plan(FOUR, marked=[FOUR, FIVE])
     assert made.title == "Replace masternode4 and masternode5 in prod"
-    assert any("leave the member list one after the other" in reason for reason in made.reasons)
+    assert any("are removed one after the other" in reason for reason in made.reasons)
     reasons = " ".join(made.reasons)
-    assert "3 of 3 healthy after it, 2 needed; now 3 of 4" in reasons
+    assert "3 of 3 healthy afterwards, 2 needed; now 3 of 4" in reasons
     assert made.get_step("scale 2").title == "Wait for the new member (masternode5)"
     keys = [step.key for step in made.steps]
     assert len(set(keys)) == len(keys)
@@ -64,7 +64,7 @@ def test_both_leave_before_one_comes_and_the_second_only_after_the_first(tmp_pat
     assert "masternode6" in done["scale"] and "masternode7" in done["scale 2"]
     assert "masternode6" in done["node"] and "masternode7" in done["node 2"]
     assert "5/5 members healthy, no alarm, tolerates 2 failures." in done["whole"]
-    assert "masternode4 (a4) and masternode5 (a5) are replaced by" in finished.message
+    assert "masternode4 (a4) and masternode5 (a5) were replaced by" in finished.message
 
 
 @pytest.mark.parametrize("cut", range(1, 200, 7))

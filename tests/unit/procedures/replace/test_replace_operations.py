@@ -1,4 +1,4 @@
-"""Replacements as the screen asks for them: one at a time, nothing in read-only, debts that are told."""
+"""Replacements through Operations: one at a time, none in read-only mode, and quorum guard reminders."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.views import NOW, api, healthy
 
 
 class Opened(Situation):
-    """The situation as an opened cluster."""
+    """The fake cluster with the interface of an opened cluster."""
 
     name = "prod"
     read_only = False
@@ -41,7 +41,7 @@ def operations(context: Opened, tmp_path: Path) -> Operations:
 
 
 def left_after(context: Opened, tmp_path: Path, step: str) -> str:
-    """A replacement that is left once ``step`` is done; its id."""
+    """Start a replacement, and leave it once ``step`` is done. Return its ID."""
     made = operations(context, tmp_path).plan(ReplaceRequest(DEAD))
     human = willing()
     human.on.append(
@@ -58,9 +58,11 @@ def left_after(context: Opened, tmp_path: Path, step: str) -> str:
 def test_the_next_only_when_the_former_is_finished(tmp_path: Path) -> None:
     context = Opened()
     left_after(context, tmp_path, "guard off")
-    with pytest.raises(NotAllowed, match="One at a time: “Replace masternode3 in prod” was begun") as told:
+    with pytest.raises(
+        NotAllowed, match="“Replace masternode3 in prod” was started but not finished"
+    ) as told:
         operations(context, tmp_path).plan(ReplaceRequest(DEAD))
-    assert ":resume" in told.value.hint, "the way is named, not only its direction"
+    assert ":resume" in told.value.hint, "the hint must name the command"
 
 
 def test_after_it_was_abandoned_another_may_begin(tmp_path: Path) -> None:
@@ -68,7 +70,7 @@ def test_after_it_was_abandoned_another_may_begin(tmp_path: Path) -> None:
     run_id = left_after(context, tmp_path, "guard off")
     Journal(tmp_path / "journal").abandon(run_id, "planned anew", NOW)
     made = operations(context, tmp_path).plan(ReplaceRequest(DEAD))
-    # The guard is off already: it is owed by the former run, and not taken off twice.
+    # The guard is already off. The earlier run has the reminder, and it is not turned off twice.
     assert "guard off" not in [step.key for step in made.steps]
     assert len(operations(context, tmp_path).list_guard_reminders()) == 1
 
@@ -80,7 +82,7 @@ def test_one_that_failed_in_the_middle_is_not_lost(tmp_path: Path) -> None:
     journal = Journal(tmp_path / "journal")
     finished, _ = run(ours.plan(ReplaceRequest(DEAD)), journal, context=context, human=willing())
     assert finished.ending is Ending.FAILED and context.api_.guard_off
-    with pytest.raises(NotAllowed, match="One at a time"):
+    with pytest.raises(NotAllowed, match="Two replacements at once"):
         ours.plan(ReplaceRequest(DEAD))
     context.refuses = {}
     (found,) = ours.list_interrupted_runs(query_hosts=False)
@@ -123,7 +125,7 @@ def test_nothing_is_resumed_by_the_command_line_in_read_only(
     monkeypatch.setattr(resume, "open_cluster", lambda config: nullcontext((context, ours)))
     assert resume.resume_procedure(ClusterConfig("prod"), run_id, yes=True, as_json=False) == 2
     said = capsys.readouterr().out
-    assert said.startswith("refused   prod is opened read-only") and context.ran == []
+    assert said.startswith("refused   prod is open read-only") and context.ran == []
 
 
 def test_a_debt_is_paid_from_the_screen(tmp_path: Path) -> None:
@@ -147,7 +149,7 @@ def test_a_guard_that_somebody_else_turned_off(tmp_path: Path, others: dict[str,
     ours = operations(context, tmp_path)
     assert not ours.list_guard_reminders() and not guard_reminder.find_external_reminders(healthy())
     (found,) = guard_reminder.find_external_reminders(healthy(api=api(quorum_guard_off=True)))
-    assert "not by a run of this machine" in found.describe(NOW)
+    assert "no run on this machine turned it off" in found.describe(NOW)
     made = ours.plan(guard_reminder.GuardRequest(found))
     finished, _ = run(made, Journal(tmp_path / "journal"), context=context, human=willing())
     assert finished.ending is Ending.DONE
@@ -156,7 +158,7 @@ def test_a_guard_that_somebody_else_turned_off(tmp_path: Path, others: dict[str,
 
 
 def test_where_only_the_api_reaches_the_hosts_they_are_opened_for_the_lock(tmp_path: Path) -> None:
-    """Else no host could be locked, and the guard would stay off."""
+    """Otherwise no host could be locked, and the guard would stay off."""
     context = Opened()
     left_after(context, tmp_path, "guard off")
     hosts = tuple(replace(host, access_method=AccessMethod.API) for host in context.shown.hosts)
@@ -169,21 +171,21 @@ def test_where_only_the_api_reaches_the_hosts_they_are_opened_for_the_lock(tmp_p
 @pytest.mark.parametrize(
     ("then", "truth"),
     [
-        ([], "“Remove masternode3 from the member list” had begun."),
+        ([], "“Remove masternode3 from the member list” had started."),
         (
             [("ended", {"status": 0, "stdout": "removed", "stderr": ""}), ("state", {"state": "verifying"})],
-            "The command of “Remove masternode3 from the member list” has ended well.",
+            "The command of “Remove masternode3 from the member list” finished successfully.",
         ),
         (
             [("ended", {"status": 1, "stdout": "", "stderr": "no"})],
-            "The command of “Remove masternode3 from the member list” has ended with exit code 1.",
+            "The command of “Remove masternode3 from the member list” finished with exit code 1.",
         ),
     ],
 )
 def test_what_was_answered_before_the_end_is_not_asked_again_in_words(
     tmp_path: Path, then: list[tuple[str, dict[str, object]]], truth: str
 ) -> None:
-    """Killed while the member was being removed: the question with its name is no truth of now."""
+    """The run was killed during the removal, so the prompt for the member's name is out of date."""
     context = Opened()
     ours = operations(context, tmp_path)
     made = ours.plan(ReplaceRequest(DEAD))
@@ -215,11 +217,11 @@ def test_step_of_an_interrupted_run_keeps_its_warning(tmp_path: Path) -> None:
 
 
 def test_a_command_that_was_not_on_its_way_yet_has_not_begun(tmp_path: Path) -> None:
-    """What runs is in the record before it runs."""
+    """A command is written to the record before it runs."""
     ours = operations(Opened(), tmp_path)
     made = ours.plan(ReplaceRequest(DEAD))
     record, _ = Journal(tmp_path / "journal").open_run(made, NOW)
     record.write(NOW, "state", "remove", state="running", sentence="", choices=[])
     record.close()
     (found,) = ours.list_interrupted_runs()
-    assert found.current_state == "“Remove masternode3 from the member list” had not begun."
+    assert found.current_state == "“Remove masternode3 from the member list” had not started."

@@ -1,4 +1,4 @@
-"""What the guide will not do, each with a sentence that says what would have happened."""
+"""The cases in which a replacement is refused, each with a message that explains the risk."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def listed(*members, at: float = NOW - 1, cluster: int = 0xC1) -> Reading[Member
 THREE = (member(1), member(2), member(3))
 
 
-# -- when it is planned
+# -- during planning
 
 
 @pytest.mark.parametrize(
@@ -62,10 +62,10 @@ THREE = (member(1), member(2), member(3))
         (one_down(), 0xA1, "quorum would be lost"),
         (healthy(), 0xA3, "masternode3 is healthy: nothing to replace"),
         (one_down(members=listed(member(3)), endpoints=(gone(3),)), DEAD, "the cluster has no quorum"),
-        (one_down(endpoints=(endpoint(1), gone(2), gone(3))), DEAD, "too few members respond"),
-        (one_down(members=listed(*THREE, at=NOW - 9)), DEAD, "9 s old, refresh first"),
+        (one_down(endpoints=(endpoint(1), gone(2), gone(3))), DEAD, "too few members are responding"),
+        (one_down(members=listed(*THREE, at=NOW - 9)), DEAD, "9 s old; press r to refresh first"),
         (one_down(read_only=True), DEAD, "read-only"),
-        (one_down(), 0xFF, "no member ff"),
+        (one_down(), 0xFF, "no known member ff"),
     ],
     ids=["healthy", "alive", "last", "no quorum", "stale", "read-only", "unknown"],
 )
@@ -85,10 +85,12 @@ def test_live_tests_plan_again_after_stale_data_and_raise_other_refusals() -> No
 
 
 def test_not_the_wrong_one_although_etcd_would_allow_it() -> None:
-    """Four voters, one never started: etcd lets go the leader that is well."""
+    """With four voters, one of which never started, etcd itself would allow the removal."""
     newcomer = member(4, id=0xA4, name="", client_urls=())
     view = healthy(members=listed(*THREE, newcomer))
-    with pytest.raises(NotAllowed, match=r"Cannot remove masternode1: remove unstarted .* first"):
+    with pytest.raises(
+        NotAllowed, match=r"Cannot remove masternode1: remove the surplus member unstarted .* first"
+    ):
         Situation(view).plan(0xA1)
 
 
@@ -148,20 +150,20 @@ def test_refusal_for_a_healthy_member_names_the_documented_way() -> None:
 
 
 def test_not_while_only_the_certificate_is_bad() -> None:
-    with pytest.raises(NotAllowed, match="renew that, do not replace"):
+    with pytest.raises(NotAllowed, match="renew the certificate instead"):
         Situation(one_down(endpoints=(endpoint(1), endpoint(2), gone(3, Fault.TLS)))).plan()
 
 
 def test_not_while_somebody_else_answers_at_its_address() -> None:
     stranger = endpoint(3, member_id=None, status=Reading(status(3, cluster_id=0xDD, member_id=9), NOW - 0.5))
-    with pytest.raises(NotAllowed, match="of cluster dd, not c1"):
+    with pytest.raises(NotAllowed, match="belongs to cluster dd, not c1"):
         Situation(one_down(endpoints=(endpoint(1), endpoint(2), stranger))).plan()
 
 
 def test_not_while_the_api_cannot_be_asked() -> None:
     context = Situation()
     context.api_.silent = 9
-    with pytest.raises(NotAllowed, match="The API must be asked before masternode3 can be replaced"):
+    with pytest.raises(NotAllowed, match="Replacing masternode3 requires the API"):
         context.plan()
 
 
@@ -173,11 +175,11 @@ def test_not_without_a_way_to_a_host_that_is_ready() -> None:
         context.plan()
 
 
-# -- when it runs
+# -- during the run
 
 
 def change_after(step: str, change: Callable[[], object]) -> Human:
-    """The world is changed once ``step`` is done."""
+    """Return a user who changes the cluster once ``step`` is done."""
     human = willing()
     human.on.append(
         (
@@ -189,7 +191,7 @@ def change_after(step: str, change: Callable[[], object]) -> Human:
 
 
 def refused_at_removal(tmp_path: Path, change: Callable[[Situation], object]) -> Finished:
-    """Everything is well until the step before the removal is done; then the world changes."""
+    """Run a replacement, change the cluster just before the removal, and check that nothing was removed."""
     context = Situation()
     human = change_after("guard off", lambda: change(context))
     finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
@@ -218,26 +220,26 @@ def probed(*tries: ConnectionAttempt) -> Callable[[Situation], None]:
         (shown(endpoints=(endpoint(1), endpoint(2), endpoint(3))), "but its etcd is healthy and answers"),
         (shown(endpoints=(endpoint(1), gone(2), gone(3))), "no quorum"),
         (shown(members=listed(*THREE, at=NOW - 8)), "The member list is 8 s old"),
-        (shown(members=listed(*THREE, cluster=0xDD)), "another cluster"),
+        (shown(members=listed(*THREE, cluster=0xDD)), "its ID is dd, not c1"),
         (shown(members=listed(*THREE, member(4))), "has changed since the plan was made: masternode4 is new"),
         (
             shown(members=listed(member(1), member(2), member(3, name="masternode9"))),
-            "is called masternode9 now",
+            "is now called masternode9",
         ),
         (
             shown(members=listed(member(1), member(2), member(3, peer_urls=("https://10.0.0.9:2380",)))),
-            "has other addresses than when it was chosen",
+            "The addresses of masternode3 have changed",
         ),
         (
             shown(members=listed(member(1), member(2), member(3, id=DEAD, name="old"), member(3, id=0xC9))),
-            "belongs to the member masternode3 .c9. now",
+            "now belongs to the member masternode3 .c9.",
         ),
         (shown(read_only=True), "read-only"),
         (
             shown(api=api(member_report=OperatorMemberReport(3, 3, "3 members are available", NOW))),
             "The sources disagree about masternode3",
         ),
-        (probed(tried("masternode1")), "is down, only one source says so"),
+        (probed(tried("masternode1")), "Only one source says so"),
         (
             probed(
                 ConnectionAttempt(
@@ -248,14 +250,14 @@ def probed(*tries: ConnectionAttempt) -> Callable[[Situation], None]:
         ),
     ],
     ids=[
-        "it answers after all",
+        "member recovered",
         "quorum lost",
         "stale",
         "other cluster",
         "list changed",
         "name moved",
         "address moved",
-        "address used again",
+        "address reused",
         "read-only",
         "operator disagrees",
         "one source",
@@ -267,9 +269,8 @@ def test_not_removed(tmp_path: Path, change: Callable[[Situation], object], word
     assert finished.ending is Ending.STOPPED
     assert finished.message.startswith("Stopped before “Remove masternode3 from the member list”")
     assert re.search(words, finished.message), finished.message
-    assert re.search(r"would|could cost|could hit|must not|after it|Nothing is removed", finished.message), (
-        "it says what would have happened"
-    )
+    risk = "would|could cost|could affect|must not|may have come back|old list|afterwards|Nothing is removed"
+    assert re.search(risk, finished.message), "the message explains the risk"
 
 
 @pytest.mark.parametrize(
@@ -278,7 +279,7 @@ def test_not_removed(tmp_path: Path, change: Callable[[Situation], object], word
         ((endpoint(1), endpoint(2), endpoint(3)), "its etcd is healthy and answers"),
         ((endpoint(1), gone(2), gone(3)), "no quorum"),
     ],
-    ids=["it returned", "another one failed"],
+    ids=["member recovered", "another member failed"],
 )
 def test_what_changes_while_the_member_is_probed_counts(
     endpoints: tuple[EndpointView, ...], words: str
@@ -327,7 +328,7 @@ def test_not_by_another_name(tmp_path: Path) -> None:
     human.on.append((typed, answer))
     finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
     assert finished.ending is Ending.STOPPED and context.ran == []
-    assert asked[1].startswith("“masternode2” was typed, not “masternode3”: nothing has run.")
+    assert asked[1].startswith("You typed “masternode2”, not “masternode3”. Nothing has run.")
 
 
 def test_no_machine_is_deleted_while_the_members_are_not_known(tmp_path: Path) -> None:
@@ -335,7 +336,7 @@ def test_no_machine_is_deleted_while_the_members_are_not_known(tmp_path: Path) -
     human = change_after("secrets", lambda: shown(members=Reading())(context))
     finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
     assert finished.ending is Ending.STOPPED
-    assert "The member list is not known for sure now." in finished.message
+    assert "The member list cannot be confirmed now." in finished.message
     assert ("delete", "prod-master-2") not in context.api_.wrote
 
 
@@ -363,21 +364,21 @@ def test_the_host_that_runs_the_removal_fell_silent(tmp_path: Path) -> None:
     )
     finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
     assert finished.ending is Ending.STOPPED and context.ran == []
-    assert "masternode1, on which this runs, does not answer" in finished.message
+    assert "runs on masternode1, which does not answer" in finished.message
 
 
 def test_nothing_is_moved_on_another_machine(tmp_path: Path) -> None:
-    """What answers at the address of masternode3 calls itself otherwise."""
+    """The host at the address of masternode3 reports a different hostname."""
     facts = host(3).facts.value
     assert facts is not None
     other = host(3, node="", name="masternode3", facts=Reading(replace(facts, hostname="worker7"), NOW - 3))
     hosts = (host(1), host(2), other)
-    with pytest.raises(NotAllowed, match="at its address calls itself worker7: it may be another machine"):
+    with pytest.raises(NotAllowed, match="at its address calls itself worker7, so it may be another machine"):
         Situation(one_down(crashing=True, hosts=hosts)).plan()
     context = Situation(one_down(crashing=True))
     human = change_after("right one", lambda: shown(hosts=hosts)(context))
     finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
-    assert context.ran == [] and "calls itself worker7" in finished.message
+    assert context.ran == [] and "is named worker7" in finished.message
 
 
 @pytest.mark.parametrize("released", [False, True])
@@ -410,10 +411,10 @@ def test_data_stays_while_a_container_runs(tmp_path: Path, monkeypatch: pytest.M
     human = change_after("stop", lambda: context.lying.add("running"))
     finished, _ = run(context.plan(), Journal(tmp_path), context=context, human=human)
     assert [argv[-2] for argv in context.ran] == ["/etc/kubernetes/manifests/etcd-pod.yaml"]
-    assert "container on masternode3 still runs" in finished.message
+    assert "container on masternode3 is still running" in finished.message
 
 
-# -- signs
+# -- evidence of failure
 
 
 def test_ssh_silence_counts_only_where_others_answer() -> None:
@@ -446,7 +447,7 @@ def test_that_it_does_not_reach_itself_is_no_second_source() -> None:
 def test_its_container() -> None:
     ended = own(containers=(ContainerInfo("a1", "exited", exit_code=2),))
     assert (
-        "exit code 2"
+        "exited with code 2"
         in collect_probe_evidence(MemberProbeResult(own_host=ended), "masternode3")[0].description
     )
     running = own(containers=(ContainerInfo("a1", "running"),))
@@ -477,7 +478,7 @@ def test_the_operator_names_it_by_its_whole_name(name: str) -> None:
 
 def test_nothing_at_all_is_no_proof() -> None:
     verdict = weigh_evidence("m3", ())
-    assert not verdict.allowed and "no source says so" in verdict.reason
+    assert not verdict.allowed and "No source says so" in verdict.reason
     assert not weigh_evidence(
         "m3", [FailureEvidence("a", True, "one"), FailureEvidence("a", True, "two")]
     ).allowed
@@ -490,7 +491,9 @@ def test_without_an_api_the_hosts_are_the_sources(tmp_path: Path) -> None:
         (lambda e: isinstance(e, StepChanged) and e.step == "host", lambda engine: engine.leave())
     )
     run(context.plan(), Journal(tmp_path), context=context, human=human)
-    told = next(e.message for e in human.events if isinstance(e, StepChanged) and "is down by" in e.message)
+    told = next(
+        e.message for e in human.events if isinstance(e, StepChanged) and "is down according to" in e.message
+    )
     assert "from masternode2" in told and [argv[-1] for argv in context.ran] == ["a3"]
 
 

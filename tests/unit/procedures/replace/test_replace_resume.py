@@ -1,4 +1,4 @@
-"""Killed at every line of its record, a replacement goes on with the truth: one removal, no debt lost."""
+"""A replacement killed at any journal line resumes with a single removal, and keeps its guard reminder."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def removals(context: Situation) -> int:
 
 
 def lives(context: Situation, tmp_path: Path, cut: int, how: str) -> Journal:
-    """One life that is cut, then one that goes on from the record."""
+    """Run until the crash, then resume from the record."""
     made = context.plan()
     journal = Journal(tmp_path)
     try:
@@ -79,7 +79,7 @@ def test_an_uninterrupted_run_is_shorter_than_the_cuts(tmp_path: Path) -> None:
 
 
 def stopped_after(context: Situation, journal: Journal, step: str) -> Human:
-    """A run that is left once ``step`` is done."""
+    """Run a replacement, and leave it once ``step`` is done."""
     human = willing()
     human.on.append(
         (

@@ -1,4 +1,4 @@
-"""What the mark says and what the plan does: one judgement for both."""
+"""The verdict shown for a marked member agrees with what the plan does."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ FORMER = member(9, name="masternode3")
 
 
 def with_one_more(extra: Member) -> ClusterView:
-    """Three nodes with a living member each, and one member more, which is dead."""
+    """Return a view of three nodes with a healthy member each, and a surplus member that is down."""
     called = extra.name or "NAME-PENDING-192.168.50.18"
     trouble = "is unhealthy" if extra.name else "has not started"
     told = OperatorMemberReport(3, 4, f"3 of 4 members are available, {called} {trouble}", NOW - 60)
@@ -63,7 +63,7 @@ class Removing(Willing):
 @pytest.mark.parametrize(
     ("extra", "phrase"),
     [(BOOTSTRAP, "etcd-bootstrap"), (UNSTARTED, "a9"), (FORMER, "a9")],
-    ids=["bootstrap", "unstarted", "namesake"],
+    ids=["bootstrap", "unstarted", "reused name"],
 )
 def test_a_member_that_no_node_needs_is_only_removed(tmp_path: Path, extra: Member, phrase: str) -> None:
     context = Situation(with_one_more(extra))
@@ -77,7 +77,7 @@ def test_a_member_that_no_node_needs_is_only_removed(tmp_path: Path, extra: Memb
     assert finished.ending is Ending.DONE, finished.message
     assert [argv[-1] for argv in context.ran] == ["a9"], "nothing else is changed on any host"
     assert not context.api_.wrote, "neither guard nor secrets nor machines"
-    assert "(a9) is removed. 3/3 members healthy" in finished.message
+    assert "(a9) was removed. 3/3 members healthy" in finished.message
     again = rebuild_for_resume(Journal(tmp_path).list_runs("prod")[0])
     assert [step.key for step in again.steps] == [step.key for step in made.steps]
 
@@ -121,7 +121,7 @@ def test_what_no_node_needs_goes_before_a_member_is_replaced() -> None:
         endpoints=(*(endpoint(n) for n in range(1, 5)), gone(5), gone(9)),
         api=api(member_report=None, replicas=5, nodes=nodes, pods=()),
     )
-    assert "remove etcd-bootstrap first" in judge_removal(view, 0xA5, (0xA5,)).message
+    assert "remove the surplus member etcd-bootstrap first" in judge_removal(view, 0xA5, (0xA5,)).message
     assert judge_removal(view, LEFT, (LEFT,)).is_removal_only
 
 
@@ -140,7 +140,7 @@ def test_the_host_of_a_living_namesake_is_not_asked_for_though_a_node_is_missing
 def test_nothing_is_to_go_first_where_nothing_can_go() -> None:
     view = replace(with_one_more(BOOTSTRAP), endpoints=(endpoint(1), endpoint(2), gone(3), gone(9)))
     for one in (0xA3, LEFT):
-        assert "too few members respond for a quorum" in judge_removal(view, one, (one,)).message
+        assert "too few members are responding for a quorum" in judge_removal(view, one, (one,)).message
 
 
 def test_a_healthy_member_is_refused_by_both() -> None:
@@ -172,7 +172,7 @@ def bare_metal() -> FakeApi:
 
 def test_a_bare_metal_machine_is_refused_before_anything_is_deleted() -> None:
     context = Situation(objects=bare_metal())
-    with pytest.raises(NotAllowed, match="a new Machine gets no host before you register one"):
+    with pytest.raises(NotAllowed, match="a new Machine gets no host until you register one"):
         context.plan()
     assert not context.api_.wrote and not context.ran
     seen = MemberProbeResult(

@@ -1,4 +1,4 @@
-"""After the script: only an etcd that answers, alone, with the keys of the backup, is success."""
+"""After the script, etcd must respond, be the only member, and have the keys of the backup."""
 
 from __future__ import annotations
 
@@ -51,23 +51,23 @@ def test_what_was_written_after_the_plan_was_seen_too(
 ) -> None:
     told, runner, context = asked
     runner.on("endpoint", "status", out=status(told, revision=1_000))
-    assert "; above 900, the last that anybody saw" in verdict(told, context).reason
+    assert "the highest revision seen before was 900" in verdict(told, context).reason
     context.ended["safe"] = CheckResult(True, "", {"revision": 1_400})
-    assert "the last that anybody saw" not in verdict(told, context).reason
+    assert "the highest revision seen before" not in verdict(told, context).reason
 
 
 def test_anything_else_is_not_the_backup(asked: tuple[RestoreDecision, FakeRunner, FakeWorld]) -> None:
     told, runner, context = asked
     runner.on("get", "--limit=1", out='{"header":{},"count":699}')
-    assert "has 699 keys, the backup has 700: that is not the backup" in verdict(told, context).reason
+    assert "has 699 keys, but the backup has 700" in verdict(told, context).reason
     runner.on("endpoint", "status", out=status(told, revision=799))
-    assert "that is not the backup" in verdict(told, context).reason
+    assert "is at revision 799, but the backup is at 800" in verdict(told, context).reason
     runner.on("endpoint", "status", out=status(told, leader=0))
     assert "no leader yet" in verdict(told, context).reason
     runner.on("member", "list", out=member_list("masternode7"))
-    assert "is not itself alone" in verdict(told, context).reason
+    assert "should be the only member" in verdict(told, context).reason
     runner.on("member", "list", status=1, err="Error: context deadline exceeded\n")
-    assert "does not answer yet" in verdict(told, context).reason
+    assert "is not responding yet" in verdict(told, context).reason
     assert not verdict(told, context).allowed
 
 
@@ -88,11 +88,14 @@ def test_where_the_revision_was_raised_the_keys_are_counted_at_the_raised_one(
     assert told.bump
     raised(told, runner, 700)
     found = verdict(told, context)
-    assert found.allowed and "all 700 keys of the backup; above 900" in found.reason
+    assert (
+        found.allowed
+        and "all 700 keys of the backup; the highest revision seen before was 900" in found.reason
+    )
     assert "revision 1,000,000,812" in found.reason
     raised(told, runner, 699)
     found = verdict(told, context)
-    assert not found.allowed and "has 699 keys, the backup has 700: that is not the backup" in found.reason
+    assert not found.allowed and "has 699 keys, but the backup has 700" in found.reason
 
 
 def test_by_how_much_another_script_raises_it_is_not_known_so_nothing_is_called_wrong(
@@ -164,7 +167,7 @@ def test_it_is_not_over_while_a_member_is_missing() -> None:
     assert not found.allowed and "not healthy yet" in found.reason
 
 
-# -- the API, without a kubeconfig of ours
+# -- the API, when etcdtui has no kubeconfig
 
 
 @pytest.mark.parametrize(
@@ -177,7 +180,7 @@ def test_it_is_not_over_while_a_member_is_missing() -> None:
             False,
             "not ready yet: The connection",
         ),
-        (1, "", False, "it says nothing"),
+        (1, "", False, "no reason given"),
         (0, "not asked\n", True, "could not be checked"),
     ],
 )

@@ -1,4 +1,4 @@
-"""A restore is asked to raise the revision where its script and its etcd can, and nowhere else."""
+"""A revision bump is requested only if both the restore script and the etcd version support it."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ OLD = host_files.load_release_script(LAB_RELEASES["4.10"], "cluster-restore.sh")
 
 
 def running(*told: str) -> ClusterView:
-    """No quorum; the members last said that they are these versions, or nothing since the start."""
+    """Return a view without quorum, in which the members last reported these versions, or none."""
     endpoints = []
     for number in (1, 2, 3):
         problem = gone(number).status.problem
@@ -77,18 +77,19 @@ def test_where_script_and_etcd_can_it_is_asked_for_with_the_words_of_its_header(
     run = step_of(told, "restore")
     folder = told.decision.restore_directory
     assert run.argv == (*ASKED, folder)
-    assert any("is asked to raise the revision, which etcd 3.5.14 can" in said for said in told.reasons)
+    assert any("is asked to raise the revision, which etcd 3.5.14 supports" in said for said in told.reasons)
 
 
 @pytest.mark.parametrize(
     ("told", "manifest", "said"),
     [
-        (("3.5.1", "3.5.1", "3.5.1"), "", "etcd 3.5.1 has no --bump-revision (from 3.5.10 on)"),
-        (("3.5.14", "3.5.14", "3.5.9"), "3.5.14", "etcd 3.5.9 has no"),  # on its way to a newer one
+        (("3.5.1", "3.5.1", "3.5.1"), "", "etcd 3.5.1 has no --bump-revision (added in 3.5.10)"),
+        # In the middle of an upgrade
+        (("3.5.14", "3.5.14", "3.5.9"), "3.5.14", "etcd 3.5.9 has no"),
         (("3.5.14", "3.5.14", "3.5.14"), "3.5.6", "etcd 3.5.6 has no"),
-        ((), "3.4.3", "etcd 3.4.3 has no --bump-revision (from 3.4.27 on)"),
-        ((), "", "which etcd it starts is not known"),
-        (("3.5.14", "3.5.14", "strange"), "", "which etcd it starts is not known"),
+        ((), "3.4.3", "etcd 3.4.3 has no --bump-revision (added in 3.4.27)"),
+        ((), "", "its etcd version is unknown"),
+        (("3.5.14", "3.5.14", "strange"), "", "its etcd version is unknown"),
     ],
 )
 def test_where_etcd_cannot_or_nobody_knows_it_is_not_and_the_plan_says_why(
@@ -98,7 +99,7 @@ def test_where_etcd_cannot_or_nobody_knows_it_is_not_and_the_plan_says_why(
     run = step_of(found, "restore")
     assert run.argv == ("sudo", "-n", "/usr/local/bin/cluster-restore.sh", run.argv[-1])
     (reason,) = [one for one in found.reasons if "raise the revision" in one]
-    assert said in reason and reason.endswith("restart the clients that watch the API afterwards.")
+    assert said in reason and reason.endswith("Afterwards, restart the clients that watch the API.")
 
 
 def test_the_backup_alone_may_tell_which_etcd_it_is() -> None:
@@ -108,9 +109,9 @@ def test_the_backup_alone_may_tell_which_etcd_it_is() -> None:
 def test_a_script_that_never_raises_it_and_one_that_always_does_are_not_asked() -> None:
     never = made("3.5.14", "3.5.14", "3.5.14", script=OLD)
     assert "env" not in step_of(never, "restore").argv
-    assert any("does not raise the revision: restart" in said for said in never.reasons)
+    assert any("does not raise the revision. Afterwards, restart" in said for said in never.reasons)
     assert "env" not in step_of(newest(), "restore").argv
-    assert any("raises the revision by itself: clients" in said for said in newest().reasons)
+    assert any("raises the revision by itself, so API clients" in said for said in newest().reasons)
     assert (
         "cannot raise" in revision_bump.decide_revision_bump(RevisionBump.ALWAYS, "m1", "3.5.1", 1000, 900)[1]
     )
@@ -122,8 +123,8 @@ def test_a_backup_of_before_a_raise_is_not_raised_above_what_was_seen_since(bump
         asked, said = revision_bump.decide_revision_bump(
             bump, "m1", "3.5.14", 1_000_000_800, highest_revision
         )
-        assert ("list again" in said) is above and asked is (above and bump is RevisionBump.ON_REQUEST)
-        assert above or f"does not raise the revision above {format_number(seen)}" in said
+        assert ("will relist" in said) is above and asked is (above and bump is RevisionBump.ON_REQUEST)
+        assert above or f"does not raise the revision above {format_number(highest_revision)}" in said
 
 
 @pytest.mark.parametrize(
@@ -148,7 +149,7 @@ def test_the_pod_raises_it_by_what_lies_on_the_host(
 
 
 def test_after_an_earlier_restore_the_pod_does_not_reach_what_was_seen() -> None:
-    """That one raised the revision, and raft has counted anew since."""
+    """The earlier restore bumped the revision, and the raft index has restarted since."""
     (said,) = [one for one in plan(seen(raft_index=5)).reasons if "raise the revision" in one]
     assert "does not raise the revision above" in said
 
@@ -179,7 +180,7 @@ def test_the_script_is_started_with_the_variable(tmp_path: Path) -> None:
     argv = revision_bump.build_restore_command(replace(told, recovery=replace(told.recovery, layout=layout)))
     with subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as process:
         out, _ = process.communicate(timeout=GIVE_UP)
-    # env becomes the script: who ends or looks for what was started finds the script itself.
+    # env execs the script, so the recorded process is the script itself.
     assert out.split() == ["true", told.restore_directory, str(process.pid)]
 
 

@@ -1,4 +1,4 @@
-"""What a restore has changed, told by its record alone, and how that is put back by hand."""
+"""The changes that a restore made, derived from its record alone, and the commands that undo them."""
 
 from __future__ import annotations
 
@@ -43,12 +43,12 @@ DATA = "/var/lib/etcd-restore-20260921-143000"
 
 
 def began(step: str) -> list[JournalEntry]:
-    """A command whose end is not on record."""
+    """Return the entries of a command whose end was not recorded."""
     return [entry(step, "command", host="h", argv=["x"])]
 
 
 def worked(step: str, sentence: str = "") -> list[JournalEntry]:
-    """Work of etcdtui's own, done when it has a sentence."""
+    """Return the entries of local work, which is done if it has a message."""
     done = [entry(step, "state", state="done", sentence=sentence)] if sentence else []
     return [entry(step, "work"), *done]
 
@@ -97,7 +97,7 @@ def test_each_move_is_told_with_its_host_and_the_exact_way_back(tmp_path: Path) 
 
 
 def test_the_way_back_that_is_told_really_leads_back(tmp_path: Path) -> None:
-    """The commands are run as they are told, on files of this machine."""
+    """The commands run exactly as reported, on local files."""
     import subprocess
 
     from etcdtui.openshift.paths import Layout
@@ -144,10 +144,10 @@ def test_a_command_whose_end_is_not_on_record_is_told_as_not_known(tmp_path: Pat
     (change,) = list_changes(run)
     assert not change.is_certain and change.undo
     assert change.clause == f"perhaps the manifest of etcd was moved to {ASIDE}"
-    assert f"On masternode1: perhaps moved to {ASIDE}." in summarise_changes(
+    assert f"On masternode1: possibly moved to {ASIDE}." in summarise_changes(
         made(), build_history(run.entries)
     )
-    assert "does not tell whether that was done" in "\n".join(
+    assert "does not show whether this happened" in "\n".join(
         format_change_report(run_of(tmp_path / "2", *began("aside masternode1")))
     )
 
@@ -159,7 +159,7 @@ def test_what_was_found_done_after_an_interruption_is_sure(tmp_path: Path) -> No
 
 
 def test_a_step_that_was_tried_again_is_not_forgotten(tmp_path: Path) -> None:
-    """The move went well, its verification did not; the second try found it done."""
+    """The move succeeded but its verification failed, and the second attempt found it done."""
     step = "stop etcd masternode1"
     first = [
         entry(step, "command", host="h", argv=["x"]),
@@ -177,7 +177,7 @@ def test_a_step_that_was_tried_again_is_not_forgotten(tmp_path: Path) -> None:
 def test_an_attempt_that_is_made_anew_does_not_forget_the_first(tmp_path: Path) -> None:
     again = entry("aside masternode1", "attempt", number=2)
     (change,) = list_changes(run_of(tmp_path, *ended("aside masternode1", "Failed.", status=1), again))
-    assert change.clause.startswith("perhaps the data of etcd was moved")
+    assert change.clause.startswith("perhaps etcd's data was moved")
 
 
 STOPPING = "...stopping etcd-pod.yaml\nWaiting for container etcd to stop\ncomplete\n"
@@ -187,10 +187,10 @@ MOVED = f"{STOPPING}Moving etcd data-dir /var/lib/etcd/member to /var/lib/etcd-b
 @pytest.mark.parametrize(
     ("status", "said", "words", "data_goes_back"),
     [
-        (1, "required dependencies not found\n", "ended with exit code 1, without a change", None),
-        (1, "Backup integrity verification failed\n", "ended with exit code 1, without a change", None),
-        (1, STOPPING, "ended with exit code 1: the containers etcd have stopped", False),
-        (1, MOVED, "ended with exit code 1: it has moved the old data away", True),
+        (1, "required dependencies not found\n", "exited with code 1, without changing anything", None),
+        (1, "Backup integrity verification failed\n", "exited with code 1, without changing anything", None),
+        (1, STOPPING, "exited with code 1: the containers etcd have stopped", False),
+        (1, MOVED, "exited with code 1: it has moved the old data away", True),
         (0, f"{MOVED}starting restore-etcd static pod\n", "it has started the restore pod", True),
     ],
 )
@@ -209,14 +209,14 @@ def test_how_far_the_script_came_is_heard_in_its_words(
     assert (data in [one.undo for one in moved]) is bool(data_goes_back)
     if data_goes_back:
         assert moved.pop(0).undo_order == 1
-    # Those that it names itself are sure; once the data is away, all of them are.
+    # Moves that the script logged are certain. Once the data is moved, all of them are.
     assert all(one.is_certain is bool(data_goes_back) for one in moved)
     pods = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
     assert [one.undo.split()[-2:] for one in moved] == [
         [f"/home/core/assets/manifests-stopped/{pod}-pod.yaml", f"/etc/kubernetes/manifests/{pod}-pod.yaml"]
         for pod in (pods if data_goes_back is not None else ())
     ]
-    # etcd's own manifest was moved by us, and goes back last: with it etcd starts.
+    # etcdtui moved etcd's own manifest. It goes back last, because that starts etcd.
     last = [line for line in format_change_report(run) if "undo: " in line][-1]
     assert last.endswith(f"{aside} /etc/kubernetes/manifests/etcd-pod.yaml")
 
@@ -226,7 +226,9 @@ def test_a_script_whose_end_is_not_known_is_gone_on_with_first(tmp_path: Path) -
     running = [entry("restore", "command"), entry("restore", "started")]
     copy, script = list_changes(run_of(tmp_path, *safe, *running))
     assert copy.clause == "a copy of its data is in /var/lib/etcd-before-20260921-143000"
-    assert "may still run" in script.description and "/var/lib/etcd-backup/member" in script.description
+    assert (
+        "may still be running" in script.description and "/var/lib/etcd-backup/member" in script.description
+    )
     assert script.undo.startswith("first resume this restore") and ":resume" in script.undo
 
 
@@ -234,7 +236,7 @@ def test_a_second_attempt_of_the_script_does_not_forget_what_the_first_has_moved
     first = ended("restore", "Failed.", status=1, said=MOVED)
     second = ended("restore", "Failed.", status=2, said="required dependencies not found\n")
     script, data, *_ = list_changes(run_of(tmp_path, *first, entry("restore", "attempt", number=2), *second))
-    assert script.description.endswith("ended with exit code 2: it has moved the old data away")
+    assert script.description.endswith("exited with code 2: it has moved the old data away")
     assert data.moved_to == "/var/lib/etcd-backup/member" and data.is_certain
 
 
@@ -247,9 +249,9 @@ def test_what_was_brought_and_the_fresh_backup_are_told_and_need_no_way_back(tmp
     assert brought.clause.startswith(f"the two files of the backup are in {fresh.restore_directory}")
     assert backup.clause == f"a fresh backup is in {fresh.fresh_backup_directory}"
     assert not has_changes_to_undo(run) and not any("undo: " in line for line in format_change_report(run))
-    assert summarise_changes(planned, build_history(run.entries)).startswith("Nothing has to be undone. ")
+    assert summarise_changes(planned, build_history(run.entries)).startswith("Nothing needs to be undone. ")
     (cut,) = list_changes(run_of(tmp_path / "2", *ended("fresh", "No.", status=1), procedure=planned))
-    assert ", perhaps incomplete, is in " in cut.clause
+    assert ", possibly incomplete, is in " in cut.clause
 
 
 FROM_3 = decided(looked(placed(), found=survivors(900, 900, 900, running=frozenset({3}))), host="masternode3")
@@ -259,7 +261,7 @@ def test_what_was_done_through_the_api_is_told_apart(tmp_path: Path) -> None:
     run = run_of(tmp_path, *worked("redeploy etcd", "So."))
     assert "  through the API" in format_change_report(run) and not has_changes_to_undo(run)
     assert summarise_changes(made(), build_history(run.entries)) == (
-        "Nothing has to be undone. Through the API: etcd was told to redeploy, and continues by itself."
+        "Nothing needs to be undone. Through the API: etcd was told to redeploy, and continues on its own."
     )
 
 
@@ -300,7 +302,7 @@ def test_the_journal_tells_it_before_the_steps_and_only_for_restores(tmp_path: P
     run = run_of(tmp_path, *ended("aside masternode1", f"Kept as {DATA}."))
     said = format_run_details(run)
     assert any(DATA in line and "undo: " in line for line in said)
-    assert said.index("  What it changed, and how to undo that:") < said.index("  1. Check hosts and scripts")
+    assert said.index("  What it changed, and how to undo it:") < said.index("  1. Check hosts and scripts")
     assert format_change_report(replace(run, kind="backup")) == []
 
 
@@ -323,7 +325,7 @@ def test_a_host_that_disabled_etcd_itself_is_told_by_where_its_script_puts_the_m
     kept, there = shlex.split(change.undo)[-2:]
     assert kept == "/home/core/assets/manifests-stopped/etcd-pod.yaml"
     assert there == "/etc/kubernetes/manifests/etcd-pod.yaml"
-    # The script waits after it has moved: one that failed may have moved as well.
+    # The script waits after the move, so a failed script may have moved the manifest too.
     failed = ended("stop etcd masternode1", "It was ended.", status=143)
     (perhaps,) = list_changes(run_of(tmp_path / "2", *failed, procedure=planned))
     assert not perhaps.is_certain and perhaps.undo == change.undo
@@ -349,7 +351,7 @@ def test_after_a_quorum_restore_the_copy_is_what_was_before(tmp_path: Path) -> N
     short = planned.describe_changes(planned, build_history(run.entries))
     assert short.startswith(f"{advise_undoing()} On {told[0].host}: a copy of its data is in ")
     (running,) = list_changes(run_of(tmp_path / "2", *began("restore"), procedure=planned))
-    assert running.description.endswith("may still run") and ":resume" in running.undo
+    assert running.description.endswith("may still be running") and ":resume" in running.undo
 
 
 def test_what_a_way_back_has_changed_is_told_and_it_is_gone_on_with(tmp_path: Path) -> None:
@@ -365,10 +367,10 @@ def test_what_a_way_back_has_changed_is_told_and_it_is_gone_on_with(tmp_path: Pa
     )
     aside, data, manifest = list_changes(run)
     assert (aside.host, aside.moved_to, aside.is_certain) == ("masternode3", new, True)
-    assert (data.host, data.clause) == ("masternode1", "/var/lib/etcd/member was put back")
-    assert manifest.clause == "perhaps /etc/kubernetes/manifests/etcd-pod.yaml was put back"
+    assert (data.host, data.clause) == ("masternode1", "/var/lib/etcd/member was moved back")
+    assert manifest.clause == "perhaps /etc/kubernetes/manifests/etcd-pod.yaml was moved back"
     said = format_change_report(run)
-    assert f"  {advise_resuming()} By hand: " in said[-1] and ":undo" not in said[-1]
+    assert f"  {advise_resuming()} To do it by hand, " in said[-1] and ":undo" not in said[-1]
     assert back.describe_changes is not None
     assert back.describe_changes(back, build_history(run.entries)) == (
         f"{advise_resuming()} On masternode3: moved to {new}. "
@@ -403,7 +405,7 @@ def test_a_restore_that_ends_before_its_time_says_so(tmp_path: Path) -> None:
     assert f"{advise_undoing()} On masternode1: moved to {ASIDE}." in finished.message
 
 
-# -- the way back, planned
+# -- planning the undo
 
 
 def test_the_newest_restore_that_moved_something_can_be_put_back(tmp_path: Path) -> None:
@@ -422,15 +424,15 @@ def test_one_that_moved_nothing_is_not_offered(tmp_path: Path) -> None:
 def test_an_unfinished_one_is_abandoned_only_when_the_way_back_stands(tmp_path: Path) -> None:
     running = [entry("restore", "command", host="h", argv=["x"]), entry("restore", "started")]
     operations, planned = kept(tmp_path, *running)
-    with pytest.raises(NotAllowed, match="may still run"):
+    with pytest.raises(NotAllowed, match="may still be running"):
         operations.plan(UndoRequest(planned.id, abandon=True))
     assert Journal(tmp_path / "journal").read_run(planned.id).is_resumable, "it is not abandoned"
     operations, planned = kept(tmp_path / "2", *ended("stop etcd masternode1", f"{ASIDE}."))
-    with pytest.raises(NotAllowed, match="is not finished"):
+    with pytest.raises(NotAllowed, match="has not finished"):
         operations.plan(UndoRequest(planned.id))
     back = operations.plan(UndoRequest(planned.id, abandon=True))
     assert back.kind == undo_plan.KIND
-    assert Journal(tmp_path / "2" / "journal").read_run(planned.id).abandon_reason == "It is to be undone."
+    assert Journal(tmp_path / "2" / "journal").read_run(planned.id).abandon_reason == "It is being undone."
 
 
 def test_the_lock_of_an_unfinished_one_stays_until_the_way_back_takes_it_over(tmp_path: Path) -> None:
@@ -448,12 +450,12 @@ def test_it_is_not_put_back_twice(tmp_path: Path) -> None:
     journal = Journal(tmp_path / "journal")
     record, _ = journal.open_run(back, NOW)
     record.close()
-    with pytest.raises(NotAllowed, match="was begun and is not finished"):
+    with pytest.raises(NotAllowed, match="was started and has not finished"):
         operations.plan(UndoRequest(planned.id))
     record, _ = journal.open_run(back, NOW)
     record.write(NOW, "finished", ending="done", sentence="As before.")
     record.close()
-    with pytest.raises(NotAllowed, match="nothing left to be put back"):
+    with pytest.raises(NotAllowed, match="nothing left to undo"):
         operations.plan(UndoRequest(planned.id))
     assert operations.find_restore_to_undo() is None
 

@@ -1,4 +1,4 @@
-"""A restore that is ended at every step, in whatever way: gone on with to the same end, or put back whole."""
+"""A restore that is interrupted at any step, in any way, can be resumed or fully undone."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ from etcdtui.procedures.restore.steps.stop_hosts import make_can_stop_check
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.procedures import CutJournal, Killed
 from tests.restoring import OLD, Node, Restoring, Typist, decided
+from tests.support.restore.crashes import digest
 from tests.views import healthy
+
+__all__ = ["digest"]
 
 pytestmark = pytest.mark.long
 
@@ -45,14 +48,14 @@ def hosts(tmp_path: Path) -> Restoring:
 
 
 def lines_of(hosts: Restoring) -> list[tuple[str, str]]:
-    """What a whole run writes, line by line: kind and step."""
+    """Run a whole restore, and return the kind and step of each journal line."""
     finished, _ = hosts.run()
     assert finished.ending is Ending.DONE and hosts.restored, finished.message
     return [(e.kind, e.step) for e in hosts.journal.read_run("restore-1").entries]
 
 
 def cuts(lines: list[tuple[str, str]]) -> Iterator[tuple[int, str]]:
-    """Where kill -9 hurts most: around the line that announces a command, and around the one of its end."""
+    """Yield the points where kill -9 is most dangerous: around the start and the end of each command."""
     for number, (kind, _) in enumerate(lines, 1):
         if kind in ("command", "started", "ended"):
             yield from ((number, how) for how in ("torn", "after"))
@@ -75,7 +78,7 @@ def test_killed_around_every_command_it_comes_to_the_same_end_and_nothing_runs_t
 
 @pytest.mark.parametrize(
     ("shown", "word"),
-    [(healthy(), "has returned"), (healthy(endpoints=(), api=Reading()), "not known at present")],
+    [(healthy(), "has returned"), (healthy(endpoints=(), api=Reading()), "its state is unknown now")],
 )
 def test_a_quorum_that_came_back_while_nobody_watched_is_not_stopped_by_a_resume(
     hosts: Restoring, tmp_path: Path, shown: ClusterView, word: str
@@ -90,7 +93,7 @@ def test_a_quorum_that_came_back_while_nobody_watched_is_not_stopped_by_a_resume
     assert finished.ending is Ending.REFUSED and word in finished.message
     assert again.one.did == again.two.did == [] and again.jobs.began == []
     again.context.shown = hosts.context.shown
-    finished, _ = again.run()  # nothing was passed over by that
+    finished, _ = again.run()  # the refusal skipped no step
     assert finished.ending is Ending.DONE and again.restored
 
 
@@ -103,11 +106,11 @@ def test_what_is_begun_on_the_first_host_is_ended_and_a_known_quorum_stops_the_n
         return verdict.allowed, verdict.reason
 
     context.shown = healthy(endpoints=(), api=Reading())
-    assert not may(other)[0] and may(told.recovery)[0]  # by then hardly anybody can tell any more
+    assert not may(other)[0] and may(told.recovery)[0]  # by then, the quorum can rarely be read
     context.shown = healthy()
     assert not may(other)[0]
     allowed, said = may(told.recovery)
-    assert not allowed and "nothing more is stopped" in said
+    assert not allowed and "nothing more will be stopped" in said
     node = context.runners["masternode2"]
     assert isinstance(node, Node)
     del node.paths[other.get_manifest_path("etcd")]
@@ -116,14 +119,17 @@ def test_what_is_begun_on_the_first_host_is_ended_and_a_known_quorum_stops_the_n
 
 def test_dropped_connections_at_every_step_lead_to_the_same_end(hosts: Restoring, tmp_path: Path) -> None:
     for key in STEPS:
-        for how in ("dropped", "silent"):
+        for how in ("lost response", "unreachable"):
             again = Restoring(tmp_path / f"{key}-{how}".replace(" ", "-"))
             made = again.procedure
             node = again.one if made.get_step(key).host == "masternode1" else again.two
             human = Typist(made)
 
             def drop(engine: object, node: Node = node, how: str = how) -> None:
-                setattr(node, how, 2)
+                if how == "lost response":
+                    node.dropped = 2
+                else:
+                    node.silent = 2
 
             human.on.append((_runs(key), drop))
             finished, _ = again.run(made, human=human)
@@ -132,7 +138,7 @@ def test_dropped_connections_at_every_step_lead_to_the_same_end(hosts: Restoring
 
 
 def _runs(key: str) -> Callable[[Event], bool]:
-    """The first time that the step runs."""
+    """Return a predicate that matches only the first start of the step."""
     told = False
 
     def fits(event: Event) -> bool:
@@ -148,7 +154,7 @@ def _runs(key: str) -> Callable[[Event], bool]:
 def test_after_an_abort_at_any_step_the_journal_tells_the_commands_that_put_it_back(
     hosts: Restoring, key: str
 ) -> None:
-    """By hand, host by host, as the journal says; for the time after the script see the way back itself."""
+    """The commands run host by host, as the journal lists them. Other tests cover the undo procedure."""
     made = hosts.procedure
     finished, _ = hosts.run(made, human=Typist(made, lambda e: e.step == key))
     assert finished.ending is Ending.STOPPED
@@ -167,7 +173,7 @@ def test_after_an_abort_at_any_step_the_journal_tells_the_commands_that_put_it_b
 
 
 def backwards(found: Sequence[StepChange]) -> list[StepChange]:
-    """What is put back, in the order in which that is done."""
+    """Return the changes that can be undone, in the order of undoing them."""
     return sorted((one for one in found if one.undo), key=lambda one: one.undo_order)
 
 
@@ -194,7 +200,7 @@ def test_a_script_that_ends_half_way_is_put_back_by_what_the_journal_says(
 def aborted(hosts: Restoring, key: str) -> None:
     made = hosts.procedure
     hosts.run(made, human=Typist(made, lambda e: e.step == key))
-    hosts.journal.abandon(made.id, "Everything is put back.", 1.0)
+    hosts.journal.abandon(made.id, "It is being undone.", 1.0)
 
 
 def undo(hosts: Restoring) -> Procedure:
@@ -209,11 +215,11 @@ def test_the_way_back_after_an_abort_at_every_step(hosts: Restoring, key: str) -
     aborted(hosts, key)
     began = [what for node in (hosts.one, hosts.two) for what in node.did]
     if not began:
-        with pytest.raises(NotAllowed, match="nothing to be put back"):
+        with pytest.raises(NotAllowed, match="nothing to undo"):
             undo(hosts)
         return
     if key == "restore" and hosts.jobs.began[-1].endswith("restore"):
-        with pytest.raises(NotAllowed, match="may still run"):
+        with pytest.raises(NotAllowed, match="may still be running"):
             undo(hosts)
         return
     finished, human = hosts.run(undo(hosts))
@@ -230,12 +236,12 @@ def test_the_way_back_after_the_script(hosts: Restoring, fail: str) -> None:
     hosts.run(made, human=human)
     run = hosts.journal.read_run(made.id)
     if run.ending is not Ending.DONE:
-        hosts.journal.abandon(made.id, "Everything is put back.", 1.0)
+        hosts.journal.abandon(made.id, "It is being undone.", 1.0)
     finished, _ = hosts.run(undo(hosts))
     assert finished.ending is Ending.DONE and hosts.old, finished.message
 
 
-@pytest.mark.drill  # it takes a while: fifty ends
+@pytest.mark.drill  # slow, because it crashes fifty times
 def test_the_way_back_killed_around_every_command_comes_to_its_end(tmp_path: Path) -> None:
     first = Restoring(tmp_path / "first")
     first.run()

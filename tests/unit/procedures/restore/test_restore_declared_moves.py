@@ -1,4 +1,4 @@
-"""Whatever a restore moves on its hosts, its steps declare, and the undo returns it to its place."""
+"""Every file that a restore moves is declared by its step, and the undo moves it back."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ RESTORES = [record for record in RELEASED if record["procedure"] in ("restore", 
 
 
 def returned(told, *, ran=True):
-    """Host, target and possible sources of each file that the undo returns."""
+    """Return the possible sources of each file that the undo moves back, by host and target."""
     undo = UndoParameters("20260921-160000", ran, beside=told.beside)
     found = {}
     for step in make_undo_steps(told, undo):
@@ -68,7 +68,7 @@ def test_a_step_moves_nothing_that_it_does_not_declare(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("record", RESTORES, ids=lambda record: f"{record['title']} {len(record['steps'])}")
 def test_a_restore_of_the_released_program_is_undone(record, tmp_path):
-    """Each file returns from where that program's own steps put it."""
+    """Each file is moved back from where the steps of that version put it."""
     record = record | {"id": "old"}
     moves = [step for step in record["steps"] if step["key"].startswith(("stop ", "aside "))]
     began = [{"at": 1.0, "kind": "command", "step": step["key"]} for step in moves]
@@ -88,13 +88,13 @@ def test_a_restore_of_the_released_program_is_undone(record, tmp_path):
         *_, source, target = step["argv"]
         assert target in back[step["host"], source], step["key"]
 
-    # The undo is written down in today's words: it is still known as that of this restore.
+    # The undo is recorded in the current format, and is still matched to this restore.
     assert find_newest_restore_to_undo(journal.list_runs()).id == "old"
     undone, _ = journal.open_run(made, 4.0)
     undone.write(5.0, "finished", ending="done", sentence="As before.")
     undone.close()
     assert find_newest_restore_to_undo(journal.list_runs()) is None
-    with pytest.raises(NotAllowed, match="nothing left to be put back"):
+    with pytest.raises(NotAllowed, match="nothing left to undo"):
         require_undoable_restore(journal.read_run("old"), journal.list_runs(), 6.0)
 
 

@@ -1,4 +1,4 @@
-"""The restore of OpenShift 4.18 and newer: etcd alone is stopped."""
+"""The restore of OpenShift 4.18 and later, which stops only etcd."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from etcdtui.procedures.restore.host_state import check_other_hosts_stopped
 from etcdtui.procedures.restore.script_output import parse_script_progress
 from etcdtui.procedures.restore.steps import etcd_only
 from tests.support.records import rebuild_from_record
-from tests.support.restore.etcd_alone import BESIDE, SCRIPT, made, seen, stopped_by
+from tests.support.restore.etcd_alone import BESIDE, SCRIPT, made, newest, seen, stopped_by
 from tests.support.restore.plan import (
     keys,
     looked,
@@ -27,7 +27,7 @@ from tests.support.restore.plan import (
 )
 from tests.support.restore.steps import Place, place
 
-__all__ = ["place"]
+__all__ = ["newest", "place"]
 
 NODES = ("masternode1", "masternode2", "masternode3")
 
@@ -96,11 +96,11 @@ def test_the_box_is_understood() -> None:
         f"{moved}starting restore-etcd static pod\n##\n#  SNAPSHOT RESTORE COMPLETED  #\n##\n"
     )
     assert told.completed and told.restore_pod_started and not told.error
-    assert "calls the restore completed" in told.message
+    assert "reports that the restore is complete" in told.message
     full = parse_script_progress(
         f"{moved}folder /var/lib/etcd is not empty, please review and remove all files in it\n"
     )
-    assert "other things" in full.error and full.old_data_moved and not full.completed
+    assert "contains other files" in full.error and full.old_data_moved and not full.completed
 
 
 def stop_of(place: Place) -> Step:
@@ -121,9 +121,9 @@ def test_the_real_script_stops_etcd_and_leaves_the_rest(newest: Place) -> None:
     assert newest.two.at("/etc/kubernetes/manifests/kube-apiserver-pod.yaml").exists()
     found = stop.goal.check(newest.context)
     assert found.allowed and f"its manifest is {stopped_by(newest.two)}/etcd-pod.yaml" in found.reason
-    subprocess.run(stop.argv, capture_output=True, check=True)  # twice does no harm
+    subprocess.run(stop.argv, capture_output=True, check=True)  # running it twice is harmless
     newest.runs("etcd-rev")
-    assert "etcd-rev still runs" in stop.goal.check(newest.context).reason
+    assert "etcd-rev is still running" in stop.goal.check(newest.context).reason
     newest.runs()
     newest.do("aside masternode2")
     assert check_other_hosts_stopped(newest.decided)(newest.context).allowed

@@ -31,7 +31,7 @@ def read_state(place):
 
 
 def add_containers(survey, name, host):
-    """The survey in which the host ``name`` reports the containers of ``host``."""
+    """Return the survey with the containers of ``host`` in the report of the host called ``name``."""
     containers = parse_report(host.run(build_report_script(host.layout, name, ""))).containers
     reports = {**survey.reports, name: replace(survey.reports[name], containers=containers)}
     return replace(survey, reports=reports)
@@ -81,7 +81,7 @@ def test_plan_warns_about_another_pod_on_any_host_that_runs_a_script(host, surve
 
 
 def test_plan_up_to_4_17_warns_only_about_the_recovery_host(host):
-    """On the other hosts no script of OpenShift runs."""
+    """No OpenShift script runs on the other hosts."""
     host.start("hosted", "kube-apiserver-0", "kube-apiserver")
     survey = add_containers(looked(placed()), "masternode1", host)
     assert "hosted/kube-apiserver-0" in plan(survey, host="masternode1").warning

@@ -1,4 +1,4 @@
-"""A fresh backup of what still lives: where it is taken, when it is not, and that it is looked at."""
+"""The fresh backup before a restore: where it is taken, when it is skipped, and how it is verified."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_where_nothing_lives_or_its_host_is_not_reached_that_is_said_and_goes_on
     dead = looked(placed(), found=survivors(900, 900, 900, running=frozenset()))
     step = plan(dead).get_step("fresh")
     assert step.action is None and step.skip_if is not None
-    assert "without" not in [s.key for s in plan(dead).steps]  # the plan says so already
+    assert "without" not in [s.key for s in plan(dead).steps]  # the plan already mentions it
     found = step.skip_if(None)  # type: ignore[arg-type]
     assert found.allowed and "no snapshot can be taken" in found.reason
     silent = replace(host(2), link=Reading(None, None, Problem(Fault.SILENT, "No answer."), 1.0))
@@ -88,7 +88,7 @@ def test_the_hosts_own_script_takes_it_and_it_is_read_afterwards(taking: tuple[P
         step.goal.check(place.context)
     subprocess.run(step.argv, check=True, capture_output=True)
     found = step.goal.check(place.context)
-    assert found.allowed and "its checksum is right" in found.reason
+    assert found.allowed and "checksum verified" in found.reason
     (snapshot,) = Path(place.decided.fresh_backup_directory).glob("snapshot_*")
     assert snapshot.stat().st_mode & 0o077 == 0  # it holds every secret of the cluster
     whole = snapshot.read_bytes()
@@ -123,10 +123,10 @@ def test_a_member_that_died_meanwhile_and_too_little_room_are_reasons_not_to_tak
     full = report(1, disks={"folder": (GIB >> 10, "/dev/sda4")})
     monkeypatch.setattr(safety_backup, "fetch_host_report", lambda context, host: full)
     found = step.skip_if(place.context)
-    assert found.allowed and "1.0M are free" in found.reason and "on every host is kept" in found.reason
+    assert found.allowed and "only 1.0M is free" in found.reason and "on every host is kept" in found.reason
     place.world.shown = healthy(endpoints=(gone(1), endpoint(2), endpoint(3)))
     found = step.skip_if(place.context)
-    assert found.allowed and "has stopped answering" in found.reason
+    assert found.allowed and "has stopped responding" in found.reason
 
 
 @pytest.mark.parametrize("room", [True, False])
@@ -138,7 +138,7 @@ def test_one_that_is_passed_over_is_shown_so_and_asked_about_before_the_cluster_
     )
 
     def full(context: StepContext) -> CheckResult:
-        return CheckResult(not room, "1.0M are free for /backup, 80M are wanted. No fresh backup is taken.")
+        return CheckResult(not room, "/backup needs 80M, but only 1.0M is free. No fresh backup is taken.")
 
     job = replace(
         fresh, skip_if=full, prechecks=(), goal=None, action=replace(fresh.action, progress_files=None)
@@ -153,7 +153,7 @@ def test_one_that_is_passed_over_is_shown_so_and_asked_about_before_the_cluster_
         return
     assert states["fresh"] is StepState.SKIPPED and finished.ending is Ending.CANCELLED
     (asked,) = human.questions
-    assert asked.step == "without" and "80M are wanted" in asked.message
+    assert asked.step == "without" and "needs 80M" in asked.message
     assert asked.message.endswith("Continue without a fresh backup?")
 
 
@@ -161,6 +161,6 @@ def test_what_the_script_said_is_the_reason_why_there_is_none() -> None:
     seen = looked(placed(), found=survivors(900, 900, 900, running=frozenset({1})))
     explain = plan(seen).get_step("fresh").action.explain
     assert explain is not None
-    assert "not done after 15 min" in explain(124, "")
+    assert "did not finish within 15 min" in explain(124, "")
     said = explain(1, "required dependencies not found\n")
     assert "required dependencies not found" in said and "Nothing has been stopped" in said

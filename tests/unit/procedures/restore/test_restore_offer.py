@@ -1,4 +1,4 @@
-"""What may be chosen for a restore, and how far the look for that is."""
+"""The backups and hosts that are offered for a restore, and the progress of the survey."""
 
 from __future__ import annotations
 
@@ -44,7 +44,8 @@ def offered() -> RestoreOptions:
 
 def test_every_backup_is_told_with_what_forbids_it_or_has_to_be_typed() -> None:
     told = {one.backup.stamp: one for one in offered().backups}
-    assert list(told) == sorted(told, reverse=True) and len(told) == 6  # one lies on a host
+    # one of them is on a host
+    assert list(told) == sorted(told, reverse=True) and len(told) == 6
     best = told[stamp_of(NOW - 7200)]
     assert best.proposed and best.refusal is None and [a.phrase for a in best.risks] == ["lose 100 revisions"]
     assert best.gap is not None and best.gap.revisions == 100
@@ -56,7 +57,7 @@ def test_every_backup_is_told_with_what_forbids_it_or_has_to_be_typed() -> None:
 
 
 def test_what_is_offered_is_what_the_plan_takes() -> None:
-    """A backup without a refusal can be planned, one with it is refused in the same words."""
+    """The plan refuses a backup with the same message as the list of options."""
     told = offered()
     for one in told.backups:
         if one.refusal is None:
@@ -71,10 +72,10 @@ def test_every_host_is_told_with_what_speaks_for_it_or_forbids_it() -> None:
     assert told.proposed is not None
     one, *others = list_host_options(told.survey, told.proposed.backup)
     assert one.name == "masternode1" and one.proposed and not one.refusal
-    assert one.checks[0] == "SSH ok" and "etcd answers" in one.checks
+    assert one.checks[0] == "SSH ok" and "etcd responds" in one.checks
     assert {o.name: o.refusal for o in others} == {
         "masternode2": "It cannot be checked: It does not answer.",
-        "masternode3": "It has no crictl, which shows its containers.",
+        "masternode3": "It has no crictl, which is needed to list its containers.",
     }
     assert not any(o.proposed for o in others)
 

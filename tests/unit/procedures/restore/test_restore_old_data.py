@@ -1,4 +1,4 @@
-"""An undo returns the very data from before the restore, or refuses before it stops anything."""
+"""An undo brings back exactly the data from before the restore, or is refused before it stops anything."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def before_anything_stops(place: Place, back: Procedure) -> CheckResult:
 
 
 def test_nothing_is_stopped_where_the_old_data_was_deleted(place: Place, back: Procedure) -> None:
-    """As the end of a restore advises after some healthy days."""
+    """The end of a restore advises deleting it after a few healthy days."""
     assert before_anything_stops(place, back).allowed
     shutil.rmtree(place.decided.get_moved_data_path(place.other))
     verdict = before_anything_stops(place, back)
@@ -60,7 +60,7 @@ def test_where_another_restore_moved_it_on_the_safety_copy_returns(place: Place,
 def test_data_that_etcd_made_since_it_was_stopped_is_not_taken_for_the_old(
     place: Place, back: Procedure, host: str
 ) -> None:
-    """A rollout was under way, and wrote the manifest once more."""
+    """A rollout was in progress, and wrote the manifest again."""
     step = back.get_step(f"data {host}")
     carry_out(place, replace(back, steps=back.steps[: back.steps.index(step)]))
     made = Path(
@@ -77,7 +77,7 @@ def test_data_that_etcd_made_since_it_was_stopped_is_not_taken_for_the_old(
 
 
 def test_a_restore_before_another_one_is_undone_after_it(tmp_path: Path) -> None:
-    """On the recovery host, the later one has put its data where the earlier one kept its own."""
+    """On the recovery host, the later restore has put its data where the earlier one kept its own."""
     operations, first = kept(tmp_path, *ended("stop etcd masternode1", f"{ASIDE}."))
     journal = Journal(tmp_path / "journal")
     journal.abandon(first.id, "Another backup is better.", NOW)
@@ -89,6 +89,6 @@ def test_a_restore_before_another_one_is_undone_after_it(tmp_path: Path) -> None
         record.write(NOW + 61, one.kind, one.step, **one.facts)
     record.write(NOW + 62, "finished", ending="done", sentence="It is restored.")
     record.close()
-    with pytest.raises(NotAllowed, match="“Restore it again” came after it"):
+    with pytest.raises(NotAllowed, match="“Restore it again” ran later, and must be undone first"):
         operations.plan(UndoRequest(first.id))
     assert operations.plan(UndoRequest(second.id)).kind == "restore-undone"

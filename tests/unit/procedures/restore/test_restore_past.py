@@ -1,4 +1,4 @@
-"""Who still watches the past is asked of the API, too: it answers 410 Gone, or says nothing."""
+"""A test watch on the API shows whether clients notice the restore: it gets 410 Gone, or stays silent."""
 
 from __future__ import annotations
 
@@ -55,7 +55,9 @@ def test_raised_and_gone_whoever_watched_lists_anew() -> None:
     listened(told, context)
     gate, said = watchers(told, context)
     assert gate.kind is GateKind.NONE
-    assert f"a watch from revision {format_number(10_400)} was answered with 410 Gone: clients list" in said
+    assert (
+        f"a watch from revision {format_number(10_400)} was answered with 410 Gone, so clients relist" in said
+    )
     assert "Restart" not in left(told, context)
 
 
@@ -65,12 +67,12 @@ def test_the_report_says_once_whether_anybody_is_left_behind() -> None:
         listened(told, context)
         lines = list(report._format_report_lines(told, context.view(), cast(StepContext, context)))
         (line,) = [one for one in lines if "etcd restarted at" in one]
-        assert ("clients list again" in line) is (said == [GONE])
+        assert ("so clients relist" in line) is (said == [GONE])
         assert ("operators (delete" in line) is (said == [])
 
 
 def test_what_was_written_between_the_plan_and_the_stop_is_counted_as_lost() -> None:
-    """Hours may lie between them: what is typed and what is reported must be the loss of now."""
+    """Hours can pass in between, so the prompt and the report must show the current loss."""
     told, context = replace(decided(), highest_revision=10_000), Asked([GONE], **RAISED)
     lost = f"{format_number(10_400 - 800)} revisions: everything written since {told.backup.when}"
     (step,) = [step for step in run_script.make_restore_script_steps(told) if step.key == "restore"]
@@ -79,11 +81,11 @@ def test_what_was_written_between_the_plan_and_the_stop_is_counted_as_lost() -> 
     assert lost in gate.prompt and gate.phrase == told.phrase
     assert f"- lost: {lost}" in report._format_report_lines(told, context.view(), cast(StepContext, context))
     context = Asked([GONE], etcd=803)
-    assert "You lose 9,200 revisions: " in step.make_gate(cast(StepContext, context)).prompt
+    assert "You will lose 9,200 revisions: " in step.make_gate(cast(StepContext, context)).prompt
 
 
 def test_a_backup_with_a_higher_revision_than_the_present_data_loses_no_negative_number() -> None:
-    """It is from before an earlier restore."""
+    """Such a backup dates from before an earlier restore."""
     told = replace(decided(), highest_revision=500)
     uncounted = f"everything written since {told.backup.when}"
     assert told.backup.revision > 600
@@ -109,7 +111,7 @@ def test_raised_and_nobody_is_told_is_behind_with_the_reason(said: list[dict[str
     gate, sentence = watchers(told, context)
     assert gate.kind is GateKind.CONFIRM
     assert (
-        f"was raised above that, but a watch from revision {format_number(10_400)} {words}: clients do not"
+        f"was raised above that, but a watch from revision {format_number(10_400)} {words}, so clients do not"
         in sentence
     )
     assert "operators (delete" in left(told, context)
@@ -151,7 +153,7 @@ def test_an_error_that_quotes_other_answers_is_still_not_tried() -> None:
 
 def test_where_no_revision_of_before_is_known_the_api_is_not_asked() -> None:
     told, context = replace(decided(), highest_revision=0), Asked([GONE], etcd=803)
-    assert "no revision of before is known" in listened(told, context)
+    assert "no earlier revision is known" in listened(told, context)
     assert context.asked == []
 
 
@@ -168,5 +170,5 @@ def test_without_an_api_nothing_is_tried() -> None:
 def test_the_first_error_counts_and_what_is_no_watch_is_none() -> None:
     assert watches.classify_watch_events([ADDED, GONE]) == (WatchResult.GONE, "")
     assert watches.classify_watch_events([]) == (WatchResult.SILENT, "")
-    with pytest.raises(UnexpectedOutput, match="unexpected answer to a watch"):
+    with pytest.raises(UnexpectedOutput, match="unexpected response to a watch"):
         watches.classify_watch_events([{"type": "ADDED"}])

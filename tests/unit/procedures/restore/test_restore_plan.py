@@ -1,4 +1,4 @@
-"""The plan of a restore: which backup, which host, what is refused, what has to be typed."""
+"""The plan of a restore: the choice of backup and host, refusals, and required phrases."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_the_newest_proven_backup_of_this_cluster_is_taken_unless_another_is_nam
         (placed(manifest=False), "never verified"),
         (placed(good=False), "never verified"),
         (placed(only=1), "is incomplete"),
-        (placed(name="other", members=(member(9, peer_urls=(), client_urls=()),)), "of another cluster"),
+        (placed(name="other", members=(member(9, peer_urls=(), client_urls=()),)), "from another cluster"),
         (placed(Location(LocationKind.STORE, "nexus")), "only in nexus"),
     ],
 )
@@ -59,7 +59,7 @@ def test_what_must_not_be_restored_is_refused(wrong: BackupCopy, said: str) -> N
 def test_without_any_and_with_an_unknown_stamp_it_is_refused() -> None:
     with pytest.raises(NotAllowed, match="No verified backup"):
         plan(looked())
-    with pytest.raises(NotAllowed, match="No backup is called"):
+    with pytest.raises(NotAllowed, match="There is no backup called"):
         plan(looked(placed()), backup="2020-01-01_000000")
 
 
@@ -69,7 +69,7 @@ def test_another_release_has_to_be_typed_and_so_has_an_unknown_one() -> None:
     (ack,) = decided(looked(placed(version="4.15.9"), found=survivors(700, 700, 700))).accept
     assert ack.title == "Accept another minor release" and ack.phrase == "accept 4.15.9 on 4.16.3"
     (ack,) = decided(looked(placed(version=""), found=survivors(700, 700, 700))).accept
-    assert "does not say" in ack.sentence
+    assert "does not record its release" in ack.sentence
     assert decided(looked(placed(), found=survivors(700, 700, 700))).accept == ()
 
 
@@ -91,7 +91,8 @@ def test_newer_data_of_a_living_member_has_to_be_given_up_in_so_many_words() -> 
 
 def test_a_cluster_that_answers_and_a_forced_backup_have_to_be_typed() -> None:
     seen = looked(placed(dirty=True), view=healthy(), found=survivors(800, 800, 800))
-    told = decided(seen, backup=stamp_of(NOW - 7200))  # a forced one is taken only by its name
+    # A forced backup is used only if it is named
+    told = decided(seen, backup=stamp_of(NOW - 7200))
     assert told.accept[0].phrase == "take prod back"
     assert any(ack.key == "dirty" for ack in told.accept)
 
@@ -106,8 +107,8 @@ def test_a_cluster_of_which_nobody_can_tell_has_to_be_typed_too() -> None:
     )
     (ack,) = decided(looked(placed(), view=unknown, found=found)).accept
     assert ack.phrase == "take prod back" and ack.title == "Accept that quorum is unknown"
-    assert ack.key != "answers"  # the way back takes that for a quorum that was there
-    assert ack.sentence.startswith("It is not known whether etcd has quorum")
+    assert ack.key != "answers"  # the undo would take that key to mean that there was a quorum
+    assert ack.sentence.startswith("It is unknown whether etcd has quorum")
 
 
 # -- the host
@@ -122,7 +123,7 @@ def test_a_host_whose_member_lives_comes_before_newer_data_and_a_near_copy() -> 
 
 
 def test_the_arbiter_is_the_last_choice_though_its_member_lives_with_the_newest_data() -> None:
-    """Without an API server beside it, etcd alone would serve nobody after the restore."""
+    """An arbiter has no API server, so its etcd would have no clients after the restore."""
 
     def with_pods(number: int, *pods: str) -> HostView:
         seen = host(number)
@@ -140,13 +141,13 @@ def test_the_arbiter_is_the_last_choice_though_its_member_lives_with_the_newest_
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"script": "#!/bin/sh\n"}, "not one that this etcdtui knows"),
+        ({"script": "#!/bin/sh\n"}, "does not recognise the cluster-restore.sh"),
         ({"certificates": {"peer": "valid", "serving": "ended"}}, "serving certificate has expired"),
         ({"certificates": {"peer": "other", "serving": "valid"}}, "not for its own address"),
-        ({"certificates": {}}, "no peer and serving certificate of masternode1"),
-        ({"crictl": False}, "it has no crictl"),
-        ({"data_size": 60 * GIB}, "are needed"),
-        ({"disks": {}}, "not known"),
+        ({"certificates": {}}, "no peer and serving certificate for masternode1"),
+        ({"has_crictl": False}, "it has no crictl"),
+        ({"data_size": 60 * GIB}, "50G free but needs 60G"),
+        ({"disks": {}}, "free disk space is unknown"),
     ],
 )
 def test_a_host_that_cannot_take_it_is_not_taken(changes: dict[str, object], said: str) -> None:
@@ -157,13 +158,13 @@ def test_a_host_that_cannot_take_it_is_not_taken(changes: dict[str, object], sai
 
 
 def test_room_on_one_disk_is_added_up() -> None:
-    """Data, copy and backup may each fit, and not together."""
+    """The data, its copy and the backup may each fit, but not all together."""
     small = {name: (GIB + (50 << 20), "/dev/sda4") for name in ("data", "parent", "folder")}
-    with pytest.raises(NotAllowed, match="are free on its /dev/sda4"):
+    with pytest.raises(NotAllowed, match=r"its /dev/sda4 has .* free but needs"):
         plan(looked(placed(), reports={1: report(1, disks=small)}), host="masternode1")
     apart = {name: (GIB + (50 << 20), f"/dev/{name}") for name in ("data", "parent", "folder")}
-    # Copied beside the data's own disk, and then moved there by the script.
-    with pytest.raises(NotAllowed, match=r"are free on its /dev/parent, 2[.]0G"):
+    # The copy is made on the parent's disk, and the script then moves the data there too.
+    with pytest.raises(NotAllowed, match=r"its /dev/parent has .* free but needs 2[.]0G"):
         plan(looked(placed(), reports={1: report(1, disks=apart)}), host="masternode1")
     apart["parent"] = (2 * GIB + (50 << 20), "/dev/parent")
     assert decided(looked(placed(), reports={1: report(1, disks=apart)}), host="masternode1")
@@ -183,7 +184,7 @@ def test_what_is_moved_out_of_the_data_folder_needs_room_on_another_disk_alone()
     )  # a quorum restore moves nothing
     apart = one | {"kept": (5 * GIB, "/dev/sdc")}
     assert estimate_required_bytes(replace(told, disks=apart), (100, 10))["parent"] == GIB + 100 + 20 * GIB
-    with pytest.raises(NotAllowed, match="are free on its /dev/sda4"):
+    with pytest.raises(NotAllowed, match=r"its /dev/sda4 has .* free but needs"):
         plan(looked(placed(), reports={1: replace(told, disks=apart)}), host="masternode1")
 
 
@@ -222,17 +223,17 @@ def test_a_backup_that_failed_its_rehearsal_is_restored_only_if_that_is_typed() 
 
 def test_a_member_whose_host_nobody_named_stops_the_plan() -> None:
     found = (*survivors(900, 900, 900), Survivor("masternode4", "", error="Unknown."))
-    with pytest.raises(NotAllowed, match="host of masternode4 is not known"):
+    with pytest.raises(NotAllowed, match="host of masternode4 is unknown"):
         plan(looked(placed(), found=found))
 
 
 def test_a_host_whose_etcd_could_not_be_asked_afterwards_is_not_taken() -> None:
-    """The step after the script could never be passed."""
+    """The check after the script could never pass."""
     silent = member(1, name="masternode1", client_urls=())
     listing = replace(healthy().members.value, members=(silent, member(2), member(3)))  # type: ignore[type-var]
     view = lost(members=Reading(listing, NOW - 1))
     found = survivors(900, 900, 900, running=frozenset())
-    with pytest.raises(NotAllowed, match="client URL of etcd on masternode1 is not known"):
+    with pytest.raises(NotAllowed, match="client URL of etcd on masternode1 is unknown"):
         plan(looked(placed(), view=view, found=found), host="masternode1")
     assert plan(looked(placed(), view=view, found=found), host="masternode2")
 
@@ -286,7 +287,8 @@ def test_the_steps_come_in_an_order_in_which_nothing_is_lost() -> None:
 
 def test_the_gates_name_cluster_point_in_time_and_what_is_lost() -> None:
     made = plan(looked(placed(), found=survivors(900, 900, 900, running=frozenset({3}))))
-    assert step_of(made, "begin").already_done is None  # asked also where everything is stopped already
+    # It prompts even if everything is already stopped
+    assert step_of(made, "begin").already_done is None
     assert step_of(made, "begin").gate.phrase == "prod"
     when = time.strftime("%Y-%m-%d %H:%M", time.localtime(NOW - 7200))
     gate = step_of(made, "restore").gate
@@ -330,21 +332,21 @@ def test_with_hosts_that_are_off_the_end_is_done_but_not_whole() -> None:
 
 def test_what_is_down_already_is_not_said_to_go_down() -> None:
     begin = step_of(plan(looked(placed())), "begin")
-    assert begin.title == "Confirm stopping prod" and "has no quorum already" in begin.explanation
+    assert begin.title == "Confirm stopping prod" and "has already lost quorum" in begin.explanation
     answers = looked(placed(), view=healthy(), found=survivors(900, 900, 900))
     begin = step_of(plan(answers), "begin")
-    assert "prod is down until the end" in begin.explanation
+    assert "prod will be down until" in begin.explanation
 
 
 def test_one_number_says_everywhere_what_the_newest_data_has_beyond_the_backup() -> None:
-    """Of a member that is gone more was seen than anybody has: that is told apart."""
+    """Revisions that were observed on a member that is gone are reported separately."""
     seen = looked(placed(), found=survivors(850, 840, 840, running=frozenset({1})))
     made = plan(seen)
-    assert "50 revisions on masternode1 are lost" in step_of(made, "accept newer").explanation
+    assert "You will lose 50 revisions that masternode1 has" in step_of(made, "accept newer").explanation
     assert step_of(made, "accept newer").gate.phrase == "lose 50 revisions"
     told = made.decision
-    assert told.lost.startswith("50 revisions that masternode1 has, and 50 more seen before: ")
-    assert told.highest_revision == 900, "who watches the API may remember that one"
+    assert told.lost.startswith("50 revisions that masternode1 has, and 50 more seen earlier: ")
+    assert told.highest_revision == 900, "API clients may remember that revision"
     assert plan(looked(placed())).decision.lost.startswith("100 revisions: ")
 
 

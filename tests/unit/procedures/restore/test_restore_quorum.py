@@ -1,4 +1,4 @@
-"""The quorum restore: a survivor's own data goes on, without a backup."""
+"""The quorum restore, which continues with the data of a surviving member and needs no backup."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def test_data_of_others_that_is_newer_has_to_be_given_up_in_so_many_words() -> N
     ] and told.lost == "50 revisions of masternode2"
     assert "1 revision of masternode2" in decided(seen(900, 901, 900), "masternode1").lost
     raised = decided(seen(900, 1_000_000_950, 900), "masternode1").lost
-    assert "revisions (with those that a restore skipped) of masternode2" in raised
+    assert "revisions (including those that a restore skipped) of masternode2" in raised
     without = decided(seen(900, 950, 900, without=frozenset({2})))
     assert without.recovery.host in ("masternode1", "masternode3") and without.accept[0].key == "newer"
 
@@ -87,8 +87,8 @@ def test_data_that_nobody_sees_has_to_be_accepted_and_its_host_to_be_off() -> No
     made = plan(seen(view=view, found=found, reports={2: "No answer.", 3: "No answer."}))
     phrases = [a.phrase for a in made.decision.accept]
     assert phrases == ["go on without masternode2 and masternode3"]
-    assert "masternode2 and masternode3: not waited for" in made.get_step("redeploy etcd").explanation
-    assert made.get_step("members").title == "Check the member of masternode1"
+    assert "does not wait for masternode2 and masternode3" in made.get_step("redeploy etcd").explanation
+    assert made.get_step("members").title == "Check the member on masternode1"
     assert made.get_step("members").explanation == "It is the only member until the other hosts are rebuilt."
 
 
@@ -118,29 +118,29 @@ def test_a_cluster_with_its_quorum_needs_none() -> None:
 
 
 def test_a_cluster_that_may_have_its_quorum_needs_none_either() -> None:
-    """One confirmed read is a quorum, also where fewer than that are seen from here."""
-    with pytest.raises(NotAllowed, match=r"prod has quorum: .* still reads through a quorum"):
+    """A single confirmed read shows a quorum, even if too few members are reachable from here."""
+    with pytest.raises(NotAllowed, match=r"prod has quorum, .* still serves quorum reads"):
         plan(seen(view=healthy(endpoints=(endpoint(1), gone(2), gone(3)))))
     silent = Problem(Fault.NOT_QUERIED, "Nobody asked.")
     unasked = (
         endpoint(n, status=Reading(None, None, silent), reads=Reading(None, None, silent)) for n in (1, 2, 3)
     )
-    with pytest.raises(NotAllowed, match="not known whether prod has quorum"):
+    with pytest.raises(NotAllowed, match="unknown whether prod has quorum"):
         plan(seen(view=healthy(endpoints=tuple(unasked), api=Reading())))
 
 
 def test_an_older_release_has_no_such_script_and_is_told_what_else_would_do() -> None:
     with pytest.raises(NotAllowed) as refused:
         plan(seen(without=frozenset({1, 2, 3})))
-    assert "it has no quorum-restore.sh with its pod" in str(refused.value)
+    assert "it lacks quorum-restore.sh or its pod" in str(refused.value)
     assert "4.18" in refused.value.hint and "restore a backup" in refused.value.hint
-    with pytest.raises(NotAllowed, match="elsewhere is no host of prod"):
+    with pytest.raises(NotAllowed, match="elsewhere is not a host of prod"):
         plan(seen(), "elsewhere")
 
 
 def test_a_host_without_data_of_this_cluster_does_not_go_on() -> None:
     bare = tuple(Survivor(f"masternode{n}", f"masternode{n}", error="There is none.") for n in (1, 2, 3))
-    with pytest.raises(NotAllowed, match="no data of this cluster to go on with: There is none"):
+    with pytest.raises(NotAllowed, match="no usable data from this cluster: There is none"):
         plan(seen(found=bare))
 
 
@@ -152,7 +152,7 @@ def test_it_is_made_again_from_its_record_step_by_step() -> None:
     ]
 
 
-# -- what the adviser says
+# -- the advice
 
 
 def test_the_adviser_offers_it_where_the_newest_data_has_the_script() -> None:
@@ -164,11 +164,11 @@ def test_the_adviser_offers_it_where_the_newest_data_has_the_script() -> None:
         )
 
     assert "Quorum restore from masternode2" in said(seen(900, 950, 900))
-    assert "masternode1 and masternode3 has" in said(seen(900, 950, 900, without=frozenset({2})))
+    assert "is on masternode1 and masternode3" in said(seen(900, 950, 900, without=frozenset({2})))
     assert "Quorum restore" not in said(seen(900, 950, 900, without=frozenset({1, 2, 3})))
 
 
-# -- what is checked, and what is put back
+# -- checks and undo
 
 
 def quorum(place: Place) -> QuorumDecision:
@@ -190,7 +190,7 @@ def quorum(place: Place) -> QuorumDecision:
 
 
 def run_step(place: Place) -> list[str]:
-    """What forbids the script now."""
+    """Return the reasons of the prechecks that block the script."""
     step = next(s for s in quorum_plan.build("q", "prod", quorum(place), ()).steps if s.key == "restore")
     return [v.reason for check in step.prechecks if not (v := check(place.context)).allowed]
 
@@ -214,7 +214,7 @@ def test_nor_while_a_host_that_is_said_to_be_off_answers(newest: Place) -> None:
     stopped(newest)
     newest.decided = replace(newest.decided, others=(replace(newest.other, reached=False),))
     said = run_step(newest)
-    assert len(said) == 1 and "masternode2 answers by SSH again" in said[0]
+    assert len(said) == 1 and "masternode2 responds over SSH again" in said[0]
 
 
 def test_an_etcd_with_less_than_its_data_had_is_not_its_data(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -232,13 +232,13 @@ def test_an_etcd_with_less_than_its_data_had_is_not_its_data(monkeypatch: pytest
     )
     assert given is not None and "Lost: 20 revisions of masternode3." in given.check(context).reason
     runner.on("endpoint", "status", out=status(cast(Any, told), revision=949))
-    assert not step.goal.check(context).allowed and "that is not its data" in step.goal.check(context).reason
+    assert not step.goal.check(context).allowed and "not the same data" in step.goal.check(context).reason
     runner.on("member", "list", out=member_list("masternode9"))
-    assert "is not itself alone" in step.goal.check(context).reason
+    assert "should be the only member" in step.goal.check(context).reason
 
 
 def test_the_way_back_knows_it_and_the_hosts_own_script(newest: Place) -> None:
-    """The data as it was comes from the copy; what etcd wrote on into it is kept."""
+    """The original data comes from the safety copy, and what etcd wrote since is kept."""
     mark(newest)
     stopped(newest)
     assert Path(stopped_by(newest.two), "etcd-pod.yaml").exists()

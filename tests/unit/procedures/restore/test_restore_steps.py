@@ -1,4 +1,4 @@
-"""The steps of a restore on hosts that are folders of this machine: what they look at, and what they do."""
+"""The checks and commands of the restore steps, on hosts that are local directories."""
 
 from __future__ import annotations
 
@@ -27,8 +27,10 @@ from etcdtui.procedures.restore.steps.stop_hosts import make_confirm_off_steps
 from tests.procedures import FakeRunner
 from tests.shelved import packed
 from tests.snapshotfiles import FORMER, OPENSHIFT, REAL
-from tests.support.restore.steps import Place, Quiet
+from tests.support.restore.steps import Place, Quiet, place
 from tests.views import NOW, api, endpoint, gone, healthy
+
+__all__ = ["place"]
 
 # -- the other hosts
 
@@ -37,11 +39,11 @@ def test_a_pod_is_stopped_when_its_manifest_is_away_and_nothing_of_it_runs(place
     place.runs("etcd", "etcdctl", "kube-apiserver")
     allowed, said = place.is_so("stop etcd masternode2")
     assert not allowed and "is still on masternode2" in said
-    for _ in range(2):  # gone on with while its containers still end
+    for _ in range(2):  # resumed while its containers are still stopping
         place.do("stop etcd masternode2")
     allowed, said = place.is_so("stop etcd masternode2")
     assert not allowed and said == (
-        "On masternode2 etcd and etcdctl still run "
+        "etcd and etcdctl are still running on masternode2 "
         "(crictl: 0123456789abcdef Running etcd; 0123456789abcdef Running etcdctl)."
     )
     place.runs("kube-apiserver")
@@ -55,8 +57,9 @@ def test_a_manifest_that_is_put_back_is_seen(place: Place) -> None:
     assert host_state.check_other_hosts_stopped(place.decided)(place.context).allowed
     place.two.at("/etc/kubernetes/manifests/etcd-pod.yaml").write_text("again")
     verdict = host_state.check_other_hosts_stopped(place.decided)(place.context)
-    assert not verdict.allowed and "somebody put it back" in verdict.reason
-    place.do("stop etcd masternode2")  # -n: what was set aside first is never written over
+    assert not verdict.allowed and "someone put it back" in verdict.reason
+    # mv -n never overwrites the manifest that was moved first
+    place.do("stop etcd masternode2")
     aside = place.two.at("/etc/kubernetes/etcd-pod.restore-20260921-143000.yaml")
     assert aside.read_text() == "etcd" and not place.is_so("stop etcd masternode2")[0]
 
@@ -80,7 +83,7 @@ def test_data_is_never_copied_out_of_a_mount(place: Place) -> None:
         data.symlink_to(elsewhere)
         (data / "member").mkdir()
         verdict = place.step("aside masternode2").prechecks[-1](place.context)
-    assert not verdict.allowed and "is on another mount than" in verdict.reason
+    assert not verdict.allowed and "are on different mounts" in verdict.reason
 
 
 def test_data_is_kept_under_a_dated_name_and_new_data_is_noticed(place: Place) -> None:
@@ -90,13 +93,13 @@ def test_data_is_kept_under_a_dated_name_and_new_data_is_noticed(place: Place) -
     assert place.is_so("aside masternode2")[0]
     place.two.at("/var/lib/etcd/member/snap/db").write_bytes(b"new")
     allowed, said = place.is_so("aside masternode2")
-    assert not allowed and "etcd was started once more on masternode2" in said
+    assert not allowed and "etcd was started again on masternode2" in said
 
 
 def test_another_machine_at_that_address_is_not_touched(place: Place) -> None:
     wrong = replace(place.other, node="masternode7", host="masternode2")
     verdict = host_state.make_host_identity_check(wrong)(place.context)
-    assert not verdict.allowed and "calls itself" in verdict.reason
+    assert not verdict.allowed and "not masternode7, so it is left unchanged" in verdict.reason
     assert host_state.make_host_identity_check(place.other)(place.context).allowed
 
 
@@ -127,10 +130,10 @@ def test_a_runtime_that_does_not_tell_is_no_proof(place: Place, monkeypatch: pyt
     if shutil.which("crictl"):
         pytest.skip("this machine has a crictl of its own")
     verdict = host_state.check_other_hosts_stopped(place.decided)(place.context)
-    assert not verdict.allowed and "does not respond" in verdict.reason
+    assert not verdict.allowed and "crictl on masternode2 is not responding" in verdict.reason
 
 
-# -- a host that is said to be off
+# -- a host that the user confirms to be off
 
 
 @pytest.fixture
@@ -153,7 +156,7 @@ def test_a_host_that_is_off_answers_nobody(off: tuple[Place, FakeRunner]) -> Non
     runner.on("true", raises=Unreachable("masternode2: no route to host."))
     for fault in (Fault.SILENT, Fault.UNREACHABLE):
         place.world.shown = healthy(endpoints=(endpoint(1), gone(2, fault), endpoint(3)))
-        assert off_verdict(place) == (True, "Nothing of masternode2 answers.")
+        assert off_verdict(place) == (True, "Nothing on masternode2 responds.")
 
 
 @pytest.mark.parametrize(
@@ -178,7 +181,7 @@ def test_a_fault_of_the_host_that_asks_tells_nothing_of_the_one_that_is_asked(
         shown = replace(gone(2), status=Reading(None, None, problem, NOW))
         place.world.shown = healthy(endpoints=(endpoint(1), shown, endpoint(3)))
         allowed, told = off_verdict(place)
-        assert allowed and "could not be checked" in told and "only you confirm" in told
+        assert allowed and "could not be checked" in told and "only you can confirm" in told
 
 
 def test_a_refused_connection_is_no_running_etcd_and_no_host_that_is_off(
@@ -188,23 +191,23 @@ def test_a_refused_connection_is_no_running_etcd_and_no_host_that_is_off(
     runner.on("true", raises=Unreachable("masternode2: no route to host."))
     place.world.shown = healthy(endpoints=(endpoint(1), gone(2, Fault.REFUSED), endpoint(3)))
     allowed, told = off_verdict(place)
-    assert allowed and "refuses connections" in told and "Only you confirm" in told
-    assert "Nothing of" not in told
+    assert allowed and "refuses connections" in told and "Only you can confirm" in told
+    assert "Nothing on" not in told
 
 
 def test_a_host_whose_etcd_runs_is_not_off_whatever_is_said(off: tuple[Place, FakeRunner]) -> None:
     place, runner = off
     runner.on("true", raises=Unreachable("masternode2: no route to host."))
     allowed, said = off_verdict(place)
-    assert not allowed and "etcd on masternode2 answers: the host is not off" in said
+    assert not allowed and "etcd on masternode2 is responding, so the host is not off" in said
 
 
 def test_a_host_that_answers_by_ssh_is_not_off(off: tuple[Place, FakeRunner]) -> None:
     place, runner = off
     runner.on("true")
-    assert "answers by SSH again" in off_verdict(place)[1] and not off_verdict(place)[0]
+    assert "responds over SSH again" in off_verdict(place)[1] and not off_verdict(place)[0]
     runner.on("true", raises=AuthFailed("masternode2 refuses the key."))
-    assert "is not off, it answers" in off_verdict(place)[1]
+    assert "is not off; it responded" in off_verdict(place)[1]
 
 
 @pytest.mark.parametrize("known", ["no address", "no list", "stale", "not asked"])
@@ -224,7 +227,7 @@ def test_an_etcd_that_could_not_be_asked_is_not_said_to_be_silent(
         silent = replace(place.other, client_url="")
         place.decided = replace(place.decided, others=(silent,))
     allowed, said = off_verdict(place)
-    assert allowed and "could not be checked" in said and "Nothing of" not in said
+    assert allowed and "could not be checked" in said and "Nothing on" not in said
 
 
 # -- the recovery host
@@ -250,7 +253,7 @@ def test_exactly_the_proven_pair_lies_in_a_folder_of_its_own(place: Place) -> No
 
 
 def test_files_that_are_no_longer_those_of_the_manifest_are_not_restored(place: Place) -> None:
-    assert not work(place, "prove")[0]  # the tar is none
+    assert not work(place, "prove")[0]  # the tar file is not a real archive
     (place.here / "snapshot_x.db").write_bytes(REAL["3.4.23"])
     allowed, said = work(place, "prove")
     assert not allowed and said
@@ -268,7 +271,7 @@ def test_a_snapshot_of_another_installation_is_not_restored_whatever_its_manifes
     assert work(place, "prove")[0], "the ID of the cluster is not known"
     place.world.shown = healthy(api=api(cluster_id="8c1f"))
     allowed, said = work(place, "prove")
-    assert not allowed and "is not restored. Taken from another cluster" in said and FORMER in said
+    assert not allowed and "will not be restored. Taken from another cluster" in said and FORMER in said
 
 
 def test_the_copy_is_whole_keeps_everything_and_may_be_made_twice(place: Place) -> None:
@@ -280,8 +283,8 @@ def test_the_copy_is_whole_keeps_everything_and_may_be_made_twice(place: Place) 
     Path(decision.moved_data, "member").mkdir(parents=True)
     Path(decision.moved_data, "member", "db").write_text("an earlier restore's")
     allowed, said = place.is_so("safe")
-    assert not allowed and "holds other files" in said
-    # An attempt that was cut in the middle leaves a part, which is no copy.
+    assert not allowed and "contains files other than member" in said
+    # An interrupted attempt leaves a partial directory, which does not count as a copy.
     Path(decision.safety_copy, "member.part").mkdir(parents=True)
     for _ in range(2):
         place.do("safe")
@@ -301,7 +304,7 @@ def test_a_copy_that_is_not_like_the_data_is_none(place: Place) -> None:
     place.one.at("/var/lib/etcd/member/snap/db").write_bytes(REAL["3.4.23"][:-32])
     allowed, said = place.is_so("safe")
     assert not allowed and "differs from the data" in said
-    # After the script has moved the data away the copy alone counts.
+    # Once the script has moved the data away, only the copy counts.
     shutil.rmtree(place.one.at("/var/lib/etcd/member"))
     assert place.is_so("safe")[0]
 
@@ -319,7 +322,7 @@ def test_the_script_does_not_run_while_another_host_still_does(place: Place) -> 
 
 
 def test_the_script_does_not_run_once_a_host_that_was_off_answers(place: Place) -> None:
-    """Hours lie between the word that it is off and the script."""
+    """Hours can pass between the confirmation and the script."""
     silent = replace(place.other, reached=False, client_url="https://192.168.50.11:2379")
     place.decided = replace(place.decided, others=(silent,))
     place.runs()
@@ -338,10 +341,10 @@ def test_the_script_does_not_run_once_a_host_that_was_off_answers(place: Place) 
     assert refused() == []
     place.world.shown = healthy(endpoints=(gone(1), endpoint(2), gone(3)))
     (said,) = refused()
-    assert "etcd on masternode2 answers: the host is not off" in said
+    assert "etcd on masternode2 is responding, so the host is not off" in said
     runner.on("true")
     (said,) = refused()
-    assert "masternode2 answers by SSH again" in said
+    assert "masternode2 responds over SSH again" in said
 
 
 def test_the_data_of_an_earlier_restore_is_moved_out_of_the_way_also_where_there_is_none_now(
@@ -353,7 +356,7 @@ def test_the_data_of_an_earlier_restore_is_moved_out_of_the_way_also_where_there
     earlier = Path(place.decided.moved_data, "member")
     earlier.mkdir(parents=True)
     allowed, said = place.is_so("safe")
-    assert not allowed and "is of an earlier restore" in said
+    assert not allowed and "is left over from an earlier restore" in said
     place.do("safe")
     assert place.is_so("safe")[0] and not earlier.exists()
     assert Path(place.decided.safety_copy, "member-of-an-earlier-restore").is_dir()

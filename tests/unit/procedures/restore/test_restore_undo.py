@@ -1,4 +1,4 @@
-"""The way back from a restore, on hosts that are folders of this machine."""
+"""The undo of a restore, on hosts that are local directories."""
 
 from __future__ import annotations
 
@@ -71,15 +71,15 @@ def test_data_is_set_aside_for_the_old_data_not_to_join_anew(place: Place) -> No
     assert any(step.key.startswith("aside ") for step in steps)
     for step in steps:
         if step.key.startswith("aside "):
-            assert "returns to its place" in step.explanation and "new member" not in step.explanation
+            assert "makes way for the old data" in step.explanation and "new member" not in step.explanation
 
 
 def test_what_cannot_be_undone_is_refused(place: Place) -> None:
-    with pytest.raises(NotAllowed, match="is not finished"):
+    with pytest.raises(NotAllowed, match="has not finished"):
         undo_plan.plan_undo(run_of(place, ["restore"], abandoned=False), procedure_id="u", stamp="s")
     with pytest.raises(NotAllowed, match="nothing to undo"):
         undo(place, ["prove"])
-    with pytest.raises(NotAllowed, match="may still run on masternode1"):
+    with pytest.raises(NotAllowed, match="may still be running on masternode1"):
         undo_plan.plan_undo(
             run_of(place, ["stop etcd masternode2", "restore"], ["stop etcd masternode2"]),
             procedure_id="u",
@@ -90,7 +90,7 @@ def test_what_cannot_be_undone_is_refused(place: Place) -> None:
 def test_any_other_file_that_a_step_moves_returns_to_its_place(
     place: Place, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The step need not be known to the undo: it declares what it moves."""
+    """The undo does not need to know the step, because the step declares what it moves."""
     told, path = place.decided, "/etc/kubernetes/some.conf"
     at = {host.name: str(host.at(path)) for host in (place.one, place.two)}
     steps = [

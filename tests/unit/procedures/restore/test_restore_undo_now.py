@@ -1,4 +1,4 @@
-"""What the way back asks of the present: jobs that still run, members that it does not know, the quorum."""
+"""What an undo checks in the current cluster: running jobs, unknown members, and quorum."""
 
 from __future__ import annotations
 
@@ -70,9 +70,9 @@ def test_a_job_that_lives_holds_the_way_back_whatever_an_earlier_attempt_came_to
 ) -> None:
     run, node = run_with(place, entries), Node("masternode1", jobs={job: "running"})
     assert [one.job.id for one in list_unfinished_jobs(run.entries)] == [job]
-    with pytest.raises(NotAllowed, match=f"still runs on masternode1, as the job {job}"):
+    with pytest.raises(NotAllowed, match=f"still running on masternode1 as job {job}"):
         plan(run, node)
-    made = plan(run)  # nobody could ask: then it is asked before anything is done
+    made = plan(run)  # the host was not queried, so the precheck queries it
     place.world.runners = cast(Any, {"masternode1": node})
     check = made.get_step("begin").prechecks[0]
     assert not check(place.context).allowed
@@ -98,7 +98,7 @@ def test_a_host_that_does_not_answer_lets_it_be_planned_but_not_begun(place: Pla
         made.get_step("begin").prechecks[0](place.context)
 
 
-# -- members beside it
+# -- members added since the restore
 
 
 def test_a_member_that_the_restore_did_not_stop_would_go_on_beside_the_old_cluster(place: Place) -> None:
@@ -111,7 +111,7 @@ def test_a_member_that_the_restore_did_not_stop_would_go_on_beside_the_old_clust
     place.world.shown = view
     verdict = made.get_step("begin").prechecks[1](place.context)
     assert not verdict.allowed and "form a second cluster" in verdict.reason
-    # A list of before the script says nothing of the restored cluster.
+    # A member list from before the script says nothing about the restored cluster.
     plan(run_with(place, ended), view=replace(view, members=replace(view.members, read_at=BEGUN - 60)))
     plan(run_with(place, ended), view=replace(view, members=Reading()))
     plan(run_with(place, []), view=view)  # nothing was restored: they are all of the old cluster
@@ -140,9 +140,9 @@ def test_where_no_quorum_was_known_that_every_etcd_runs_is_enough(tmp_path: Path
     step = make_wait_for_old_cluster_step(before)
     assert step.goal is not None
     verdict = step.goal.check(context)
-    assert verdict.allowed and "no quorum, as before" in verdict.reason
+    assert verdict.allowed and "still without quorum" in verdict.reason
     del hosts.two.paths["/etc/kubernetes/manifests/etcd-pod.yaml"]
-    assert step.goal.check(context).reason == "etcd on masternode2 does not run yet."
+    assert step.goal.check(context).reason == "etcd on masternode2 is not running yet."
     answers = replace(
         before, accept=(AcceptableRisk("answers", "The cluster answers", "It does.", "take prod back"),)
     )

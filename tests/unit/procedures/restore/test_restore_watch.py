@@ -1,4 +1,4 @@
-"""The watchdog over cluster-restore.sh: which container still runs, since when, and what can be done."""
+"""The watchdog for cluster-restore.sh: which container is still running, for how long, and what to do."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def sight(place: Place, said: str, quiet: float = 0.0) -> JobStatus:
 def test_a_wait_that_is_as_long_as_usual_is_no_alarm(place: Place) -> None:
     found = sight(place, f"{BEGAN}{'.' * 8}")
     assert (
-        found.message == ("It waits for the container etcd to stop, 8 s so far; usually up to 40 s.")
+        found.message == "It has waited 8 s for the container etcd to stop (usually up to 40 s)."
         and not found.alarm
     )
 
@@ -35,8 +35,8 @@ def test_a_longer_one_says_what_runs_what_crictl_says_and_the_ways_out(place: Pl
     place.runs("etcd")
     place.one.at("/etc/kubernetes/manifests/etcd-pod.yaml").unlink()
     found = sight(place, f"{BEGAN}{'.' * 45}")
-    assert "waited 45 s for the container etcd to stop, usually it is up to 40 s" in found.alarm
-    assert "it still runs (crictl: 0123456789abcdef Running etcd)" in found.alarm
+    assert "waited 45 s for the container etcd to stop (usually up to 40 s)" in found.alarm
+    assert "it is still running (crictl: 0123456789abcdef Running etcd)" in found.alarm
     assert "sudo crictl stop ID" in found.alarm
     assert found.alarm_key == "etcd" and "etcd-pod.yaml" not in found.alarm
 
@@ -44,14 +44,14 @@ def test_a_longer_one_says_what_runs_what_crictl_says_and_the_ways_out(place: Pl
 def test_a_manifest_that_somebody_put_back_is_the_reason(place: Place) -> None:
     place.runs("etcd")
     found = sight(place, f"{BEGAN}{'.' * 45}")
-    assert "etcd-pod.yaml is back, so the kubelet starts it again" in found.alarm
+    assert "etcd-pod.yaml is back, so the kubelet keeps starting it" in found.alarm
 
 
 def test_a_crictl_that_hangs_prints_no_dots_and_is_noticed(
     place: Place, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
-    assert "crictl does not answer there" in sight(place, f"{BEGAN}..", quiet=60).alarm
+    assert "crictl is not responding there" in sight(place, f"{BEGAN}..", quiet=60).alarm
 
 
 def test_silence_outside_of_a_wait_is_told_with_what_lies_where(place: Place) -> None:
@@ -76,7 +76,7 @@ def test_the_other_scripts_are_watched_too_and_called_by_their_names(place: Plac
         assert step.action.watch is not None
         found = step.action.watch(place.context, "", 300.0)
         assert f"{step.argv[-1].rpartition('/')[2]} on {step.host} has printed nothing" in found.alarm
-        assert "To undo it: " in found.alarm
+        assert "To undo it" in found.alarm
 
 
 def test_a_wait_of_another_script_is_looked_at_on_its_own_host(place: Place) -> None:

@@ -1,4 +1,4 @@
-"""Control planes that something else looks after, and one of a single node."""
+"""Control planes whose etcd is managed externally, and the topologies that etcdtui supports."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_a_hosted_control_plane_is_called_so() -> None:
         require_backup_possible(view)
     with pytest.raises(NotAllowed, match="control plane is hosted"):
         refuse_if_managed_elsewhere(view, False)
-    with pytest.raises(NotAllowed, match="etcd is not in this cluster"):
+    with pytest.raises(NotAllowed, match="etcd does not run in this cluster"):
         find_member(view, "masternode1")
 
 

@@ -1,4 +1,4 @@
-"""The end of a restore: sampled keys, pods and operators, a write, who watches the past, the report."""
+"""The last steps of a restore: sampled keys, a test write, pods and operators, stale watches, the report."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def entries(told: RestoreDecision) -> list[Any]:
 def answering(
     runner: FakeRunner, told: RestoreDecision, *, off: int = 0, without: bool = False, many: int = 99
 ) -> None:
-    """``many`` of them are ``off``, or not there."""
+    """Respond to key lookups. The first ``affected_count`` keys have a wrong revision or are missing."""
     runner.on("get", "--limit=1", out=json.dumps({"header": {}, "kvs": [], "count": told.backup.live_keys}))
     for number, entry in enumerate(entries(told)):
         other = number < many
@@ -75,7 +75,7 @@ def test_sampled_keys_of_the_snapshot_are_looked_up_without_their_values(
     answering(runner, told)
     found, _ = work(check_keys.make_compare_keys_step(told), context)
     chosen = check_keys.pick_sample_entries(living, total=len(living))
-    assert found.allowed and f"{len(chosen)} keys of the backup" in found.reason
+    assert found.allowed and f"{len(chosen)} keys in etcd on masternode1 match the backup" in found.reason
     assert len(runner.ran) == len(chosen) + 1 > 2
     assert all("--keys-only" in argv and "--rev=800" in argv for argv in runner.ran)
 
@@ -86,10 +86,10 @@ def test_a_key_that_is_not_there_or_another_one_is_not_the_backup(
     told, runner, context = asked
     answering(runner, told, without=True)
     found, _ = work(check_keys.make_compare_keys_step(told), context)
-    assert not found.allowed and "is in the backup, and not in etcd" in found.reason
+    assert not found.allowed and "is in the backup, but not in etcd" in found.reason
     answering(runner, told, off=1)
     found, _ = work(check_keys.make_compare_keys_step(told), context)
-    assert not found.allowed and "that is not the backup" in found.reason
+    assert not found.allowed and "not the backup's data" in found.reason
 
 
 def test_where_the_revision_was_raised_they_are_looked_up_at_the_raised_one(
@@ -102,12 +102,12 @@ def test_where_the_revision_was_raised_they_are_looked_up_at_the_raised_one(
     raised(told, runner, living)
     found, _ = work(check_keys.make_compare_keys_step(told), context)
     looked_up = [argv for argv in runner.ran if "get" in argv and "--limit=1" not in argv]
-    assert found.allowed and "as they were" in found.reason
+    assert found.allowed and "8 keys in etcd on masternode1 match the backup." in found.reason
     assert looked_up and all(f"--rev={RAISED}" in argv for argv in looked_up)
     answering(runner, told, off=1, many=1)
     raised(told, runner, living)
     found, _ = work(check_keys.make_compare_keys_step(told), context)
-    assert not found.allowed and "that is not the backup" in found.reason
+    assert not found.allowed and "not the backup's data" in found.reason
 
 
 def test_what_may_have_been_written_since_is_no_proof_against_the_backup_unless_it_is_all(
@@ -119,11 +119,11 @@ def test_what_may_have_been_written_since_is_no_proof_against_the_backup_unless_
     answering(runner, told, off=1, many=1)
     raised(told, runner, living, to=15_000)
     found, _ = work(check_keys.make_compare_keys_step(told), context)
-    assert found.allowed and "1 of them may have been changed since" in found.reason
+    assert found.allowed and "1 may have changed since" in found.reason
     answering(runner, told, without=True)
     raised(told, runner, living, to=15_000)
     found, _ = work(check_keys.make_compare_keys_step(told), context)
-    assert not found.allowed and "Not one key of the backup is as it was" in found.reason
+    assert not found.allowed and "None of the sampled keys matches" in found.reason
 
 
 def test_samples_are_spread_over_the_whole_snapshot() -> None:
@@ -150,11 +150,11 @@ def test_a_key_is_written_read_and_deleted(asked: tuple[RestoreDecision, FakeRun
     assert found.allowed and [line.split()[0] for line in said] == ["put", "get", "del"]
     runner.on("put", status=1, err="Error: etcdserver: mvcc: database space exceeded\n")
     found, _ = work(step, context)
-    assert not found.allowed and "does not put" in found.reason
+    assert not found.allowed and "etcdctl put" in found.reason and "space exceeded" in found.reason
     runner.on("put", out="{}")
     runner.on("get", out="{}")
     found, _ = work(step, context)
-    assert not found.allowed and "and is not found there" in found.reason
+    assert not found.allowed and "but was not found there" in found.reason
 
 
 # -- pods and operators
@@ -221,14 +221,14 @@ def test_an_operator_that_misses_a_host_that_is_off_holds_nothing_up() -> None:
     assert said == "Operators are not stable: etcd is not available."
 
 
-# -- who watches the past
+# -- stale watches
 
 
 def test_without_a_bump_whoever_watches_has_to_be_restarted_whatever_was_written_since() -> None:
     told = replace(decided(), highest_revision=10_000)
     context = Found(etcd=told.backup.revision + 3, safe=10_400)
     assert max(e.status.value.revision for e in context.view().endpoints if e.status.value) < 10_000
-    for planned in (10_000, 10):  # rollouts have written past what was seen when it was planned
+    for planned in (10_000, 10):  # rollouts have written past the revision known at planning
         gate, said = watchers(replace(told, highest_revision=planned), context)
         assert gate.kind is GateKind.CONFIRM and "10,400" in said
         assert "not raised" in said and said.startswith("etcd restarted at revision ")
@@ -307,7 +307,8 @@ def test_no_backup_is_offered_that_would_be_refused_while_a_host_is_off() -> Non
     context.shown = healthy(endpoints=(endpoint(1), gone(2), endpoint(3)), api=Reading())
     steps = final_checks.report_remaining_tasks(told, context.view())["next"]
     assert steps[:5] == [
-        "Before its rebuild, delete masternode2, or the operator waits for it: oc delete node masternode2",
+        "Delete masternode2 before rebuilding it, or the operator will wait for it: "
+        "oc delete node masternode2",
         "Rebuild masternode2 with empty disks. Keep it off until then.",
         "Approve the certificate requests, twice for each node: :csr",
         "When all members vote, turn the quorum guard on: :guard",

@@ -1,4 +1,4 @@
-"""After the restore script failed: what is said rests on a look at the host, and every choice can go."""
+"""After the restore script fails, the message reflects the host's state, and every offered choice works."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def found(hosts: Restoring, said: str, status: int = 1) -> Failure:
 @pytest.mark.parametrize(
     ("said", "reason"),
     [
-        ("This script must be run as root\n", "sudo did not make it root"),
+        ("This script must be run as root\n", "sudo did not run it as root"),
         (
             "Backup integrity verification failed. Backup appears corrupted. Aborting!\n",
             "check of the snapshot",
@@ -45,14 +45,14 @@ def found(hosts: Restoring, said: str, status: int = 1) -> Failure:
 )
 def test_a_failure_before_anything_changed_says_so(hosts: Restoring, said: str, reason: str) -> None:
     told = found(hosts, said)
-    assert reason in told.message and "It has changed nothing." in told.message
-    assert "exit code 1" in told.message and told.can_retry and not told.continue_message
+    assert reason in told.message and "It did not change anything." in told.message
+    assert "exited with code 1" in told.message and told.can_retry and not told.continue_message
 
 
 def test_a_failure_half_way_says_what_is_where_and_the_way_back(hosts: Restoring) -> None:
     hosts.one.paths.clear()
     told = found(hosts, MOVED)
-    assert "It has moved the old data away. Nothing runs on masternode1 now." in told.message
+    assert "It has moved the old data away. Nothing is running on masternode1 now." in told.message
     assert ":undo" in told.message
     assert told.can_retry and not told.continue_message
 
@@ -71,35 +71,33 @@ def test_a_failure_half_way_says_what_is_where_and_the_way_back(hosts: Restoring
 )
 def test_what_is_not_known_here_is_told_in_its_last_words(hosts: Restoring, said: str, why: str) -> None:
     hosts.one.paths.clear()
-    assert f"ended with exit code 1{why}" in found(hosts, said).message
+    assert f"exited with code 1{why}" in found(hosts, said).message
 
 
 def test_nothing_is_called_stopped_that_runs(hosts: Restoring) -> None:
     del hosts.one.paths[ETCD]
     told = found(hosts, MOVED)
-    assert (
-        "On masternode1 kube-apiserver, kube-controller-manager and kube-scheduler still run" in told.message
-    )
-    assert "Nothing runs" not in told.message
+    assert "kube-apiserver, kube-controller-manager and kube-scheduler are still running" in told.message
+    assert "Nothing is running" not in told.message
 
 
 def test_a_restored_etcd_that_was_started_is_gone_on_with_or_put_back_never_restored_over(
     hosts: Restoring,
 ) -> None:
     told = found(hosts, LATE)
-    assert told.message.startswith("The restored etcd was started on masternode1, though the script failed.")
+    assert told.message.startswith("The script failed, but it started the restored etcd on masternode1.")
     assert "kube-apiserver-pod.yaml does not exist in /b/x.tar.gz" in told.message
-    assert "Continue: etcd is checked next" in told.message and ":undo" in told.message
+    assert "If you continue, etcd is checked next" in told.message and ":undo" in told.message
     assert not told.can_retry and told.continue_message
 
 
 def test_a_script_that_was_killed_is_looked_at_too(hosts: Restoring) -> None:
-    """Its host was restarted: nothing tells how far it came but its words, and what lies there."""
+    """The host rebooted, so only the script's output and the files show how far it got."""
     told = found(hosts, STARTED, status=-1)
-    assert "is gone without an exit code" in told.message and told.continue_message and not told.can_retry
+    assert "disappeared without an exit code" in told.message and told.continue_message and not told.can_retry
     hosts.one.paths.clear()
     told = found(hosts, "", status=-1)
-    assert "Nothing runs on masternode1 now." in told.message and told.can_retry
+    assert "Nothing is running on masternode1 now." in told.message and told.can_retry
 
 
 def test_a_host_that_cannot_be_looked_at_is_not_called_stopped(hosts: Restoring) -> None:
@@ -112,7 +110,7 @@ def test_a_host_that_cannot_be_looked_at_is_not_called_stopped(hosts: Restoring)
 
 
 class Choosing(Typist):
-    """Takes ``choice`` where the script has failed, and notes what there was to choose from."""
+    """Picks ``choice`` when the script has failed, and records the choices that were offered."""
 
     choice = UserChoice.PROCEED
     offered: tuple[UserChoice, ...] = ()
@@ -150,7 +148,7 @@ def test_stopped_there_it_can_be_gone_on_with_later(hosts: Restoring) -> None:
 
 
 def test_a_second_try_of_an_earlier_version_finds_what_the_first_has_started(hosts: Restoring) -> None:
-    """It offered one where the script had failed late: that would have moved the restored data away."""
+    """Older versions offered a retry after a late failure, which would move the restored data away."""
     hosts.jobs.fail = "late"
     human = Choosing(hosts.procedure)
     human.choice = UserChoice.STOP

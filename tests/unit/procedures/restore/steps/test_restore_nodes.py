@@ -1,4 +1,4 @@
-"""Certificate requests after a restore: those of known nodes are approved after a look, strangers' never."""
+"""After a restore, the CSRs of known nodes are approved after confirmation, and no others are."""
 
 from __future__ import annotations
 
@@ -153,7 +153,7 @@ def test_a_list_that_cannot_be_read_is_looked_at_again_and_nothing_is_approved_u
 ) -> None:
     api = fake(world)
     asked(api, "csr-ours", "masternode3")
-    api.silent = 2  # the look whether anything waits, and the one for the question
+    api.silent = 2  # the check for pending CSRs, and the read for the prompt
     human = Human(UserAnswer(UserChoice.PROCEED), UserAnswer(UserChoice.STOP))
     run(procedure(requests()), Journal(tmp_path), context=world, human=human)
     unread, shown = human.questions
@@ -213,7 +213,7 @@ def test_it_waits_until_a_node_is_ready_or_asks_and_says_what_else_would_do(
     assert finished.ending is Ending.FAILED and approved(world) == []
     said = human.questions[0].message
     assert "Not Ready: masternode3" in said and "csr-stranger" in said
-    assert "Usually it takes up to 5 min" in said and "/var/lib/kubelet/pki" in said
+    assert "It usually takes up to 5 min" in said and "/var/lib/kubelet/pki" in said
 
 
 def test_where_all_are_ready_and_nobody_asks_nothing_is_asked(world: FakeWorld, tmp_path: Path) -> None:
@@ -246,7 +246,7 @@ def test_by_themselves_requests_of_known_nodes_are_approved_and_strangers_are_le
     asked(api, "csr-ours", "masternode3")
     asked(api, "csr-stranger", "worker-9")
     made = csr_plan.plan_csr_approval(world.view(), world, procedure_id="requests-1")
-    assert "csr-ours" in made.reasons[0] and "csr-stranger is not approved here" in made.reasons[1]
+    assert "csr-ours" in made.reasons[0] and "will not approve csr-stranger" in made.reasons[1]
     human = Human(UserAnswer(UserChoice.PROCEED))
     finished, _ = run(made, Journal(tmp_path), context=world, human=human)
     assert finished.ending is Ending.DONE and "csr-ours" in finished.message
@@ -258,7 +258,7 @@ def test_by_themselves_requests_of_known_nodes_are_approved_and_strangers_are_le
 def test_nothing_to_approve_and_nobody_to_approve_it(world: FakeWorld) -> None:
     asked(fake(world), "csr-stranger", "worker-9")
     with pytest.raises(
-        NotAllowed, match=r"No certificate request of a known node waits. Not approved here: csr-str"
+        NotAllowed, match=r"No certificate request from a known node is pending. .* not approve csr-stranger"
     ):
         csr_plan.plan_csr_approval(world.view(), world, procedure_id="requests-1")
     deaf = FakeWorld(healthy())
@@ -269,7 +269,7 @@ def test_nothing_to_approve_and_nobody_to_approve_it(world: FakeWorld) -> None:
 def test_a_repair_of_one_node_continues_until_it_is_ready(
     world: FakeWorld, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It asks for a client certificate, and for a serving one when it has that."""
+    """The kubelet requests a client certificate first, and then a serving certificate."""
     monkeypatch.setattr(approval, "POLL_INTERVAL", 0.01)
     api = fake(world)
     asked(api, "csr-client", "masternode3")

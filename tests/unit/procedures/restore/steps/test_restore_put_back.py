@@ -1,4 +1,4 @@
-"""Putting back what was set aside, with real files, also over the border of a filesystem."""
+"""Moving real files back to where they were, within a file system and across file systems."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ DB = 5 * b"a database"
 
 @pytest.fixture
 def elsewhere(tmp_path: Path) -> Iterator[Path]:
-    """A folder on another filesystem."""
+    """A directory on another file system."""
     shared = Path("/dev/shm")
     if not shared.is_dir() or shared.stat().st_dev == tmp_path.stat().st_dev:
         pytest.skip("there is no second filesystem here")
@@ -57,7 +57,7 @@ def verdict(place: Place, step: Step) -> tuple[bool, str]:
 
 @pytest.fixture
 def empty(place: Place) -> Path:
-    """Where the data belongs; nothing is there."""
+    """The path of the data directory, which does not exist."""
     target = Path(place.one.master.member_directory)
     target.rename(target.with_name("as-it-was"))
     return target
@@ -90,8 +90,8 @@ def test_a_copy_that_was_killed_in_the_middle_never_passes_for_the_data(
     assert run(step).returncode != 0
     assert not empty.exists() and Path(get_partial_copy_path(str(empty)), "snap", "db").exists()
     allowed, said = verdict(place, step)
-    assert not allowed and "is not whole yet" in said
-    assert (kept / "snap" / "db").read_bytes() == DB, "what it is copied from stays until it is whole"
+    assert not allowed and "is only partly copied" in said
+    assert (kept / "snap" / "db").read_bytes() == DB, "the source is kept until the copy is complete"
     killed.unlink()
     assert run(step).returncode == 0
     assert verdict(place, step)[0] and (empty / "snap" / "db").read_bytes() == DB
@@ -135,4 +135,4 @@ def test_no_manifest_goes_back_while_the_data_is_not_whole(place: Place, elsewhe
     step = made.get_step("manifest etcd masternode1")
     Path(get_partial_copy_path(place.one.master.member_directory)).mkdir()
     told = [check(place.context).reason for check in step.prechecks]
-    assert "is not whole yet" in told[0]
+    assert "is only partly copied" in told[0]

@@ -1,4 +1,4 @@
-"""What a restore never does: each refusal as the whole of it gives it, with nothing run on any host."""
+"""The cases in which a restore is refused before anything runs on a host."""
 
 from __future__ import annotations
 
@@ -65,9 +65,9 @@ FULL = {name: (GIB >> 4, "/dev/sda4") for name in ("data", "parent", "folder")}
     [
         (placed(manifest=False), "never verified"),
         (placed(only=1), "is incomplete"),
-        (FOREIGN, "of another cluster"),
+        (FOREIGN, "from another cluster"),
     ],
-    ids=["unproven", "incomplete", "foreign"],
+    ids=["unverified", "incomplete", "foreign"],
 )
 def test_a_backup_that_must_not_be_restored_has_no_plan(backup: BackupCopy, said: str) -> None:
     with pytest.raises(NotAllowed, match=said):
@@ -76,15 +76,15 @@ def test_a_backup_that_must_not_be_restored_has_no_plan(backup: BackupCopy, said
 
 def test_too_little_disk_has_no_plan() -> None:
     full = {n: report(n, disks=FULL) for n in (1, 2, 3)}
-    with pytest.raises(NotAllowed, match="are needed"):
+    with pytest.raises(NotAllowed, match="64M free but needs"):
         plan(looked(placed(), reports=full))
 
 
-# -- what has to be typed
+# -- typed phrases
 
 
 def typed(made: Procedure, key: str, text: str, tmp_path: Path) -> tuple[Ending, list[str]]:
-    """The one step alone, with ``text`` typed and then no more."""
+    """Run a single step, type ``text`` at its gate, and stop at any further prompt."""
     human = Human(go(text), UserAnswer(UserChoice.STOP))
     ran: list[str] = []
     after = check_step(
@@ -101,7 +101,7 @@ def typed(made: Procedure, key: str, text: str, tmp_path: Path) -> tuple[Ending,
         ("accept release", "accept 4.16.2 on 4.16.3", {"version": "4.16.2"}),
         ("accept newer", "lose 100 revisions", {}),
     ],
-    ids=["other z-stream", "older than living data"],
+    ids=["other z-stream", "older than current data"],
 )
 def test_what_may_go_wrong_goes_on_only_when_it_is_typed_exactly(
     key: str, phrase: str, changes: dict[str, str], tmp_path: Path
@@ -112,12 +112,12 @@ def test_what_may_go_wrong_goes_on_only_when_it_is_typed_exactly(
     for wrong in ("yes", phrase.upper(), phrase[:-1], ""):
         ending, said = typed(made, key, wrong, tmp_path)
         assert ending is Ending.CANCELLED and "after" not in said, wrong
-        assert any("nothing has run" in sentence for sentence in said), wrong
+        assert any("Nothing has run" in sentence for sentence in said), wrong
     ending, said = typed(made, key, phrase, tmp_path)
     assert ending is Ending.DONE and "after" in said
 
 
-# -- a host that is said to be off
+# -- a host that the user confirms to be off
 
 
 @pytest.mark.parametrize("running", [True, False])
@@ -137,7 +137,7 @@ def test_a_host_whose_etcd_runs_is_not_off_by_being_typed_so(
     )
     if running:
         assert finished.ending is Ending.REFUSED and "the host is not off" in finished.message
-        assert not human.questions  # it is not even asked
+        assert not human.questions  # refused before the prompt
     else:
         assert finished.ending is Ending.DONE
 
@@ -158,8 +158,8 @@ def test_a_quorum_that_came_back_after_the_plan_is_not_taken_down() -> None:
         allowed, said = told(view)
         assert not allowed and "has returned" in said and "Plan again" in said
     allowed, said = told(healthy(endpoints=(), api=Reading()))
-    assert not allowed and "not known at present" in said and "plan again" in said
-    # Typed for the plan itself: what is well is taken back.
+    assert not allowed and "its state is unknown now" in said and "plan again" in said
+    # The user accepted the loss of a healthy cluster when this plan was made.
     accepted = decided(looked(placed(), view=healthy(), found=dead))
     assert told(healthy(), accepted)[0]
 
@@ -183,7 +183,7 @@ def test_a_plan_that_waited_until_the_members_were_back_stops_nothing(tmp_path: 
 
 
 def test_where_no_other_host_is_reached_it_is_asked_all_the_same(place: Place) -> None:
-    """Its own etcd, and with it all that there is, goes down, too."""
+    """The recovery host's own etcd, the only one left, is stopped too."""
     silent = replace(place.other, reached=False)
     for others in ((), (silent,)):
         told = replace(place.decided, others=others)
@@ -193,7 +193,7 @@ def test_where_no_other_host_is_reached_it_is_asked_all_the_same(place: Place) -
             assert "masternode1" in begin.gate.prompt and "masternode2" not in begin.gate.prompt
 
 
-# -- another operator at work
+# -- another user holds the lock
 
 
 def test_another_operator_at_work_refuses_before_anything_is_done(place: Place, tmp_path: Path) -> None:
@@ -214,11 +214,11 @@ def test_a_restore_locks_the_hosts() -> None:
     assert plan(looked(placed())).needs_locks
 
 
-# -- the whole
+# -- a whole run
 
 
 def test_a_host_that_was_started_again_meanwhile_stops_the_script(tmp_path: Path) -> None:
-    """Somebody puts etcd's manifest back on another host while the copy is being made."""
+    """Someone restores etcd's manifest on another host while the safety copy is being made."""
     hosts = Restoring(tmp_path)
     made = hosts.procedure
 

@@ -1,4 +1,4 @@
-"""A script that stops four static pods and starts one: what is missing is named, and put back on request."""
+"""If the script stops four static pods and starts only etcd, the missing manifests are copied back."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ COMPANIONS = STATIC_PODS[1:]
 
 
 def left_stopped(place: Place, *pods: str) -> None:
-    """As the script leaves it that starts none of these."""
+    """Move these manifests away, as a script that does not start their pods again would."""
     for pod in pods:
         stopped = place.one.at(f"/home/core/assets/manifests-stopped/{pod}-pod.yaml")
         manifest(place, pod).rename(stopped)
@@ -47,7 +47,7 @@ def test_where_the_script_started_them_it_is_already_so(place: Place) -> None:
     step = make_start_pods_step(place.decided)
     assert step.already_done is not None and step.already_done(place.context).allowed
     names = "kube-apiserver, kube-controller-manager and kube-scheduler"
-    assert is_so(place)[1] == f"The manifests of {names} are there on masternode1."
+    assert is_so(place)[1] == f"The manifests of {names} are present on masternode1."
 
 
 def test_what_it_left_stopped_is_named_with_where_it_lies_and_asked_about(place: Place) -> None:
@@ -56,8 +56,8 @@ def test_what_it_left_stopped_is_named_with_where_it_lies_and_asked_about(place:
     so, said = is_so(place)
     assert not so
     assert said == (
-        "On masternode1 kube-apiserver, kube-controller-manager and kube-scheduler have no manifest; "
-        f"theirs lie in {stopped}."
+        "On masternode1, kube-apiserver, kube-controller-manager and kube-scheduler have no manifest; "
+        f"they are still in {stopped}."
     )
     assert step.make_gate is not None
     gate = step.make_gate(place.context)
@@ -92,8 +92,8 @@ def test_one_that_is_nowhere_is_no_success(place: Place) -> None:
     run(place)
     assert is_so(place) == (
         False,
-        f"On masternode1 there is no manifest of kube-scheduler, and none in "
-        f"{place.decided.moved_manifests} either.",
+        f"On masternode1, there is no manifest for kube-scheduler, not even in "
+        f"{place.decided.moved_manifests}.",
     )
 
 
@@ -109,7 +109,7 @@ def test_an_api_server_without_a_manifest_is_not_waited_for_in_silence(place: Pl
     assert step.goal is not None
     said = step.goal.check(cast(StepContext, place.world)).reason
     assert said == (
-        f"kube-apiserver on masternode1 does not run: there is no {manifest(place, 'kube-apiserver')}."
+        f"kube-apiserver is not running on masternode1: there is no {manifest(place, 'kube-apiserver')}."
     )
 
 
