@@ -15,7 +15,7 @@ from etcdtui.config import clusters
 from etcdtui.local_files import PART_SUFFIX
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.backup import backup_plan, manifests
+from etcdtui.procedures.backup import manifests, verify_on_host
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
@@ -105,7 +105,7 @@ class Ground:
         return [sys.executable, "-c", code, words[0], "--config", str(self.config), *words[1:]]
 
     def backup(self, stamp: str) -> Backup:
-        """The backup as known now, joined over all locations."""
+        """Return the backup as it is known now, with its copies in all locations."""
         view = self.cluster.refresh_backup_listings(GIVE_UP)
         return next(
             b for b in view.known_backups if b.stamp == stamp and b.find_copy(LOCAL_MACHINE) is not None
@@ -164,13 +164,13 @@ class Take:
 
     @property
     def stamp(self) -> str:
-        """Stamp of its backup."""
+        """The time stamp of the backup that this run took."""
         said = next(
             e.get_text("stdout")
             for e in self.ground.journal.read_run(self.procedure.id).entries
             if e.kind == "ended"
         )
-        return backup_plan.checks.proof.parse_stamps(said)[0]
+        return verify_on_host.parse_stamps(said)[0]
 
 
 def digests(folder: Path, stamp: str) -> dict[str, str]:

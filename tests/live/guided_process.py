@@ -29,7 +29,7 @@ def main(configuration: Path, state: Path, name: str, repair: str = "") -> None:
     cluster.start()
     operations = Operations(cluster, state)
     earlier = operations.list_interrupted_runs(query_hosts=bool(repair))
-    watch = Watched(None, cluster, state)  # type: ignore[arg-type]  # it only looks
+    watch = Watched(None, cluster, state)  # type: ignore[arg-type]  # it only reads the cluster
     if earlier:
         print(json.dumps({"resumed": f"{earlier[0].message} {earlier[0].current_state}"}), flush=True)
         made = operations.resume(earlier[0])

@@ -35,7 +35,7 @@ Deed = Callable[[], object]
 
 
 def willing(made: Procedure, asked: StepChanged, tries: int) -> UserAnswer:
-    """Confirms all questions except a backup, which is skipped with a reason."""
+    """Confirm every question, but skip the backup with a reason."""
     if UserChoice.NO in asked.choices:
         return UserAnswer(UserChoice.NO, step=asked.step)
     if asked.step == "backup":
@@ -85,7 +85,7 @@ class Guided:
 
     @property
     def left(self) -> list[tuple[str, StepState]]:
-        """Deeds that were not called."""
+        """The hooks that were never called."""
         return list(self._deeds)
 
     def _by_itself(self, asked: StepChanged) -> bool:
@@ -108,18 +108,18 @@ class Guided:
 
     @property
     def told(self) -> str:
-        """All displayed sentences."""
+        """All step messages of the run, joined."""
         return " ".join(e.message for e in self.events if isinstance(e, StepChanged))
 
 
 def keys_of(watch: Watched) -> set[tuple[bytes, int]]:
-    """All keys with their last change, except leases that the cluster renews constantly."""
+    """Return all keys with their last revision, except the leases that the cluster renews constantly."""
     with watch.cluster.open_contents(lambda *_: None, lambda: False) as contents:
         return {(one.key, one.revision[0]) for one in contents.iter_live_keys() if b"/leases/" not in one.key}
 
 
 def looks_dead(watch: Watched, member: int) -> bool:
-    """Whether two sources report it as dead, and none contradicts."""
+    """Return whether two sources report the member as down, and none contradicts them."""
     view = watch.look().view
     row = assess_cluster_health(view).find_member(member)
     signs = collect_view_evidence(view, row.member) if row else ()
@@ -127,7 +127,7 @@ def looks_dead(watch: Watched, member: int) -> bool:
 
 
 def planned(watch: Watched, operations: Operations, name: str = GONE, *marked: str) -> Procedure:
-    """Wait until two sources report it as dead, then plan its replacement."""
+    """Wait until two sources report the member as down, then plan its replacement."""
     ids = [watch.look().member(one).member.id for one in (name, *marked)]
     watch.until(lambda seen: looks_dead(watch, ids[0]))
     return plan_of(watch, operations, *ids)
@@ -205,7 +205,9 @@ def whole(watch: Watched, operations: Operations, gone: int, voters: int = 3) ->
 
 
 def assert_settled(watch: Watched) -> None:
-    """No restore pod, rollout or disabled guard, and none of them comes while the operator keeps working."""
+    """Check that no restore pod, rollout or disabled quorum guard is left, or appears while the operator
+    runs.
+    """
     api = watch.cluster.get_api_client()
     revision = parse_rollout(api.get(ETCD_PATH)).latest
     renewals = set()

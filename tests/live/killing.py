@@ -1,4 +1,4 @@
-"""A guided procedure that is killed with SIGKILL again and again, and what each life said."""
+"""A replacement or repair whose process is killed with SIGKILL again and again."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ BEGUN, ENDED = frozenset({"running"}), frozenset({"done", "skipped"})
 
 
 class Victim:
-    """The guide in processes that are killed in the states ``mortal``, once for each step.
+    """A procedure whose process is killed once for each step and each state in ``mortal``.
 
-    ``ours`` is their state, ``killed`` where it was, in turn. ``repair`` the member, else it is replaced.
+    ``killed`` lists where that happened, in order. With ``repair`` the member is repaired, not replaced.
     """
 
     def __init__(
@@ -37,7 +37,9 @@ class Victim:
         self.ending = ""
 
     def life(self, fatal: Callable[[str, str], bool]) -> bool:
-        """One process, killed at the first state of a step that is ``fatal``; whether it was."""
+        """Run a process and kill it at the first step state for which ``fatal`` holds. Return whether it was
+        killed.
+        """
         child = subprocess.Popen(
             [sys.executable, "-m", "tests.live.guided_process", *self._words],
             stdout=subprocess.PIPE,
@@ -52,7 +54,7 @@ class Victim:
                 if "resumed" in told:
                     self.resumed.append(told["resumed"])
                 elif "ending" in told:
-                    self.ending = f"{told['ending']}: {told['sentence']}"
+                    self.ending = f"{told['ending']}: {told['message']}"
                 elif fatal(told["step"], told["state"]):
                     os.kill(child.pid, signal.SIGKILL)
                     assert child.wait(GIVE_UP) == -signal.SIGKILL

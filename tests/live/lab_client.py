@@ -144,7 +144,7 @@ class LabClient:
         return done.stdout
 
     def tried(self, node: str, command: str) -> subprocess.CompletedProcess[str]:
-        """Run a command on a host, with any result."""
+        """Run a command on a host and return its result, even if it fails."""
         port = self.state()["nodes"][node]["ssh_port"]
         known = f"UserKnownHostsFile={self.lab.directory}/known_hosts"
         words = ["ssh", "-F", "none", "-i", f"{self.lab.directory}/operator_ed25519", "-p", str(port)]

@@ -16,7 +16,7 @@ PLACES = os.cpu_count() or 1
 
 
 class Lab(demo.Lab):
-    """Waits for a free place before it starts. Each process uses one place, however many labs it runs."""
+    """A lab that waits for a free slot before it starts. All labs of a process share one slot."""
 
     _lock = threading.Lock()
     _running: ClassVar[set[int]] = set()
@@ -38,7 +38,7 @@ class Lab(demo.Lab):
 
 
 def take_free_place() -> IO[str]:
-    """Waits until another lab may run. Closing the file frees the place."""
+    """Wait until another lab may run. Closing the returned file frees the slot."""
     while True:
         for number in range(PLACES):
             place = (Path(tempfile.gettempdir()) / f"etcdtui-tests-{os.getuid()}-{number}").open("w")

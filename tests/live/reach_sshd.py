@@ -25,7 +25,7 @@ from tests.waiting import GIVE_UP, until
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:" + os.environ.get("PATH", ""))
 PATIENT = ConnectTimeouts(tcp=GIVE_UP, banner=GIVE_UP, login=GIVE_UP, channel=GIVE_UP)
 QUICK = ConnectTimeouts(tcp=2.0, banner=2.0, login=4.0, channel=2.0)
-"""For servers that hang. A slow machine needs the other."""
+"""For servers that hang. Other tests use the long timeouts, which a slow machine needs."""
 
 
 def free_port() -> int:
@@ -60,11 +60,11 @@ def running(*argv: str) -> list[int]:
 
 
 class Sshd:
-    """An sshd in a folder with its keys and log, and a client's key and known_hosts."""
+    """An sshd with its keys and log in a directory, together with a client key and known_hosts."""
 
     def __init__(self, folder: Path, *options: str) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        self.folder, self.options, self.port = folder, options, free_port()
+        self.directory, self.options, self.port = folder, options, free_port()
         self.host_key = make_key(folder / "host")
         self.user_key = make_key(folder / "user")
         shutil.copy(folder / "user.pub", folder / "authorized")
@@ -81,8 +81,8 @@ class Sshd:
             *self.options,  # the first value counts
             f"Port {self.port}",
             "ListenAddress 127.0.0.1",
-            f"HostKey {self.folder}/host",
-            f"AuthorizedKeysFile {self.folder}/authorized",
+            f"HostKey {self.directory}/host",
+            f"AuthorizedKeysFile {self.directory}/authorized",
             "PidFile none",
             "StrictModes no",
             "UsePAM no",
@@ -91,10 +91,12 @@ class Sshd:
             "LogLevel VERBOSE",
             "SetEnv SHLVL=5",  # prevents bash from reading the rc file of the user who runs the tests
         ]
-        (self.folder / "conf").write_text("\n".join(lines) + "\n")
+        (self.directory / "conf").write_text("\n".join(lines) + "\n")
         assert SSHD
         with self.log.open("ab") as log:
-            self.process = subprocess.Popen([SSHD, "-D", "-e", "-f", str(self.folder / "conf")], stderr=log)
+            self.process = subprocess.Popen(
+                [SSHD, "-D", "-e", "-f", str(self.directory / "conf")], stderr=log
+            )
         until(self._greets)
 
     def _greets(self) -> bool:

@@ -163,7 +163,7 @@ class Reflector:
 
 
 def fresh(lab: Lab, path: str = CONFIGMAPS) -> dict[str, Item]:
-    """Present objects."""
+    """List the objects that exist now."""
     wire = Wire(lab)
     try:
         status, answer = wire.asked(path)

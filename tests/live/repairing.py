@@ -54,7 +54,7 @@ class Repairing:
 
 
 def repair_of(cluster: Cluster, operations: Operations, name: str) -> Procedure:
-    """The one that fits. While it has yet to be seen what ails the member, nobody may touch it."""
+    """Plan the repair that fits the member's fault, retrying while the cause is still being diagnosed."""
     refusals: list[NotAllowed] = []
 
     def planned() -> Procedure | None:
@@ -92,7 +92,7 @@ def killed(lab: Lab, *words: str) -> None:
                 process.kill()
                 return
             said += line
-    raise AssertionError(f"it never began: {said}")
+    raise AssertionError(f"no step was started: {said}")
 
 
 def resumed(lab: Lab) -> str:

@@ -1,7 +1,7 @@
 """Resumes a restore from the journal in a separate process that can be
 killed, and types the required answers.
 
-Arguments: configuration of the lab, state folder, run. Prints every step
+Arguments: configuration of the lab, state directory, run. Prints every step
 change and the end as a line of JSON.
 """
 
@@ -34,7 +34,7 @@ def main(configuration: str, state: str, run: str) -> None:
     def emit(event: Event) -> None:
         if not isinstance(event, StepChanged):
             return
-        say({"step": event.step, "state": event.state.value, "sentence": event.message})
+        say({"step": event.step, "state": event.state.value, "message": event.message})
         if not event.choices:
             return
         step = procedure.get_step(event.step)
@@ -48,7 +48,7 @@ def main(configuration: str, state: str, run: str) -> None:
 
     engine = Engine(procedure, cluster, journal, emit, intervals=Intervals(refresh_timeout=2.0))
     finished = engine.run()
-    say({"ending": finished.ending.value, "sentence": finished.message})
+    say({"ending": finished.ending.value, "message": finished.message})
     cluster.close()
 
 

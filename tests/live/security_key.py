@@ -1,4 +1,4 @@
-"""A FIDO security key as the ssh-agent shows it, made of numbers: nobody has to touch it."""
+"""A FIDO security key simulated in software, behind an ssh-agent. It needs no touch."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 KIND, APPLICATION = b"sk-ssh-ed25519@openssh.com", b"ssh:"
-TOUCHED = b"\x01" + struct.pack(">I", 7)  # flags, and how often it has signed
+TOUCHED = b"\x01" + struct.pack(">I", 7)  # flags and signature counter
 _IDENTITIES, _SIGN = 11, 13  # requests of the agent's protocol
 
 
@@ -61,7 +61,7 @@ class SecurityKeyAgent:
 
 
 def security_key_file() -> str:
-    """The file that ssh-keygen leaves for one: it signs nothing without the device."""
+    """Return the file that ssh-keygen writes for a security key. It cannot sign without the device."""
     blob = _public(Ed25519PrivateKey.generate())
     secret = os.urandom(4) * 2 + blob + b"\x01" + _string(b"handle") + _string(b"") + _string(b"me")
     secret += bytes(range(1, 1 + -len(secret) % 8))

@@ -155,10 +155,10 @@ class Nexus(BaseHTTPRequestHandler):
         parts = urlsplit(self.path)
         query = parse_qs(parts.query)
         if parts.path == "/nexus/service/rest/v1/search/assets":
-            self.faults["asked"] = int(str(self.faults.get("asked", 0))) + 1
+            self.faults["searches"] = int(str(self.faults.get("searches", 0))) + 1
             late = int(str(self.faults.get("late", 0)))
             names = [k for k in self.objects if query["q"][0] in k]
-            names = [] if int(str(self.faults["asked"])) <= late else names
+            names = [] if int(str(self.faults["searches"])) <= late else names
             return self.page(names, None)
         if parts.path == "/nexus/service/rest/v1/assets":
             names, start = sorted(self.objects), int(query.get("continuationToken", ["0"])[0])
@@ -173,7 +173,7 @@ class Nexus(BaseHTTPRequestHandler):
         "cut": ends after that many bytes, once. "hang": stalls there. "garble": sends other bytes.
         """
         begin = int(self.headers.get("Range", "bytes=0-")[6:-1]) if "ranges" in self.faults else 0
-        self.faults.setdefault("asked for", []).append(self.headers.get("Range"))  # type: ignore[attr-defined]
+        self.faults.setdefault("range headers", []).append(self.headers.get("Range"))  # type: ignore[attr-defined]
         rest = bytes(len(content) - begin) if "garble" in self.faults else content[begin:]
         part = {"Content_Range": f"bytes {begin}-{len(content) - 1}/{len(content)}"} if begin else {}
         cut = self.faults.pop("cut", None)

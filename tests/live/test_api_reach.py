@@ -1,4 +1,4 @@
-"""A control plane with nothing but its API: looked at through etcd's pods, worked on through debug pods."""
+"""A control plane without SSH: monitored through etcd's pods, and changed through debug pods."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def watch(lab: Lab, tmp_path: Path) -> Iterator[Watched]:
 
 
 def ended(operations: Operations, watch: Watched) -> Finished:
-    """A backup on HOST to its end."""
+    """Run a backup on HOST and return its final event."""
     events: list[Event] = []
     operations.run(operations.plan(BackupRequest(HOST), watch.look().view), events.append)
     until(lambda: any(isinstance(event, Finished) for event in events))
@@ -69,14 +69,14 @@ def test_looking_gives_latencies_and_makes_nothing(watch: Watched) -> None:
     assert {endpoint.transport for endpoint in seen.view.endpoints} == {EndpointTransport.PIPE}
     assert not any(host.facts.value.has_host_access for host in seen.view.hosts if host.facts.value)
     assert debug_pods(watch.lab) == []
-    with pytest.raises(Unreachable, match="reached through the API alone"):
+    with pytest.raises(Unreachable, match="reachable only through the API"):
         watch.cluster.runner(HOST).run(("true",), timeout=GIVE_UP)
 
 
 def test_a_backup_comes_here_and_no_pod_stays(watch: Watched, tmp_path: Path) -> None:
     operations = Operations(watch.cluster, tmp_path)
     plan = operations.plan(BackupRequest(HOST), watch.look().view)
-    assert (plan.steps[0].title, plan.steps[0].argv[:2]) == (f"Make a debug pod on {HOST}", ("oc", "debug"))
+    assert (plan.steps[0].title, plan.steps[0].argv[:2]) == (f"Start a debug pod on {HOST}", ("oc", "debug"))
     finished = ended(operations, watch)
     assert finished.ending is Ending.DONE, finished.message
     assert list(watch.cluster.config.backups.directory.glob("**/snapshot_*.db"))
@@ -91,9 +91,9 @@ def test_a_download_goes_on_after_its_stream_was_cut(watch: Watched, tmp_path: P
     file.write_bytes(os.urandom(size))
     cuts: list[int] = []
 
-    def moved(moved: TransferProgress) -> None:
-        if not cuts and moved.done >= share * size:
-            cuts.append(moved.done)
+    def moved(progress: TransferProgress) -> None:
+        if not cuts and progress.done >= share * size:
+            cuts.append(progress.done)
             watch.lab.run_action("cut-streams")
 
     watch.cluster.open_host(HOST)
@@ -129,7 +129,7 @@ def test_what_is_lacking_is_named(watch: Watched, action: str, told: str) -> Non
 def test_a_node_without_its_kubelet_says_so(watch: Watched) -> None:
     watch.lab.run_action("kubelet-off", HOST)
     try:
-        said = f"does not reach {HOST}: its kubelet does not answer"
+        said = f"cannot reach {HOST}: its kubelet does not answer"
         watch.until(lambda seen: any(said in str(host.link.problem) for host in seen.view.hosts))
     finally:
         watch.lab.run_action("kubelet-on", HOST)
@@ -140,9 +140,9 @@ import sys, time
 from pathlib import Path
 from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
-cluster = Cluster(clusters.load(Path(sys.argv[1])).cluster(None), Path(sys.argv[2]))
+cluster = Cluster(clusters.load_config(Path(sys.argv[1])).get_cluster(None), Path(sys.argv[2]))
 cluster.start()
-cluster.wait(lambda view: any(h.name == sys.argv[3] and h.link.at for h in view.hosts), 60)
+cluster.wait(lambda view: any(h.name == sys.argv[3] and h.link.read_at for h in view.hosts), 60)
 cluster.open_host(sys.argv[3])
 print("open", flush=True)
 time.sleep(600)
@@ -188,7 +188,7 @@ def test_why_etcd_ends_is_told_by_its_pod(watch: Watched) -> None:
 
 
 def command(watch: Watched, *words: str) -> subprocess.Popen[str]:
-    """etcdtui in a process of its own, which tells its events."""
+    """Start etcdtui in a separate process that prints its events as JSON."""
     return subprocess.Popen(
         [sys.executable, "-m", "etcdtui", *words, "--config", str(watch.lab.config), "--yes", "--json"],
         env={**os.environ, "XDG_STATE_HOME": str(watch.state), "XDG_DATA_HOME": str(watch.state)},
@@ -215,12 +215,12 @@ def test_killed_in_any_phase_it_goes_on_and_nothing_stays(watch: Watched, phase:
 
 
 def test_the_api_is_started_anew_in_the_middle_of_a_backup(watch: Watched) -> None:
-    """After the script, which asks the API itself and refuses without it."""
+    """The API restarts after the backup script, which queries the API itself and fails without it."""
     with command(watch, "backup", "--host", HOST) as process:
         assert process.stdout is not None
         until(lambda: step_of(process.stdout.readline())[0] == "verify")  # type: ignore[union-attr]
         watch.lab.run_action("api-down")
-        time.sleep(3)  # longer than any answer takes that is under way
+        time.sleep(3)  # longer than any pending request takes
         watch.lab.run_action("api-up")
         told, _ = process.communicate(timeout=GIVE_UP)
     assert process.returncode == 0, told
@@ -228,7 +228,7 @@ def test_the_api_is_started_anew_in_the_middle_of_a_backup(watch: Watched) -> No
 
 
 def test_an_image_without_openssl_has_python(watch: Watched) -> None:
-    """The pipe is the same to whoever asks; so are the words of what fails."""
+    """The responses and the errors are the same as with openssl."""
     seen = watch.healthy().view
     layout = watch.cluster.get_read_layout(HOST, etcd=True)
     runner = watch.cluster.runner(HOST)
@@ -252,5 +252,5 @@ def test_an_image_without_openssl_has_python(watch: Watched) -> None:
             asked(f"https://127.0.0.1:{silent.getsockname()[1]}")
     with pytest.raises(ClientCertificateInvalid, match="could not read certificate"):
         asked(seen.endpoints[0].url, replace(access, certificate="/nonexistent"))
-    with pytest.raises(TlsFailed, match="not signed by the authority"):
+    with pytest.raises(TlsFailed, match="not signed by the configured CA"):
         asked(seen.endpoints[0].url, replace(access, ca=access.certificate))

@@ -1,4 +1,4 @@
-"""Backups of a real etcd over real SSH, in quiet and in trouble."""
+"""Backups of a real etcd over real SSH, with and without faults."""
 
 from __future__ import annotations
 
@@ -31,8 +31,6 @@ from tests.waiting import GIVE_UP, until
 
 pytestmark = pytest.mark.live
 
-PATIENCE = 90.0
-
 
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
@@ -48,7 +46,7 @@ def cluster(lab: Lab, tmp_path: Path) -> Iterator[Watched]:
 
 
 class Run:
-    """A backup with a human who confirms it, and what he does when something happens."""
+    """A backup that is confirmed automatically, and runs actions when their triggers match an event."""
 
     def __init__(self, watch: Watched, procedure: Procedure, journal: Journal) -> None:
         self.engine = Engine(procedure, watch.cluster, journal, self._emit)
@@ -100,7 +98,7 @@ def sets(watch: Watched, procedure: Procedure) -> list[BackupSet]:
 
 
 def leftovers(procedure: Procedure) -> list[Path]:
-    """Records of jobs on the host, whose files are this machine's."""
+    """List the job records on the host. A lab host's files are on this machine."""
     return list(Path(procedure.decision.layout.resolve(procedure.decision.layout.jobs)).glob("*"))
 
 
@@ -161,7 +159,7 @@ def test_cancelled(cluster: Watched, tmp_path: Path) -> None:
     assert finished.ending is Ending.CANCELLED, finished.message
     after = sets(cluster, made)
     if len(after) == before:
-        assert "Nothing of it was left behind" in finished.message
+        assert "No files were left behind" in finished.message
     else:
         assert not after[0].is_complete
         assert all(file.name in finished.message for file in after[0].files)
@@ -193,7 +191,7 @@ def test_without_the_api_the_script_refuses_and_it_is_put_into_words(
     made = backup_plan.plan_backup(
         seen.view, layout_of, cluster.cluster.backup_locations, procedure_id=name, now=0.0
     )
-    assert any("could not be checked" in reason for reason in made.reasons)
+    assert any("Could not check whether" in reason for reason in made.reasons)
     take = Run(cluster, made, Journal(tmp_path / "journal"))
 
     def failed(event: Event) -> bool:
@@ -203,33 +201,33 @@ def test_without_the_api_the_script_refuses_and_it_is_put_into_words(
     before = len(sets(cluster, made))
     finished = take()
     assert finished.ending is Ending.FAILED
-    assert "could not ask the API about the operator etcd" in finished.message
+    assert "could not get the status of the etcd operator" in finished.message
     assert len(sets(cluster, made)) == before
 
 
 CHILD = """
-import sys, pathlib
-from etcdtui.config import clusters as config
+import pathlib, sys, time
+from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.lab import control
-from etcdtui.procedures.backup import plan as backup
+from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import StepChanged, UserAnswer
-from etcdtui.procedures.states import Choice, StepState
+from etcdtui.procedures.states import StepState, UserChoice
 lab, state, name, host = sys.argv[1:]
-cluster = Cluster(config.load(pathlib.Path(lab) / "clusters.toml").cluster(None), pathlib.Path(state))
+config = clusters.load_config(pathlib.Path(lab) / "clusters.toml").get_cluster(None)
+cluster = Cluster(config, pathlib.Path(state))
 cluster.start()
 def emit(event):
-    if isinstance(event, StepChanged) and Choice.GO in event.choices:
-        engine.answer(UserAnswer(Choice.GO))
+    if isinstance(event, StepChanged) and UserChoice.PROCEED in event.choices:
+        engine.answer(UserAnswer(UserChoice.PROCEED))
     if isinstance(event, StepChanged) and event.step == "take" and event.state is StepState.RUNNING:
-        control.send(pathlib.Path(lab), "freeze", host)
-import time
+        control.send_action(pathlib.Path(lab), "freeze", host)
 while True:
     try:
-        plan = backup.plan(cluster.look_again(60), cluster.layout_of, cluster.backup_locations,
-                           procedure_id=name, now=0.0, host=host)
+        plan = backup_plan.plan_backup(cluster.refresh_view(60), cluster.get_layout, cluster.backup_locations,
+                                       procedure_id=name, now=0.0, host=host)
         break
     except Exception as exc:
         print(exc, flush=True)
@@ -304,7 +302,7 @@ age_recipients = ["{recipient}"]
 
 @pytest.mark.long
 def test_the_same_in_every_place(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """On the host, here, in a folder, at nginx over TLS, in a bucket, and encrypted in one more folder."""
+    """The copies are on the host, on this machine, in a directory, on nginx, in S3, and encrypted."""
     boto3, pyrage = pytest.importorskip("boto3"), pytest.importorskip("pyrage")
     moto = pytest.importorskip("moto.server")
     if not NGINX:
@@ -363,7 +361,7 @@ def test_the_same_in_every_place(lab: Lab, tmp_path: Path, monkeypatch: pytest.M
     assert {path.stat().st_mode & 0o777 for path in sealed.rglob("*.*")} == {0o600}
     assert known.manifest is not None
     proven = {copy.location.label for copy in known.copies if copy.is_verified}
-    # nginx takes and gives, and tells no list: what it has is in the manifest alone.
+    # nginx cannot list its files, so its copy is only known from the manifest.
     assert proven == {HOST, "here", "outside", "bucket", "sealed"}
     assert {copy.location_name for copy in known.manifest.copies} == {*proven, "nginx"}
 

@@ -1,4 +1,4 @@
-"""What may go wrong on the way of a backup, on a lab with real SSH: nothing half-done is ever called done."""
+"""Faults during a backup on a lab with real SSH. An incomplete backup is never reported as done."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from etcdtui.local_files import BLOCK_BYTES, PART_SUFFIX
 from etcdtui.model.backups.locations import LocationKind
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
-from etcdtui.procedures.backup import backup_plan, manifests, upload_plan
+from etcdtui.procedures.backup import backup_plan, manifests, upload_plan, verify_on_host
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Event, Finished, Progress
 from etcdtui.procedures.journal.writer import Journal
@@ -51,7 +51,7 @@ def ground(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ground]:
 
 @pytest.fixture(scope="module")
 def first(ground: Ground) -> str:
-    """The stamp of a backup that is proven and everywhere."""
+    """The time stamp of a backup that is verified and stored in all locations."""
     take = ground.take()
     finished = take()
     assert finished.ending is Ending.DONE, finished.message
@@ -61,7 +61,7 @@ def first(ground: Ground) -> str:
 
 @pytest.fixture
 def drop(ground: Ground, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """The file with the offset at which transfers stall. Progress is told after each block."""
+    """The file with the offset at which transfers stall. Progress is reported after each block."""
     monkeypatch.setattr("etcdtui.local_files._PROGRESS_INTERVAL", 0.0)
     yield ground.folder / "drop"
     (ground.folder / "drop").unlink(missing_ok=True)
@@ -77,7 +77,7 @@ def _has_stalled(event: Event, drop: Path) -> bool:
 def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground, drop: Path) -> None:
     take = ground.take()
     shares = [0.1, 0.5, 0.99]
-    drops: list[tuple[int, int]] = []  # bytes that had come, bytes of the file
+    drops: list[tuple[int, int]] = []  # bytes received, size of the file
 
     def stands(event: Event) -> bool:
         return _has_stalled(event, drop)
@@ -108,7 +108,7 @@ def test_a_line_that_drops_at_10_50_and_99_percent(ground: Ground, drop: Path) -
     told = [e.measured_bytes or 0 for e in bring]
     for came, _ in drops:
         after = told[told.index(came) :]
-        assert min(after) >= came // BLOCK_BYTES * BLOCK_BYTES, "it began anew"
+        assert min(after) >= came // BLOCK_BYTES * BLOCK_BYTES, "the download restarted"
     assert any("Trying again in" in e.awaiting for e in bring)
     ground.whole(take.stamp)
 
@@ -152,8 +152,8 @@ def test_a_full_disk_on_the_host(ground: Ground) -> None:
     ground.lab.run_action("fill-disk", HOST)
     try:
         finished = ground.take(made)()
-        assert finished.ending is Ending.REFUSED and f"on {HOST} only 0B are free" in finished.message
-        with pytest.raises(NotAllowed, match=f"on {HOST} only 0B are free"):
+        assert finished.ending is Ending.REFUSED and f"{HOST} has only 0B free" in finished.message
+        with pytest.raises(NotAllowed, match=f"{HOST} has only 0B free"):
             ground.operations.plan(BackupRequest(HOST))
     finally:
         ground.lab.run_action("free-disk", HOST)
@@ -167,7 +167,9 @@ def test_a_disk_of_the_host_that_is_full_after_a_while(ground: Ground, first: st
     finished = ground.take()()
     full.unlink()
     assert finished.ending is Ending.FAILED
-    assert f"on {HOST} takes no file so large" in finished.message, finished.message
+    assert "The file is too large for" in finished.message and f"on {HOST}:" in finished.message, (
+        finished.message
+    )
     assert sorted(ground.on_host.glob("*")) == before
 
 
@@ -177,7 +179,7 @@ def test_a_full_disk_here_and_room_made_afterwards(ground: Ground) -> None:
 
     done = ground.etcdtui("backup", "--host", HOST, "--yes", preexec_fn=limit)
     assert done.returncode == 2, done.stdout + done.stderr
-    assert "File too large" in done.stdout and "Make room there and try again." in done.stdout
+    assert "File too large" in done.stdout and "Free up space and try again." in done.stdout
     run = ground.journal.list_runs("lab")[0]
     assert f"etcdtui --config {ground.config} resume {run.id}" in done.stderr
     part = next(ground.here.rglob(f"*.db{PART_SUFFIX}"))
@@ -190,12 +192,11 @@ def test_a_full_disk_here_and_room_made_afterwards(ground: Ground) -> None:
         and "at “Copy to this machine”" in again.stdout.splitlines()[0]
     )
     ground.whole(stamp)
-    with pytest.raises(NotAllowed, match="is done: "):
+    with pytest.raises(NotAllowed, match=r"has ended \(done\): "):
         ground.operations.get_interruption(run.id)
 
 
 def test_stores_that_fail(ground: Ground, first: str, tmp_path: Path) -> None:
-    """Each fault leaves what is here as it was, and the upload owed; without a fault it is made up for."""
     certificate = make_certificate(tmp_path)
     with nexus_serving(certificate) as (url, handler):
         ca = str(certificate / "crt")
@@ -222,7 +223,7 @@ def test_stores_that_fail(ground: Ground, first: str, tmp_path: Path) -> None:
                 take.stuck = UserChoice.SKIP
                 finished = take()
                 said[str(next(iter(fault.items())))] = take.failed[0]
-                assert finished.ending is Ending.DONE and "It is NOT in “nexus”;" in finished.message
+                assert finished.ending is Ending.DONE and "It is NOT in “nexus”." in finished.message
                 assert digests(ground.kept(stamp), stamp) == files
                 if "lie" in fault:
                     assert not handler.objects
@@ -236,7 +237,7 @@ def test_stores_that_fail(ground: Ground, first: str, tmp_path: Path) -> None:
             assert there == digests(ground.kept(stamp), stamp) and len(there) == 3
         finally:
             ground.cluster.backup_locations = locations
-    assert "takes no more" in said["('stall', True)"] or "does not answer" in said["('stall', True)"]
+    assert "stopped accepting data" in said["('stall', True)"] or "does not answer" in said["('stall', True)"]
     assert "closed the connection early" in said["('close', True)"]
     assert "is not the same in nexus" in said["('lie', True)"]
     assert "answers 507" in said["('status', 507)"] and "answers 413" in said["('status', 413)"]
@@ -262,12 +263,12 @@ def test_two_on_one_machine(ground: Ground) -> None:
     assert codes in ([0, 0], [0, 2]), said
     if codes == [0, 2]:
         (out,) = [out for process, (out, _) in zip(both, said, strict=True) if process.returncode]
-        assert "is at it already" in out, out
+        assert "is already running" in out, out
     _nothing_is_mixed(ground)
 
 
 def test_two_at_the_same_instant_on_one_host(ground: Ground, tmp_path: Path) -> None:
-    """As from two machines that know nothing of each other."""
+    """Each run has its own journal, so neither knows of the other."""
     view = ground.watch.healthy().view
     layout_of, locations = ground.cluster.get_layout, ground.cluster.backup_locations
     takes = [
@@ -292,7 +293,6 @@ def test_two_at_the_same_instant_on_one_host(ground: Ground, tmp_path: Path) -> 
 
 
 def _nothing_is_mixed(ground: Ground) -> None:
-    """Whatever is called proven is what its manifest says, in every place."""
     view = ground.cluster.refresh_backup_listings(GIVE_UP)
     proven = [copy for b in view.known_backups for copy in b.copies if copy.is_verified]
     assert proven
@@ -301,7 +301,7 @@ def _nothing_is_mixed(ground: Ground) -> None:
         in_store = copy.location.kind is LocationKind.STORE
         folder = ground.store / copy.file_set.directory if in_store else Path(copy.file_set.directory)
         for file in (copy.manifest.snapshot, copy.manifest.resources):
-            if (folder / file.name).exists():  # the list may be older than what was thinned out
+            if (folder / file.name).exists():  # the listing may predate a prune
                 assert hashlib.sha256((folder / file.name).read_bytes()).hexdigest() == file.sha256
 
 
@@ -312,30 +312,30 @@ class Kill:
         module, _, name = where.partition(":")
         self.holder = importlib.import_module(module)
         *path, name = name.split(".")
-        for each in path: self.holder = getattr(self.holder, each)
-        whole, calls = getattr(self.holder, name), iter(range(1, 10**6))
-        def killed(*args, **more):
-            mine = next(calls) == when
-            if mine and not after: os.kill(os.getpid(), signal.SIGKILL)
-            made = whole(*args, **more)
-            if mine: os.kill(os.getpid(), signal.SIGKILL)
-            return made
+        for part in path: self.holder = getattr(self.holder, part)
+        original, calls = getattr(self.holder, name), iter(range(1, 10**6))
+        def killed(*args, **options):
+            is_target = next(calls) == when
+            if is_target and not after: os.kill(os.getpid(), signal.SIGKILL)
+            result = original(*args, **options)
+            if is_target: os.kill(os.getpid(), signal.SIGKILL)
+            return result
         setattr(self.holder, name, killed)
 Kill({where!r}, {when}, {after})
 """
 
-# The step that dies, what is called there, at which call, and whether before or after it.
+# The step to kill, the function that it calls, the number of the call, and whether to kill after it.
 DEATHS = [
-    ("take", "etcdtui.remote.background_jobs:start", 1, False),
-    ("take", "etcdtui.remote.background_jobs:start", 1, True),
-    ("verify", "etcdtui.procedures.backup.verify_on_host:prove", 1, False),
-    ("bring", "etcdtui.local_files:Landing.write", 5, True),
-    ("bring", "etcdtui.local_files:Landing.settle", 2, False),
-    ("prove", "etcdtui.procedures.backup.manifests:replace_with", 1, False),
-    (f"store {STORE}", "etcdtui.local_files:Landing.settle", 1, True),
-    ("manifest", "etcdtui.procedures.backup.manifests:place_on_host", 1, True),
+    ("take", "etcdtui.remote.background_jobs:start_job", 1, False),
+    ("take", "etcdtui.remote.background_jobs:start_job", 1, True),
+    ("verify", "etcdtui.procedures.backup.verify_on_host:verify_files", 1, False),
+    ("bring", "etcdtui.local_files:PartialFile.write", 5, True),
+    ("bring", "etcdtui.local_files:PartialFile.commit", 2, False),
+    ("prove", "etcdtui.procedures.backup.manifests:write_manifest", 1, False),
+    (f"store {STORE}", "etcdtui.local_files:PartialFile.commit", 1, True),
+    ("manifest", "etcdtui.procedures.backup.manifests:write_to_host", 1, True),
     ("thin", "pathlib:Path.unlink", 1, True),
-    ("verdict", "etcdtui.procedures.backup.backup_plan:safe_to_take_one_down", 1, False),
+    ("verdict", "etcdtui.procedures.backup.backup_plan:check_take_down_any", 1, False),
 ]
 
 
@@ -352,18 +352,18 @@ def test_killed_in_every_phase_and_started_again(ground: Ground, first: str) -> 
         assert left.id == run.id
         assert f"at “{run.last_step.title}”" in left.message
         if step == "take":
-            began = "never began" not in left.current_state
+            began = "never started" not in left.current_state
             assert left.current_state.startswith("Its command") and began is after, left.current_state
         else:
-            begun = f"“{run.last_step.title}” had begun. Its result is checked before the run continues."
-            assert left.current_state == begun or left.current_state.startswith("The last thing known: "), (
+            begun = f"“{run.last_step.title}” had started. Its result is checked before the run continues."
+            assert left.current_state == begun or left.current_state.startswith("Last known state: "), (
                 left.current_state
             )
             stamp = stamp or _stamp(run)
             keys = [planned.key for planned in run.steps]
             proven = {copy.location.label for copy in _copies(ground, stamp) if copy.is_verified}
             wanted = {"here"} if keys.index(step) > keys.index("prove") else set()
-            # On its host it lies beside a manifest too, once that is there or can be told from the one here.
+            # The host's copy counts as verified once a manifest is beside it or on this machine.
             wanted |= {STORE} if step in {"thin", "verdict"} else set()
             assert proven - {HOST} == wanted, (step, proven)
             assert HOST not in proven or wanted
@@ -393,7 +393,7 @@ def test_killed_in_every_phase_and_started_again(ground: Ground, first: str) -> 
 
 def _stamp(run: Any) -> str:
     said = next(e.get_text("stdout") for e in run.entries if e.kind == "ended")
-    return backup_plan.checks.proof.parse_stamps(said)[0]
+    return verify_on_host.parse_stamps(said)[0]
 
 
 def _copies(ground: Ground, stamp: str) -> list[Any]:

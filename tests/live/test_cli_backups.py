@@ -1,4 +1,4 @@
-"""The commands about backups against a living lab: what each says, and its exit code. In this order."""
+"""The output and exit codes of the backup commands on a running lab. The cases depend on their order."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def ground(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Ground]:
     (folder / "shelf").mkdir(mode=0o700)
     with Lab(keys=500) as lab:
         ground = Ground(lab, folder, SHELF.format(path=folder / "shelf"))
-        ground.cluster.close()  # the command line looks for itself
+        ground.cluster.close()  # the command line monitors the lab itself
         yield ground
 
 
@@ -51,7 +51,7 @@ def shelf_gone(ground: Ground) -> Iterator[None]:
 
 @contextmanager
 def half_here(ground: Ground) -> Iterator[None]:
-    """The second file of the backup here is not there."""
+    """Move the resources archive of the local backup away."""
     (packed,) = ground.here.glob("*/static_kuberesources_*")
     aside = packed.rename(ground.folder / packed.name)
     try:
@@ -62,7 +62,7 @@ def half_here(ground: Ground) -> Iterator[None]:
 
 @contextmanager
 def not_here(ground: Ground) -> Iterator[None]:
-    """The backup is only elsewhere; what comes is taken away again."""
+    """Move the local backup away, and delete whatever is downloaded in its place afterwards."""
     folder = Path(kept(ground))
     aside = folder.rename(ground.folder / folder.name)
     try:
@@ -82,7 +82,7 @@ def member_down(ground: Ground) -> Iterator[None]:
 
 
 def kept(ground: Ground) -> str:
-    """The folder of the backup here, which is put for FOLDER."""
+    """Return the directory of the local backup, which replaces DIR in a command."""
     return str(next(path for path in sorted(ground.here.iterdir()) if path.is_dir()))
 
 
@@ -90,31 +90,36 @@ def kept(ground: Ground) -> str:
     ("situation", "command", "code", "sentence"),
     [
         (well, "backups", 1, ""),
-        (well, "prune --yes", 0, "No backup had to be removed."),
-        (well, "backup --store nosuch", 64, "There is no store nosuch: known are outside and shelf."),
-        (well, "backup --host nosuch", 64, "There is no host nosuch: known are masternode1"),
+        (well, "prune --yes", 0, "No backups needed to be removed."),
+        (well, "backup --store nosuch", 64, "There is no store nosuch. Known stores: outside and shelf."),
+        (well, "backup --host nosuch", 64, "There is no host nosuch. Known hosts: masternode1"),
         (well, f"backup --host {HOST}", 0, "is verified and stored on"),
         (well, "backups", 0, "✓ verified"),
-        (well, "verify FOLDER", 0, "is good"),
+        (well, "verify DIR", 0, "is good"),
         (well, "verify STAMP", 0, "is good"),
-        (well, "fetch STAMP", 0, "is on this machine already, and verified."),
+        (well, "fetch STAMP", 0, "is already on this machine and verified."),
         (well, "fetch 2020-01-01_000000", 2, "No backup is called 2020-01-01_000000."),
-        (well, "fetch --store nosuch STAMP", 64, "There is no store nosuch: known are outside and shelf."),
+        (
+            well,
+            "fetch --store nosuch STAMP",
+            64,
+            "There is no store nosuch. Known stores: outside and shelf.",
+        ),
         (not_here, "fetch --store shelf STAMP", 0, "Both are in"),
-        (well, "rehearse STAMP", 0, "it is what was verified"),
-        (well, "rehearse last", 0, "That is written into snapshot_"),
+        (well, "rehearse STAMP", 0, "it matches the backup"),
+        (well, "rehearse last", 0, "The result is saved in snapshot_"),
         (well, "maintenance masternode1", 0, "masternode1"),
-        (well, "maintenance nosuch", 64, "No member is called nosuch"),
+        (well, "maintenance nosuch", 64, "There is no member called nosuch"),
         (well, "resume", 0, "Nothing on lab was interrupted."),
         (well, "resume nosuch-1", 2, "nosuch-1"),
-        (well, "prune", 0, "No backup had to be removed."),
-        (half_here, "verify STAMP", 1, "The second file of"),
+        (well, "prune", 0, "No backups needed to be removed."),
+        (half_here, "verify STAMP", 1, "The resources file of"),
         (shelf_gone, "backups", 0, "shelf could not be listed"),
         (shelf_gone, "prune --yes", 2, "shelf could not be listed"),
         (shelf_gone, f"backup --host {HOST}", 1, "shelf"),
         (well, "prune", 1, "Remove 1 old backup"),
         (well, "prune --yes", 0, "removed"),
-        (well, "prune --yes", 0, "No backup had to be removed."),
+        (well, "prune --yes", 0, "No backups needed to be removed."),
         (member_down, "maintenance masternode1", 1, "masternode3"),
     ],
 )
@@ -126,14 +131,14 @@ def test_what_it_says_and_how_it_ends(
     sentence: str,
 ) -> None:
     words = command.split()
-    if words[-1] in ("FOLDER", "STAMP"):
+    if words[-1] in ("DIR", "STAMP"):
         folder = Path(kept(ground))
-        words[-1] = str(folder) if words[-1] == "FOLDER" else folder.name.removesuffix(f"-{HOST}")
+        words[-1] = str(folder) if words[-1] == "DIR" else folder.name.removesuffix(f"-{HOST}")
     with situation(ground):
         done = ground.etcdtui(*words)
     assert done.returncode == code, done.stdout + done.stderr
     assert sentence in done.stdout + done.stderr
-    assert "defect" not in done.stderr
+    assert "This is a bug" not in done.stderr
 
 
 @pytest.mark.parametrize("unread", ["> /dev/full", ">&-", "2>&1 >&- 2>&-", "| true"])

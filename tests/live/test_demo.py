@@ -1,4 +1,4 @@
-"""The demo and a drill as a newcomer starts them, in a terminal: opened, left, and nothing stays behind."""
+"""The demo and a drill as a new user starts them. They leave nothing behind."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def test_a_drill_from_its_story_to_its_debrief(tmp_path: Path) -> None:
     home = {**environment(tmp_path), "TMPDIR": str(tmp_path)}
     words = [sys.executable, "-m", "etcdtui", "demo", "--era", "4.12", "--drill", "refused-tokens"]
     with take_free_place(), Program(words, home, columns=80, lines=24) as program:
-        assert program.when("Press enter", timeout=GIVE_UP), program.last_words()
+        assert program.when("Press Enter", timeout=GIVE_UP), program.last_words()
         program.send("\n")
         for words in ("OpenShift 4.12", "WARNING  3/3 healthy", "masternode3: clock is"):
             assert program.when(words, timeout=GIVE_UP), (words, program.last_words())
@@ -32,13 +32,13 @@ def test_a_drill_from_its_story_to_its_debrief(tmp_path: Path) -> None:
         asked = program.place()
         program.send("clock-right masternode3\n")
         assert program.when("drill>", timeout=GIVE_UP, since=asked), program.last_words()
-        program.send("\n")  # back to the program, and out again: the goal is looked at anew
+        program.send("\n")  # return to the dashboard; the goal is checked again when it is quit
         assert program.when("1 Members", timeout=GIVE_UP, since=asked), program.last_words()
         program.send("q")
         assert program.ended(GIVE_UP), program.last_words()
         assert program.process.returncode == 0, program.text()[-2000:]
     left = [path.name for path in tmp_path.iterdir() if path.name.startswith("etcdtui-")]
-    assert not left, "the folder of the lab is gone"
+    assert not left, "the lab's directory was not removed"
 
 
 def test_demo_has_a_backup_at_once_and_its_menu_breaks_and_heals(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""``etcdtui diagnose`` on a lab whose etcd runs, but suffers."""
+"""``etcdtui diagnose`` on a lab whose etcd is overloaded."""
 
 import json
 import os
@@ -30,8 +30,8 @@ def test_runaway_controller_is_named_with_resource_and_account(tmp_path):
             command, env={**os.environ, "XDG_STATE_HOME": str(tmp_path)}, capture_output=True
         )
         assert done.returncode in (0, 1, 3) and b"Traceback" not in done.stderr, done.stderr
-        said = json.loads(done.stdout)["diagnoses"] if done.stdout else []
-        return next(((done.returncode, one) for one in said if one["cause"] == "write-load"), None)
+        diagnoses = json.loads(done.stdout)["diagnoses"] if done.stdout else []
+        return next(((done.returncode, one) for one in diagnoses if one["cause"] == "write-load"), None)
 
     with Lab(keys=100) as lab:
         lab.run_action("runaway", "masternode2")

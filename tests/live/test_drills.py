@@ -1,4 +1,4 @@
-"""Every drill on a real lab: its cause is named in time, its goal can be reached, with every key there."""
+"""Every drill on a real lab: its cause is diagnosed in time, and its goal is reached without losing a key."""
 
 from __future__ import annotations
 
@@ -39,11 +39,11 @@ from tests.waiting import GIVE_UP, until
 pytestmark = pytest.mark.live
 
 OLD = Path("/usr/bin")
-FOLDERS = pytest.mark.parametrize("folder", [None, OLD], ids=["etcd 3.5", "etcd 3.4"])
+FOLDERS = pytest.mark.parametrize("etcd_dir", [None, OLD], ids=["etcd 3.5", "etcd 3.4"])
 
 
 class Played:
-    """A drill brought about, and a cluster that looks at it as the program would."""
+    """A started drill, and a cluster that monitors its lab as the program would."""
 
     def __init__(self, scene: DrillSession, cluster: Cluster, state: Path) -> None:
         self.scene, self.cluster = scene, cluster
@@ -66,7 +66,7 @@ class Played:
         )
 
     def cause(self, name: str) -> None:
-        """Ask until the right cause is named."""
+        """Probe the member until the expected cause is diagnosed."""
         self.until(lambda view: any(r.member.name == name for r in assess_cluster_health(view).members))
 
         def named() -> bool:
@@ -83,7 +83,7 @@ class Played:
         self.until(true)
 
     def replace(self, *names: str) -> None:
-        """Wait until two sources call them dead, then walk the guide for the first of them to its end."""
+        """Wait until two sources report the members as down, then run the replacement for the first."""
         ids = [self.member(name) for name in names]
         self.until(lambda view: all(_dead(view, one) for one in ids))
         finished = self.walk(plan_on_fresh_data(self.cluster, self.operations, ReplaceRequest(ids[0], ids)))
@@ -93,7 +93,7 @@ class Played:
         return repair_of(self.cluster, self.operations, name)
 
     def walk(self, made: Procedure) -> Finished:
-        """Answer as somebody who reads, types what is asked, and has hands on the machines."""
+        """Run the procedure like a user who types the required phrases and does the manual tasks."""
         tries = count(1)
 
         def answer(event: Event) -> None:
@@ -125,11 +125,11 @@ class Played:
         return engine.run()
 
     def end(self) -> None:
-        """The goal, judged as the program judges it."""
+        """Check the goal as the program's debrief does."""
         facts = self.scene.collect_facts()
         told = evaluate_drill(self.drill, facts)
         assert told.goal_reached, (told.outcome, facts)
-        # The guide was walked in haste, without its backup: that is told, and nothing else.
+        # The replacement skipped its backup, which must be the only mistake reported.
         hasty = {Mistake.NO_BACKUP} if "replace" in self.drill.expected_procedures else set()
         assert set(told.mistakes_made) == hasty and not told.unnecessary_steps, told
         assert facts.state.keys is not None and facts.state.keys.is_unchanged
@@ -143,13 +143,13 @@ def _dead(view: ClusterView, target: int) -> bool:
 
 @contextmanager
 def played(
-    drill: Drill, folder: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    drill: Drill, etcd_dir: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Played]:
-    if folder is not None and not (folder / "etcdctl").exists():
+    if etcd_dir is not None and not (etcd_dir / "etcdctl").exists():
         pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     state = tmp_path / "etcdtui"
-    with Lab(nodes=drill.node_count, keys=300, pace=0.3, etcd_dir=folder) as lab:
+    with Lab(nodes=drill.node_count, keys=300, pace=0.3, etcd_dir=etcd_dir) as lab:
         chosen = clusters.load_config(lab.config).get_cluster(None)
         scene = DrillSession(drill, lab, chosen, state)
         scene.prepare(lambda line: None)
@@ -164,7 +164,7 @@ def played(
 
 
 def walked(play: Played) -> None:
-    """From the causes to the goal, by the drill's own right way."""
+    """Diagnose the causes, apply the drill's solution, and check the goal."""
     for name in play.drill.causes:
         play.cause(name)
     WAYS[play.drill.name](play)
@@ -181,7 +181,7 @@ def by_hand(*words: str) -> Callable[[Played], None]:
 
 
 def by_repair(*names: str) -> Callable[[Played], None]:
-    """From the program alone: no hand on the machines."""
+    """Return a solution that uses only the program, with no manual action."""
 
     def way(play: Played) -> None:
         for name in names:
@@ -261,9 +261,9 @@ CASES = [
 @FOLDERS
 @pytest.mark.parametrize("drill", CASES)
 def test_the_cause_is_named_and_the_goal_is_reached(
-    drill: Drill, folder: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    drill: Drill, etcd_dir: Path | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with played(drill, folder, tmp_path, monkeypatch) as play:
+    with played(drill, etcd_dir, tmp_path, monkeypatch) as play:
         walked(play)
 
 
@@ -272,7 +272,7 @@ def test_the_cause_is_named_and_the_goal_is_reached(
 def test_a_drill_that_is_given_up_is_told_by_what_it_lacks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whoever asks for the wrong member to be replaced is refused, and gives up."""
+    """The user asks to replace the wrong member, is refused, and gives up."""
     with played(find_drill("second-trouble"), None, tmp_path, monkeypatch) as play:
         play.cause(M3)
         with pytest.raises(NotAllowed):

@@ -1,4 +1,4 @@
-"""Looking leaves no line in etcd's own log: the kubelet keeps little of it, and people need the rest."""
+"""Monitoring adds no line to etcd's log. The kubelet keeps little of that log, and users need it."""
 
 from __future__ import annotations
 

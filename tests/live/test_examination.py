@@ -1,4 +1,4 @@
-"""A real cluster is hurt, in one way after the other: the examination names the cause."""
+"""Faults are injected into a real cluster, and the diagnosis must name the cause of each."""
 
 from __future__ import annotations
 
@@ -28,8 +28,10 @@ pytestmark = pytest.mark.live
 
 M1, M2, M3 = "masternode1", "masternode2", "masternode3"
 OLD = Path("/usr/bin")
-MAIN = {"stop", "freeze", "expire-cert", "damage-data"}  # the others take their time, too
-OWN_WORDS = {"expire-peer-cert", "damage-data", "wipe-data"}  # where the sentence rests on what etcd logs
+# The other faults run with the long tests
+MAIN = {"stop", "freeze", "expire-cert", "damage-data"}
+# their diagnosis depends on etcd's log
+OWN_WORDS = {"expire-peer-cert", "damage-data", "wipe-data"}
 
 
 @pytest.fixture(scope="module")
@@ -63,7 +65,7 @@ def old_cluster(old_lab: Lab, tmp_path: Path) -> Iterator[Watched]:
 
 
 def look(cluster: Watched, name: str) -> DiagnosisReport:
-    """One examination, which ends by itself, whatever hangs."""
+    """Probe and diagnose a member. The probe must complete even if something hangs."""
     member_id = cluster.look().member(name).member.id
     heard: list[MemberProbeResult] = []
     probe = cluster.cluster.probe_member(member_id, heard.append)
@@ -73,7 +75,7 @@ def look(cluster: Watched, name: str) -> DiagnosisReport:
 
 
 def look_until(cluster: Watched, name: str, true: Callable[[DiagnosisReport], bool]) -> DiagnosisReport:
-    """The first that is ``true``."""
+    """Diagnose the member until the report meets the condition, and return that report."""
     return until(lambda: seen if true(seen := look(cluster, name)) else None, lambda: look(cluster, name))
 
 
@@ -91,7 +93,7 @@ def at_once(seen: Seen) -> bool:
 
 @dataclass(frozen=True)
 class Hurt:
-    """What is done, when the view shows it, what undoes it, and what is to be said."""
+    """A fault, the action that undoes it, how it shows in the view, and the expected diagnosis."""
 
     action: str
     undo: str
@@ -121,7 +123,7 @@ HURTS = [
         state(*AWAY),
         Cause.HUNG,
         RecommendedAction.RESTART,
-        "etcd on masternode3 hangs",
+        "etcd on masternode3 is stuck starting up",
         "HTTP",
     ),
     Hurt(
@@ -139,7 +141,7 @@ HURTS = [
         state(MemberState.TLS_ERROR),
         Cause.CERTIFICATE_EXPIRED,
         RecommendedAction.REPAIR,
-        "serving certificate of masternode3 expired 1 h ago",
+        "masternode3's serving certificate expired 1 h ago",
         "TLS",
     ),
     Hurt(
@@ -148,7 +150,7 @@ HURTS = [
         lambda seen: not seen.member(M3).is_healthy,
         Cause.CERTIFICATE_EXPIRED,
         RecommendedAction.REPAIR,
-        "peer certificate of masternode3 expired 1 h ago",
+        "masternode3's peer certificate expired 1 h ago",
         "TLS",
     ),
     Hurt(
@@ -157,7 +159,7 @@ HURTS = [
         at_once,
         Cause.DISK_FULL,
         RecommendedAction.REPAIR,
-        "etcd disk of masternode3 is full",
+        "masternode3's etcd disk is full",
         "Disk",
     ),
     Hurt(
@@ -189,7 +191,7 @@ HURTS = [
         lambda seen: state(*AWAY)(seen) and any(h.name == M3 and h.link.problem for h in seen.view.hosts),
         Cause.NODE_DOWN,
         RecommendedAction.WAIT,
-        "machine of masternode3 is stopped",
+        "masternode3's machine is stopped",
         "Node",
     ),
 ]
@@ -208,7 +210,7 @@ def _named(cluster: Watched, hurt: Hurt) -> None:
     cluster.lab.run_action(hurt.action, M3)
     try:
         cluster.until(hurt.noticed)
-        # Some layer may be late, or etcd starts once more before it fails: then it is looked at again.
+        # A layer may answer late, or etcd may start once more before it fails, so the diagnosis is repeated.
         seen = look_until(
             cluster,
             M3,
@@ -222,7 +224,7 @@ def _named(cluster: Watched, hurt: Hurt) -> None:
         ), seen.one_line_text
         assert hurt.words in seen.one_line_text
         assert outcome(seen, hurt.bad) is LayerStatus.BAD
-        # While this machine's own disk is slow, that is said of the others, and rightly.
+        # While this machine's disk is slow, the other members are rightly diagnosed as slow.
         look_until(cluster, M1, lambda told: told.cause is Cause.HEALTHY)
     finally:
         cluster.lab.run_action(hurt.undo, M3)
@@ -259,9 +261,9 @@ def test_a_restart_is_left_alone_until_its_ports_are_free(cluster: Watched) -> N
     cluster.lab.run_action("slow-start", M3)
     try:
         cluster.until(state(*AWAY))
-        seen = look_until(cluster, M3, lambda told: "until its ports are free" in told.one_line_text)
+        seen = look_until(cluster, M3, lambda told: "waiting for its ports" in told.one_line_text)
         assert (seen.cause, seen.advice) == (Cause.STARTING, RecommendedAction.WAIT), seen.one_line_text
-        assert "until its ports are free" in seen.one_line_text
+        assert "waiting for its ports" in seen.one_line_text
     finally:
         cluster.lab.run_action("quick-start", M3)
 
@@ -282,7 +284,7 @@ def test_the_api_is_not_needed(cluster: Watched) -> None:
     cluster.lab.run_action("api-down")
     cluster.lab.run_action("freeze", M3)
     cluster.until(state(*AWAY))
-    cluster.until(lambda seen: seen.view.api.problem is not None)
+    cluster.until(lambda observed: observed.view.api.problem is not None)
     seen = look(cluster, M3)
     assert (seen.cause, seen.confidence) == (Cause.FROZEN, Confidence.CERTAIN), seen.one_line_text
     assert outcome(seen, "Node") is LayerStatus.UNKNOWN
@@ -300,7 +302,7 @@ def test_a_host_whose_ssh_hangs_holds_nothing_up(cluster: Watched) -> None:
 def test_without_a_quorum_the_member_that_lives_is_left_alone(cluster: Watched) -> None:
     for name in (M1, M2):
         cluster.lab.run_action("stop", name)
-    cluster.until(lambda seen: seen.member(M3).state is MemberState.NO_LEADER)
+    cluster.until(lambda observed: observed.member(M3).state is MemberState.NO_LEADER)
     seen = look(cluster, M3)
     assert (seen.cause, seen.advice) == (Cause.NO_QUORUM, RecommendedAction.LEAVE), seen.one_line_text
 
@@ -329,7 +331,7 @@ def test_a_machine_that_was_destroyed(tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_a_machine_whose_address_was_used_again(tmp_path: Path) -> None:
-    """A host that is no node yet got the address of one that was destroyed: it is not taken for it."""
+    """The new host is not a node yet, and must not be mistaken for the destroyed node."""
     with Lab(keys=20) as lab, watched(lab, tmp_path) as cluster:
         lab.run_action("machine-api-off")
         lab.run_action("destroy-node", M3)
@@ -338,7 +340,7 @@ def test_a_machine_whose_address_was_used_again(tmp_path: Path) -> None:
         # A login before the lab has noted the new host key is refused, and not tried again for two minutes.
         until(lambda: "masternode7" in lab.config.read_text(), "the lab does not name the new host")
         cluster.cluster.refresh()
-        cluster.until(lambda seen: state(*AWAY)(seen) and _answers(seen, M3))
+        cluster.until(lambda observed: state(*AWAY)(observed) and _answers(observed, M3))
         seen = look(cluster, M3)
         assert (seen.cause, seen.advice, seen.case) == (
             Cause.ADDRESS_REUSED,

@@ -1,4 +1,4 @@
-"""Objects brought back from real servers: cut, stalled, lied about, gone on with."""
+"""Downloads from real store servers that cut the connection, stall or send wrong data."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def bring(
 
 
 class Later(threading.Event):
-    """The wish to stop comes after two blocks."""
+    """A cancel event that is set after two blocks."""
 
     asked = 0
 
@@ -70,7 +70,7 @@ def test_a_connection_that_ends_early_is_gone_on_with(
     made = bring(store, tmp_path / "x", told.append)
     assert (made.sha256, (tmp_path / "x").read_bytes()) == (SUM, DATA)
     assert (tmp_path / "x").stat().st_mode & 0o777 == 0o600
-    assert handler.faults["asked for"] == [None, f"bytes={2 * BLOCK_BYTES + 5}-"]
+    assert handler.faults["range headers"] == [None, f"bytes={2 * BLOCK_BYTES + 5}-"]
     assert any("Trying again" in moved.note for moved in told)
     assert not part_of(tmp_path / "x").exists()
 
@@ -82,8 +82,8 @@ def test_a_store_that_cannot_begin_in_the_middle_begins_again_and_says_so(
     part_of(tmp_path / "x").write_bytes(DATA[:BLOCK_BYTES])
     told: list[TransferProgress] = []
     assert bring(store, tmp_path / "x", told.append).sha256 == SUM
-    assert any("begins again from zero" in moved.note for moved in told)
-    assert handler.faults["asked for"] == [f"bytes={BLOCK_BYTES}-"]
+    assert any("starting again from the beginning" in moved.note for moved in told)
+    assert handler.faults["range headers"] == [f"bytes={BLOCK_BYTES}-"]
 
 
 def test_a_store_that_stalls_keeps_nobody_waiting(
@@ -105,7 +105,7 @@ def test_a_store_that_sends_something_else_and_tells_its_digest_is_found_out(
 ) -> None:
     store, handler = nexus
     handler.faults["garble"] = True
-    with pytest.raises(DigestMismatch, match="is not what was verified: its SHA-256 is"):
+    with pytest.raises(DigestMismatch, match="differs from what was verified: its SHA-256 is"):
         bring(store, tmp_path / "x")
     assert list(tmp_path.iterdir()) == []
 
@@ -117,7 +117,7 @@ def test_what_an_earlier_attempt_left_of_another_object_is_thrown_away(
     handler.faults["ranges"] = True
     part_of(tmp_path / "x").write_bytes(b"?" * 2 * BLOCK_BYTES)
     assert bring(store, tmp_path / "x").sha256 == SUM
-    assert handler.faults["asked for"] == [f"bytes={2 * BLOCK_BYTES}-", None]
+    assert handler.faults["range headers"] == [f"bytes={2 * BLOCK_BYTES}-", None]
 
 
 def test_an_object_of_another_size_is_not_begun(
@@ -128,9 +128,9 @@ def test_an_object_of_another_size_is_not_begun(
     with pytest.raises(DigestMismatch, match=f"has {len(DATA) + 4} bytes instead of"):
         bring(store, tmp_path / "x")
     del handler.objects[NAME]
-    with pytest.raises(NotFound, match=r"has no prod/a/snapshot\.db any more"):
+    with pytest.raises(NotFound, match=r"no longer has prod/a/snapshot\.db"):
         bring(store, tmp_path / "x")
-    assert "asked for" not in handler.faults and list(tmp_path.iterdir()) == []
+    assert "range headers" not in handler.faults and list(tmp_path.iterdir()) == []
 
 
 def test_what_is_here_already_stays_and_another_file_is_never_overwritten(
@@ -140,9 +140,9 @@ def test_what_is_here_already_stays_and_another_file_is_never_overwritten(
     (tmp_path / "x").write_bytes(DATA)
     assert bring(store, tmp_path / "x").sha256 == SUM
     (tmp_path / "x").write_bytes(b"mine")
-    with pytest.raises(NotAllowed, match="is another file; it is not overwritten"):
+    with pytest.raises(NotAllowed, match="already exists and will not be overwritten"):
         bring(store, tmp_path / "x")
-    assert (tmp_path / "x").read_bytes() == b"mine" and "asked for" not in handler.faults
+    assert (tmp_path / "x").read_bytes() == b"mine" and "range headers" not in handler.faults
 
 
 def test_cancelled_in_the_middle_it_keeps_what_came(
@@ -179,14 +179,14 @@ def test_a_folder_goes_on_in_the_middle_and_is_dropped_when_it_was_cut(tmp_path:
     assert bring(store, here / "x").sha256 == SUM
 
     class Cut(DirectoryStore):
-        """The share ends in the middle of the file."""
+        """A store whose file is truncated after its size was read."""
 
         def stat(self, name: str):  # type: ignore[no-untyped-def]
             found = super().stat(name)
             os.truncate(there / "snapshot.db", 2 * BLOCK_BYTES)
             return found
 
-    with pytest.raises(ConnectionDropped, match=r"ended prod/a/snapshot\.db early, after 2"):
+    with pytest.raises(ConnectionDropped, match=r"stopped sending prod/a/snapshot\.db after 2"):
         download_from_store(
             Cut("nas", tmp_path / "there"), NAME, here / "y", size=len(DATA), sha256=SUM, retry_delays=()
         )

@@ -1,4 +1,4 @@
-"""A backup of the cluster that was installed at the same addresses before: seen on a living control plane."""
+"""A running control plane with a backup of the cluster that was installed at the same addresses before."""
 
 from __future__ import annotations
 
@@ -55,12 +55,12 @@ def test_it_is_told_from_our_own_and_not_restored_also_while_the_api_is_down(tmp
             assert is_from_other_cluster(watch.cluster.view(), known(watch, STAMP)) is True
 
         lab.run_action("api-down")
-        # Nothing is remembered there: etcd itself tells which cluster it is.
+        # This state directory is empty, so the cluster's identity can only come from etcd.
         cluster = Cluster(clusters.load_config(lab.config).get_cluster(None), tmp_path / "down")
         with closing(cluster):
             cluster.start()
             watch = Watched(lab, cluster, tmp_path / "down")
             watch.until(lambda seen: seen.view.openshift == told)
             known(watch, STAMP)
-            with pytest.raises(NotAllowed, match="is of another cluster"):
+            with pytest.raises(NotAllowed, match="is from another cluster"):
                 planned(watch, backup=STAMP)

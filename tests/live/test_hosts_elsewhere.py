@@ -1,4 +1,4 @@
-"""Hosts in another time zone than this machine, with old data left in etcd's folder by an earlier release."""
+"""Hosts in another time zone, with old data that an earlier release left in etcd's directory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An update moves etcd's HTTP to a port of its own, host by host: that is no trouble of any member."""
+"""An update moves etcd's HTTP endpoint to a separate port, host by host. No member is unhealthy for that."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.live, pytest.mark.long]
 
 def test_a_cluster_in_the_middle_of_such_an_update_is_healthy(tmp_path: Path) -> None:
     with Lab(keys=50) as lab:
-        lab.run_action("split-http", "masternode1")  # the host that is spoken through, for it is the first
+        lab.run_action("split-http", "masternode1")  # the first host is the query host
         lab.run_action("hide-http", "masternode2")
         with watched(lab, tmp_path) as watch:
             code, told = watch.status()

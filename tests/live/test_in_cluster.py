@@ -1,4 +1,4 @@
-"""The nightly backup of the manual, with the rights of its service account and nothing more."""
+"""The manual's nightly backup, with only the permissions of its service account."""
 
 from __future__ import annotations
 

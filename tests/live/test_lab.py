@@ -1,4 +1,4 @@
-"""Labs that really run: their hosts, their API, their troubles, their end."""
+"""Running labs: their hosts, their API, their faults and their shutdown."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Host:
         self.root: str = known["hosts"][position]["layout"]["root"]
 
     def client(self, *words: str) -> subprocess.CompletedProcess[str]:
-        """Through OpenSSH's client."""
+        """Run a command with OpenSSH's client."""
         options = ("BatchMode=yes", f"UserKnownHostsFile={self.ssh['known_hosts']}", "IdentitiesOnly=yes")
         flags = [word for option in options for word in ("-o", option)]
         where = ["-F", "none", "-i", self.ssh["identity"], "-p", str(self.port)]
@@ -58,7 +58,7 @@ class Host:
 
     @contextlib.contextmanager
     def connected(self) -> Iterator[paramiko.SSHClient]:
-        """Through paramiko."""
+        """Connect with paramiko."""
         client = paramiko.SSHClient()
         client.load_host_keys(self.ssh["known_hosts"])
         client.connect(
@@ -85,7 +85,9 @@ class Host:
 
 
 class Labs(dict[str, Lab]):
-    """One with this machine's sshd, one with our own server and an old etcd; started when wanted."""
+    """Labs that start on first use: "auto" with this machine's sshd, "builtin" with the lab's server and etcd
+    3.4.
+    """
 
     def __missing__(self, kind: str) -> Lab:
         old = kind == "builtin"
@@ -144,7 +146,7 @@ def test_paramiko_has_three_separate_streams_and_a_status(lab: Lab) -> None:
 
 def test_many_commands_at_once_on_one_connection(lab: Lab, tmp_path: Path) -> None:
     with Host(lab).connected() as client:
-        # Each ends only when all are there.
+        # Each command waits until the last has started.
         meet = (
             f"mkdir -p {tmp_path}/met; >{tmp_path}/met/%s; until [ -e {tmp_path}/met/7 ]; do sleep 0.1; done"
         )
@@ -324,7 +326,7 @@ def test_a_full_disk_shows_in_df(labs: Labs) -> None:
 
 @pytest.fixture(scope="module")
 def single() -> Iterator[Lab]:
-    """A lab of one host: what is done to it needs nobody else."""
+    """A lab with a single host."""
     with Lab(nodes=1, keys=10) as lab:
         yield lab
 

@@ -1,4 +1,4 @@
-"""Labs whose hosts die and come back: what it looks like, and what the operator makes of it."""
+"""Labs whose hosts fail and come back: the symptoms, and how the operator reacts."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ KINDS = ("peer", "serving", "serving-metrics")
 
 @pytest.fixture(scope="module")
 def recent() -> Iterator[LabClient]:
-    """A lab with the etcd of the demo. Every test leaves three healthy members, of whatever name."""
+    """A lab with the demo's etcd. Every test leaves three healthy members, though their names may change."""
     with Lab(keys=200, pace=0.05) as running:
         yield LabClient(running)
 
@@ -52,7 +52,7 @@ def hurt_and_heal(lab: LabClient, hurt: str, heal: str, seen: Callable[[], Any])
 
 
 def fallen(lab: LabClient) -> Any:
-    """The end of etcd's container, once it has fallen again and again."""
+    """Return how etcd's container last terminated, once it has restarted repeatedly."""
     etcd = lab.etcd(M3)
     return etcd["restartCount"] >= 2 and etcd["lastState"].get("terminated")
 
@@ -67,7 +67,7 @@ def test_etcd_falls_over_damaged_data(recent: LabClient) -> None:
 
     ended = hurt_and_heal(recent, "damage-data", "repair-data", seen)
     assert (ended["exitCode"], ended["reason"]) == (2, "Error")
-    assert "newBackend" in ended["message"], "the end of a panic is its trace"
+    assert "newBackend" in ended["message"], "a panic ends with its stack trace"
     assert "invalid database" in logs
 
 
@@ -117,14 +117,16 @@ def test_a_namespace_can_be_deleted_by_accident(recent: LabClient) -> None:
     keys = "get --prefix /kubernetes.io/ --keys-only"
     before = recent.etcdctl(M1, keys).split()
     doomed = [key for key in before if "/shop-production/" in f"{key}/"]
-    assert recent.lab.run_action("delete-namespace").startswith(f"{len(doomed)} keys")
+    assert recent.lab.run_action("delete-namespace").startswith(f"Deleted {len(doomed)} keys")
     after = recent.etcdctl(M1, keys).split()
     assert doomed and not set(doomed) & set(after)
     assert {k for k in before if "/leases/" not in k} - set(doomed) <= set(after)
 
 
 def test_a_destroyed_host_comes_back_as_another_machine(lab: LabClient) -> None:
-    """A machine deleted, another made, its node approved. The new Node lifts the quorum guard."""
+    """The Machine is deleted and recreated, and its CSRs are approved. The new Node satisfies the quorum
+    guard.
+    """
     first, _, lost = lab.nodes()
     came, revision = f"masternode{int(lost[-1]) + 1}", lab.revision()
     digest = lab.etcdctl(first, "get --prefix /kubernetes.io/pods --print-value-only | cksum")
@@ -158,7 +160,7 @@ def test_a_destroyed_host_comes_back_as_another_machine(lab: LabClient) -> None:
 
 
 def test_a_member_whose_data_was_moved_away_is_redeployed(recent: LabClient) -> None:
-    """The pod aside, the data aside, the member removed, the guard off, a redeployment forced."""
+    """Move the pod and data away, remove the member, disable the quorum guard, and force a redeployment."""
     first, node, _ = recent.nodes()
     root, revision = recent.root(node), recent.revision()
     put_aside(recent, node)
@@ -171,7 +173,7 @@ def test_a_member_whose_data_was_moved_away_is_redeployed(recent: LabClient) -> 
 
 
 def test_a_restore_on_one_host_grows_to_three(old: LabClient) -> None:
-    """All but one host stopped, a backup restored there, the guard off, redeployments forced."""
+    """Stop the other hosts, restore a backup, disable the quorum guard, and force redeployments."""
     first, *others = old.nodes()
     root, tools, revision = old.root(first), f"{old.root(first)}/usr/local/bin", old.revision()
     old.etcdctl(first, "put before yes")

@@ -1,4 +1,4 @@
-"""The log of runs with real credentials: it says what happened, and holds none of them."""
+"""The log file of runs with real credentials records what happened and contains no credential."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ ca = "{ca}"
 user_env = "NEXUS_WHO"
 password_env = "NEXUS_WORD"
 """
-# The libraries log all they can, so that the log would get it if it listened to them.
+# The libraries log everything, so their output would show up if the log file included it.
 TALKATIVE = "import logging; logging.getLogger().setLevel(logging.DEBUG)"
 VALUE = "sample-password-of-shop-production"
 
@@ -55,12 +55,13 @@ def test_the_log_tells_of_connections_and_commands_and_has_no_secret(tmp_path: P
         (folder,) = (path for path in ground.here.iterdir() if path.is_dir())
         assert encode(VALUE) in run("extract", str(folder), "secrets", "--with-secrets")
         lab.run_action("stop-ssh", "masternode3")
-        run_status_until("masternode3 is reached through the API")
+        run_status_until("connected to masternode3 through the API")
 
         login["clusters"][0]["cluster"]["proxy-url"] = url.replace("https://", "http://me:word-of-the-proxy@")
         kubeconfig.write_text(json.dumps(login))
         run_status_until("through the proxy")
-        kubeconfig.write_text(f"users: [{{user: {{token: *{token}")  # the parser quotes what it stumbles on
+        # The parser's error quotes the token
+        kubeconfig.write_text(f"users: [{{user: {{token: *{token}")
         run_status_until("is not valid YAML")
         key = (lab.directory / "operator_ed25519").read_text().splitlines()[1:-1]
 

@@ -1,4 +1,4 @@
-"""The maintenance of a real member: the leader hands over, goes away, comes back."""
+"""Maintenance of a real member: the leader hands over, goes down and comes back."""
 
 from __future__ import annotations
 
@@ -45,13 +45,14 @@ def cluster(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
 
 
 def backed_up(watch: Watched) -> None:
-    """A proven backup of this cluster is here."""
+    """Write a verified backup of this cluster to the local backup directory."""
     view = watch.healthy().view
     assert view.members.value is not None
     taken = datetime.now(UTC)
     stamp = taken.strftime("%Y-%m-%d_%H%M%S")
     folder = watch.cluster.backup_locations.directory / format_backup_directory_name(stamp, "masternode2")
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)  # the test before may be of this second
+    # The previous test may have the same stamp
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     files = []
     for name, size in ((f"snapshot_{stamp}.db", 512 + 32), (f"static_kuberesources_{stamp}.tar.gz", 100)):
         (folder / name).write_bytes(bytes(size))
@@ -67,7 +68,7 @@ def leader_of(seen: Seen) -> str:
 
 
 class Watch:
-    """A run, and what is done to the lab when something happens."""
+    """A run that calls an action on the lab when its trigger matches an event."""
 
     def __init__(self, watch: Watched, procedure: Procedure, journal: Journal) -> None:
         self.engine = Engine(procedure, watch.cluster, journal, self._emit)
@@ -113,7 +114,10 @@ def test_the_leader_hands_over_goes_and_comes_back(cluster: Watched, tmp_path: P
     leader = leader_of(cluster.healthy())
     member = cluster.healthy().member(leader).member.id
     bare = check_take_down(cluster.look().view, member)
-    assert not bare.allowed and "No verified backup off the cluster" in bare.get_messages(Weight.BLOCKER)[0]
+    assert (
+        not bare.allowed
+        and "No verified backup is stored off the cluster" in bare.get_messages(Weight.BLOCKER)[0]
+    )
     backed_up(cluster)
     seen = cluster.until(lambda seen: check_take_down(seen.view, member).allowed)
 
@@ -138,7 +142,10 @@ def test_the_leader_hands_over_goes_and_comes_back(cluster: Watched, tmp_path: P
 
     run.when.append((waits("down"), take_down))
     run.when.append(
-        (lambda e: isinstance(e, Progress) and e.step == "back" and "is down since" in e.awaiting, bring_back)
+        (
+            lambda e: isinstance(e, Progress) and e.step == "back" and "has been down since" in e.awaiting,
+            bring_back,
+        )
     )
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.message, run.awaited[-3:])
@@ -159,7 +166,7 @@ def test_the_leader_hands_over_goes_and_comes_back(cluster: Watched, tmp_path: P
     [("cordon", "uncordon"), pytest.param("pool-rollout", "pool-updated", marks=pytest.mark.long)],
 )
 def test_no_other_may_go_while_one_is_being_taken_away(cluster: Watched, taken: str, ended: str) -> None:
-    """It still answers, and is drained for a while before it reboots."""
+    """The drained node still answers until it reboots."""
     backed_up(cluster)
     first, second = (row.member for row in cluster.healthy().health.members if row.role == "follower")
     cluster.until(lambda seen: check_take_down(seen.view, first.id).allowed)
@@ -182,7 +189,9 @@ def test_a_login_that_may_not_read_the_pools_still_gets_an_answer(cluster: Watch
         answer = check_take_down(cluster.cluster.refresh_backup_listings(20), follower.id)
     finally:
         cluster.lab.run_action("allow-pools")
-    assert answer.allowed and "could not be read" in " ".join(answer.get_messages(Weight.WARNING))
+    assert answer.allowed and "unknown whether the machine-config operator" in " ".join(
+        answer.get_messages(Weight.WARNING)
+    )
 
 
 @pytest.mark.long

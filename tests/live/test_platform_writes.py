@@ -1,4 +1,4 @@
-"""What etcdtui writes to a living platform: objects through its API, locks on its hosts."""
+"""etcdtui's writes to a running platform: objects through its API, and locks on its hosts."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_an_object_that_is_not_the_one_that_was_meant_stays(watch: Watched) -> N
     api = watch.cluster.get_api_client()
     path = operators.build_secret_path(operators.list_node_secret_names(NODE)[0])
     uid = api.get(path)["metadata"]["uid"]
-    with pytest.raises(Conflict, match="it is not what it was"):
+    with pytest.raises(Conflict, match="the object has changed"):
         api.delete(path, {"preconditions": {"uid": "another"}})
     api.delete(path, dry_run=True)
     api.delete(path, {"preconditions": {"uid": uid}}, dry_run=True)

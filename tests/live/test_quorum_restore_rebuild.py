@@ -1,4 +1,4 @@
-"""A quorum restore with two hosts off, and then what its last page says, until the cluster has settled."""
+"""A quorum restore with two hosts off, followed by its next steps until the cluster has settled."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Jobs that outlive the connection, on this machine and through sshd, with few tools and with many."""
+"""Jobs that outlive their connection: locally, through sshd, and on hosts with few tools."""
 
 from __future__ import annotations
 
@@ -160,7 +160,7 @@ def test_progress_is_measured(runner, job, tmp_path):
     (tmp_path / "member.part/snap/db").write_bytes(bytes(400))
     (tmp_path / "member.part/wal/0 1.wal").write_bytes(bytes(64))
     assert poll_job(runner, it, measure_prefix=str(tmp_path / "member.part")).measured_bytes == 464, (
-        "a folder is all in it"
+        "a directory counts with everything in it"
     )
 
 
@@ -169,7 +169,7 @@ def test_cancel_ends_everything_it_started(runner, job):
     it = job("sh", "-c", f"sleep {mark} & sleep {mark}")
     start_job(runner, it, 10)
     until(lambda: len(running("sleep", mark)) == 2)
-    with pytest.raises(NotAllowed, match="still runs"):
+    with pytest.raises(NotAllowed, match="is still running"):
         remove_job_record(runner, it, 10)
     state = cancel_job(runner, it, 20)
     assert (state.state, state.status) == ("ended", 143)
@@ -195,7 +195,7 @@ def test_a_killed_job_vanished(runner, job):
     until(lambda: running("sleep", mark))
     wrapper = int(Path(it.directory, it.id, "pid").read_text().split()[0])
     os.kill(wrapper, signal.SIGKILL)
-    # What it started lives on: that is not vanished.
+    # Its child is still running, so the job has not vanished.
     assert poll_job(runner, it).state == "running"
     os.kill(running("sleep", mark)[0], signal.SIGKILL)
     until(lambda: poll_job(runner, it).state == "vanished")
@@ -204,7 +204,7 @@ def test_a_killed_job_vanished(runner, job):
 
 
 def test_a_job_that_a_busy_host_is_still_starting_runs(runner, job):
-    """Called vanished, it would be started again in another way."""
+    """If it were reported as vanished, it would be started a second time."""
     it = job("sleep", unique())
     record = Path(it.directory, it.id)
     record.parent.mkdir(mode=0o700)
@@ -215,7 +215,7 @@ def test_a_job_that_a_busy_host_is_still_starting_runs(runner, job):
 
 
 def test_a_job_from_before_a_restart_vanished(runner, job):
-    """Another process has its number now, and another boot its tick."""
+    """Its PID now belongs to another process, and its token to another boot."""
     it = job("sleep", unique())
     start_job(runner, it, 10)
     record = Path(it.directory, it.id, "pid")
@@ -321,7 +321,7 @@ def for_the_world(folder):
 
 def anothers(folder):
     if os.getuid() != 0:
-        pytest.skip("only root can give a folder away")
+        pytest.skip("only root can change the owner of a directory")
     folder.mkdir(0o700)
     os.chown(folder, 65534, 65534)
 

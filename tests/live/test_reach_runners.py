@@ -1,11 +1,11 @@
-"""What every Runner must do, asked of this machine, of OpenSSH's sshd, of a server on paramiko, and of a pod
-through the Kubernetes API of a lab."""
+"""The contract of every Runner: local, OpenSSH's sshd, a paramiko server, and a pod in a lab."""
 
 from __future__ import annotations
 
 import contextlib
 import os
 import random
+import re
 import threading
 import time
 
@@ -55,7 +55,7 @@ def runner(place):
 
 
 def unique() -> str:
-    """Seconds to sleep that no other process on this machine sleeps."""
+    """Return a sleep duration that no other process on this machine uses."""
     return f"6{random.randrange(10**6)}"
 
 
@@ -101,7 +101,7 @@ def test_input_ends(runner):
 def test_the_deadline_is_absolute_and_nothing_stays(runner, script):
     mark = unique()
     runner.run(("true",), timeout=GIVE_UP)
-    with soon(), pytest.raises(TimedOut, match="did not end within 1 s"):
+    with soon(), pytest.raises(TimedOut, match="did not finish within 1 s"):
         runner.run(("sh", "-c", script.format(mark)), timeout=1)
     until(lambda: not running("sleep", mark))
 
@@ -116,13 +116,13 @@ def test_a_stream_talks_and_ends(runner):
     stream.send(b"one\n", GIVE_UP)
     assert stream.receive(GIVE_UP) == b"one\n"
     assert stream.status() is None
-    with pytest.raises(TimedOut, match="said nothing"):
+    with pytest.raises(TimedOut, match="sent no output"):
         stream.receive(0.1)
     stream.send(b"two\n", GIVE_UP)
     assert stream.receive(GIVE_UP) == b"two\n"
 
     def complained() -> bool:
-        with contextlib.suppress(TimedOut):  # it comes on its own, and with what is received
+        with contextlib.suppress(TimedOut):  # stderr arrives separately, during a receive
             stream.receive(0.05)
         return stream.stderr() == b"start\n"
 
@@ -164,7 +164,7 @@ def test_a_stream_carries_much(runner):
 
 def test_a_stream_takes_no_more_than_is_read(runner):
     stream = runner.stream(("sleep", "20"), timeout=GIVE_UP)
-    with pytest.raises(TimedOut, match="took no more input"):
+    with pytest.raises(TimedOut, match="accepted no more input"):
         stream.send(bytes(30_000_000), 0.5)
     stream.close()
 
@@ -179,7 +179,7 @@ def test_close_from_another_thread_ends_calls_at_once(place, call):
     def work() -> None:
         started.set()
         try:
-            # Its host ends the command by itself, a little after it would have to be over here.
+            # The host ends the command by itself, shortly after the test's own limit.
             stream.receive(HANGS) if call == "receive" else runner.run(("sleep", "90"), timeout=90)
         except BaseException as exc:
             ended.append(exc)
@@ -187,13 +187,13 @@ def test_close_from_another_thread_ends_calls_at_once(place, call):
     thread = threading.Thread(target=work)
     thread.start()
     started.wait()
-    time.sleep(0.2)  # until the call is really under way; there is nothing to look at
+    time.sleep(0.2)  # until the call has really started; there is no signal for that
     runner.close()
     thread.join(SOON)
     assert isinstance(ended[0], Unreachable)
-    assert "etcdtui let go of" in str(ended[0])
+    assert re.search("etcdtui has disconnected|etcdtui closed|stopped by etcdtui", str(ended[0]))
     stream.close()
-    with pytest.raises(Unreachable, match="let go of that host"):
+    with pytest.raises(Unreachable, match="disconnected from that host"):
         runner.run(("true",), timeout=GIVE_UP)
 
 
@@ -239,7 +239,7 @@ def test_many_threads_at_once(runner):
 
 def test_nothing_is_left_open(place):
     def open_files() -> set[tuple[str, int]]:
-        """Not their number: what earlier tests left open may be closed meanwhile."""
+        """Return identities, not a count: files that earlier tests left open may be closed meanwhile."""
         found = set()
         for fd in os.listdir("/proc/self/fd"):
             with contextlib.suppress(OSError):  # closed since it was listed

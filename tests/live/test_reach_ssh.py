@@ -1,4 +1,4 @@
-"""SSH as it goes wrong, with a real sshd: keys, agents, jumps, full, frozen and dying servers."""
+"""SSH faults with a real sshd: keys, agents, jump hosts, and servers that are full, frozen or killed."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ from tests.live.reach_sshd import (
     stopping,
     together,
 )
-from tests.support.labs.reach_ssh import add
+from tests.support.labs.reach_ssh import add, agent  # noqa: F401
 from tests.waiting import GIVE_UP, soon, until
 
 pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on this machine")]
@@ -53,7 +53,7 @@ pytestmark = [pytest.mark.live, pytest.mark.skipif(not SSHD, reason="no sshd on 
 
 @pytest.fixture(scope="module")
 def steady(tmp_path_factory):
-    """A server that no test hurts."""
+    """A server that no test stops or freezes."""
     with stopping(Sshd(tmp_path_factory.mktemp("steady"))) as server:
         yield server
 
@@ -65,7 +65,7 @@ def server(tmp_path):
 
 
 def ask(target, limits=PATIENT, **changes):
-    """Run one command on a target and say what it printed."""
+    """Run ``echo hello`` on a target and return its output."""
     runner = SshRunner(replace(target, **changes), timeouts=limits)
     try:
         return runner.run(("echo", "hello"), timeout=GIVE_UP).stdout_text()
@@ -73,7 +73,7 @@ def ask(target, limits=PATIENT, **changes):
         runner.close()
 
 
-# --- reaching it ------------------------------------------------------------------------------------------
+# --- connecting -------------------------------------------------------------------------------------------
 
 
 def test_nothing_listens(steady):
@@ -82,7 +82,7 @@ def test_nothing_listens(steady):
 
 
 def test_the_name_is_unknown(steady):
-    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid has no address"):
+    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid does not resolve"):
         ask(steady.target(), address="no-such-host.invalid")
 
 
@@ -98,7 +98,7 @@ def test_a_server_that_hangs_up(steady):
     with socket.create_server(("127.0.0.1", 0)) as rude:
         thread = threading.Thread(target=lambda: rude.accept()[0].close())
         thread.start()
-        with pytest.raises(Unreachable, match="master1 hung up before the login"):
+        with pytest.raises(Unreachable, match="master1 closed the connection before the login"):
             ask(steady.target(), port=rude.getsockname()[1])
         thread.join()
 
@@ -141,7 +141,7 @@ def test_an_unknown_host_may_stand_in_what_was_left_out(steady, tmp_path):
     target = replace(steady.target(), known_hosts=(str(file),), notes=("Include was not read.",))
     with pytest.raises(HostKeyUnknown) as caught:
         ask(target)
-    assert f"{file}, line 1: @another is not known" in caught.value.hint
+    assert f"{file}, line 1 has the unknown marker @another" in caught.value.hint
     assert "Include was not read." in caught.value.hint
 
 
@@ -181,12 +181,14 @@ def test_a_server_with_several_keys_is_asked_for_the_known_one(tmp_path):
 
 def test_a_wrong_key(steady, tmp_path):
     key = make_key(tmp_path / "stranger")
-    with pytest.raises(AuthFailed, match=rf"does not let {me()} in with .*stranger; it accepts publickey"):
+    with pytest.raises(
+        AuthFailed, match=rf"refused the login of {me()} with .*stranger; it accepts publickey"
+    ):
         ask(steady.target(), identities=(str(key),))
 
 
 def test_no_key_at_all(steady):
-    with pytest.raises(AuthFailed, match="there is none to offer; it accepts publickey"):
+    with pytest.raises(AuthFailed, match=r"\(none is available\); it accepts publickey"):
         ask(steady.target(), identities=())
 
 
@@ -204,7 +206,7 @@ def test_too_many_keys(steady, tmp_path):
     assert "IdentitiesOnly" in caught.value.hint
 
 
-def test_an_encrypted_key_held_by_the_agent(steady, agent, tmp_path):
+def test_an_encrypted_key_held_by_the_agent(steady, agent, tmp_path):  # noqa: F811
     locked = tmp_path / "locked"
     for end in ("", ".pub"):
         (tmp_path / f"locked{end}").write_bytes(Path(f"{steady.user_key}{end}").read_bytes())
@@ -289,7 +291,7 @@ def test_an_account_without_a_shell_says_what_the_host_said(tmp_path, monkeypatc
     with stopping(Sshd(tmp_path / "server", f'ForceCommand echo "{said}"; exit 142')) as server:
         runner = server.runner()
         ping = Ping(runner)
-        with pytest.raises(Unreachable, match="runs no command: Please login as the user core"):
+        with pytest.raises(Unreachable, match="does not run commands: Please login as the user core"):
             ping.ping(GIVE_UP)
         ping.close()
         runner.close()
@@ -345,7 +347,7 @@ def test_a_second_connection_when_the_first_is_full(server):
 def test_when_all_is_full_a_call_waits_for_its_turn(server):
     runner = SshRunner(server.target(), timeouts=PATIENT, max_connections=1)
     streams = [runner.stream(("cat",), timeout=GIVE_UP) for _ in range(8)]
-    with pytest.raises(TimedOut, match=r"busy with 8 other commands of etcdtui: none ended within 0\.3"):
+    with pytest.raises(TimedOut, match=r"busy with 8 other commands from etcdtui: none finished within 0\.3"):
         runner.run(("true",), timeout=0.3)
     threading.Timer(0.2, streams[0].close).start()
     assert runner.run(("true",), timeout=GIVE_UP).ok
@@ -367,7 +369,7 @@ def test_a_server_that_allows_few_sessions(tmp_path):
 def test_a_server_that_allows_no_session(tmp_path):
     with stopping(Sshd(tmp_path / "server", "MaxSessions 0")) as server:
         runner = server.runner()
-        with pytest.raises(Unreachable, match="lets us in but gives no session"):
+        with pytest.raises(Unreachable, match="refuses to open a session"):
             runner.run(("true",), timeout=GIVE_UP)
         runner.close()
 
@@ -410,7 +412,7 @@ def test_a_connection_that_dies_under_a_command(server):
     with pytest.raises(Unreachable, match="broke while a command was running") as caught:
         runner.run(sleep, timeout=GIVE_UP)
     assert not isinstance(caught.value, TimedOut)
-    assert "not known" in caught.value.hint
+    assert "unknown whether the command finished" in caught.value.hint
     stream = runner.stream(("cat",), timeout=GIVE_UP)
     server.signal(signal.SIGKILL, *server.sessions())
     with pytest.raises(Unreachable, match="broke"):

@@ -1,4 +1,4 @@
-"""ssh_config and known_hosts: etcdtui gets in where OpenSSH's own client does, and nowhere else."""
+"""ssh_config and known_hosts: etcdtui logs in exactly where OpenSSH's client does."""
 
 from __future__ import annotations
 
@@ -38,14 +38,14 @@ def other_key(tmp_path_factory):
 
 @pytest.fixture(autouse=True)
 def home(tmp_path, monkeypatch):
-    """A home without keys, as the user's own would open the server, too."""
+    """An empty home directory, because the user's own keys might be accepted too."""
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
     read_ssh_settings.cache_clear()
 
 
 def both(file: Path, host: str = "m1") -> tuple[bool, bool]:
-    """Whether ``ssh`` and etcdtui get in by this ssh_config."""
+    """Return whether ``ssh`` and etcdtui can log in with this ssh_config."""
     argv = ["ssh", "-F", str(file), "-o", "BatchMode=yes", host, "true"]
     theirs = subprocess.run(argv, capture_output=True, timeout=GIVE_UP).returncode == 0
     runner = SshRunner(
@@ -60,7 +60,7 @@ def both(file: Path, host: str = "m1") -> tuple[bool, bool]:
 
 
 def place(server: Sshd, *more: str) -> str:
-    """The lines that lead to the server, after ``more``."""
+    """Return the extra lines, followed by the lines that point to the server."""
     return "\n".join([*more, "HostName 127.0.0.1", f"Port {server.port}", f"User {me()}"]) + "\n"
 
 
@@ -86,7 +86,7 @@ ANY = "GlobalKnownHostsFile none"
 )
 @pytest.mark.parametrize("hashed", [False, True])
 def test_a_host_by_its_names_in_known_hosts(server, tmp_path, names, alias, good, hashed):
-    key = (server.folder / "host.pub").read_text()
+    key = (server.directory / "host.pub").read_text()
     known = tmp_path / "known"
     known.write_text(f"{names.format(port=server.port)} {key}")
     if hashed:
@@ -104,7 +104,7 @@ def test_a_host_by_its_names_in_known_hosts(server, tmp_path, names, alias, good
     [("127.0.0.1", "[127.0.0.1]:{port}", False), ("[127.0.0.1]:{port}", "127.0.0.1", True)],
 )
 def test_two_keys_of_a_host_with_and_without_its_port(server, tmp_path, other_key, right, wrong, good):
-    key = (server.folder / "host.pub").read_text()
+    key = (server.directory / "host.pub").read_text()
     lines = [f"{right.format(port=server.port)} {key}", f"{wrong.format(port=server.port)} {other_key}"]
     (tmp_path / "known").write_text("".join(lines))
     mine = (ANY, f"UserKnownHostsFile {tmp_path / 'known'}", f"IdentityFile {server.user_key}")
@@ -170,7 +170,7 @@ def test_tokens_in_the_name_of_a_file(server, tmp_path, monkeypatch, written, op
 
 
 def test_a_chain_of_jump_hosts(server, tmp_path):
-    """The first has a jump host of its own; that of the second does not count."""
+    """The first jump host's own ProxyJump is used; that of the second is ignored."""
     folders = [tmp_path / name for name in ("outer", "first", "second")]
     with (
         stopping(Sshd(folders[0])) as outer,

@@ -1,4 +1,4 @@
-"""Keys, certificates and authorities, as OpenSSH's own client takes them from the same ssh_config."""
+"""Keys, certificates and CAs: etcdtui treats them as OpenSSH's client does with the same ssh_config."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def authority(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory, authority):
-    """It trusts users' certificates, and shows one of its own."""
+    """A server that trusts user certificates and presents a host certificate."""
     folder = tmp_path_factory.mktemp("server")
     options = (f"TrustedUserCAKeys {authority}.pub", f"HostCertificate {folder}/host-cert.pub")
     with stopping(Sshd(folder, *options)) as server:
@@ -45,7 +45,7 @@ def sign(authority: Path, key: Path, *options: str) -> Path:
 
 
 class Config:
-    """An ssh_config for the server; ``login`` is etcdtui's way in, ``ssh`` whether OpenSSH finds one."""
+    """An ssh_config for the server. ``login`` connects with etcdtui, and ``ssh`` with OpenSSH."""
 
     def __init__(self, folder: Path, server: Sshd) -> None:
         self.file, self.server = folder / "config", server
@@ -76,7 +76,7 @@ def config(tmp_path, server, monkeypatch):
     return Config(tmp_path, server)
 
 
-# --- what the host shows ----------------------------------------------------------------------------------
+# --- host keys --------------------------------------------------------------------------------------------
 
 
 def test_a_host_key_in_a_list_of_revoked_ones(config, server, tmp_path, authority):
@@ -130,7 +130,7 @@ def test_a_host_known_by_its_authority(config, server, tmp_path, authority):
     [
         (("-h", "-n", "elsewhere"), "it is for elsewhere"),
         (("-h", "-V", "20200101:20210101"), "it has expired"),
-        (("-n", "127.0.0.1"), "it is a user's certificate"),
+        (("-n", "127.0.0.1"), "it is a user certificate"),
     ],
 )
 def test_a_certificate_that_does_not_vouch_for_the_host(tmp_path, authority, options, why):
@@ -143,7 +143,7 @@ def test_a_certificate_that_does_not_vouch_for_the_host(tmp_path, authority, opt
         config = Config(tmp_path, server)
         config.write(known=tmp_path / "known")
         assert not config.ssh()
-        with pytest.raises((HostKeyChanged, HostKeyUnknown), match=f"{why}|no known_hosts file"):
+        with pytest.raises((HostKeyChanged, HostKeyUnknown), match=f"{why}|not in known_hosts"):
             config.login()
 
 
@@ -155,10 +155,10 @@ def test_a_host_known_by_a_command(config, server, tmp_path):
     assert not config.ssh()
     with pytest.raises(HostKeyUnknown) as caught:
         config.login()
-    assert "KnownHostsCommand told nothing" in caught.value.hint
+    assert "KnownHostsCommand failed" in caught.value.hint
 
 
-# --- what we show -----------------------------------------------------------------------------------------
+# --- user keys --------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("kind", ["ed25519", "rsa", "ecdsa"])
@@ -196,7 +196,7 @@ def test_a_certificate_that_the_agent_alone_holds(config, agent, tmp_path, autho
     key = make_key(tmp_path / "key", kind=kind)
     sign(authority, key, "-n", me())
     add(agent, key)
-    # As those who issue certificates for a day do: without the bare key.
+    # Issuers of short-lived certificates add only the certificate, without the plain key.
     Path(f"{key}-cert.pub").unlink()
     subprocess.run(["ssh-add", "-q", "-d", str(key)], env={"SSH_AUTH_SOCK": agent}, check=True)
     config.write(f"IdentityAgent {agent}", identity=tmp_path / "none")
@@ -212,7 +212,7 @@ def test_a_certificate_without_its_key_is_named(config, tmp_path, authority):
     assert not config.ssh()
     with pytest.raises(AuthFailed) as caught:
         config.login()
-    assert "key-cert.pub has no key here" in caught.value.hint
+    assert "key-cert.pub has no matching key here" in caught.value.hint
 
 
 @pytest.mark.parametrize("kind", ["ed25519", "rsa", "ecdsa"])
@@ -222,16 +222,16 @@ def test_a_key_as_openssl_writes_it(config, server, tmp_path, kind):
     subprocess.run(["openssl", "genpkey", "-quiet", "-algorithm", *options, "-out", str(key)], check=True)
     key.chmod(0o600)
     public = _load_private_key(str(key))
-    with (server.folder / "authorized").open("a") as authorized:
+    with (server.directory / "authorized").open("a") as authorized:
         authorized.write(f"{public.get_name()} {public.get_base64()}\n")
     config.write(identity=key)
-    assert config.ssh() or kind == "ed25519"  # which older ones of OpenSSH do not read
+    assert config.ssh() or kind == "ed25519"  # older OpenSSH cannot read that format
     assert config.login()
 
 
 def test_a_security_key_in_the_agent(config, server, tmp_path):
     with SecurityKeyAgent(tmp_path / "agent") as held:
-        with (server.folder / "authorized").open("a") as authorized:
+        with (server.directory / "authorized").open("a") as authorized:
             authorized.write(held.public)
         (tmp_path / "id_sk.pub").write_text(held.public)
         config.write(f"IdentityAgent {tmp_path}/agent", "IdentitiesOnly yes", identity=tmp_path / "id_sk")
@@ -255,10 +255,10 @@ def test_a_public_key_without_an_agent_is_named(config, server):
     config.write(identity=f"{server.user_key}.pub")
     with pytest.raises(AuthFailed) as caught:
         config.login()
-    assert "is a public key, and no ssh-agent here holds its private one" in caught.value.hint
+    assert "is a public key, and its private key is not in the ssh-agent" in caught.value.hint
 
 
-# --- the way there ----------------------------------------------------------------------------------------
+# --- proxies and jump hosts -------------------------------------------------------------------------------
 
 
 def test_a_proxy_command_that_ends_with_a_quote(config, server):
@@ -277,12 +277,12 @@ def test_a_jump_host_that_wants_more_than_a_key(config, server, tmp_path):
         own = ("HostName 127.0.0.1", f"Port {jump.port}", f"IdentityFile {jump.user_key}", "ProxyJump none")
         lines = ("Host jump", *own, f"UserKnownHostsFile {jump.known}", "Host *", config.file.read_text())
         config.file.write_text("\n".join(lines))
-        with pytest.raises(AuthFailed, match="jump wants more than a key") as caught:
+        with pytest.raises(AuthFailed, match="jump requires more than a key") as caught:
             config.login()
     assert "ProxyCommand ssh -W %h:%p jump" in caught.value.hint
 
 
 def test_what_a_proxy_command_said_stands_in_the_error(config):
     config.write("ProxyCommand sh -c 'echo no session for you >&2; exit 3'")
-    with pytest.raises(Unreachable, match="ProxyCommand to m1 gave no connection: no session for you"):
+    with pytest.raises(Unreachable, match="ProxyCommand to m1 failed to connect: no session for you"):
         config.login()

@@ -1,4 +1,4 @@
-"""Backups restored into a throw-away etcd: good ones are what was proven, bad ones refused, nothing stays."""
+"""Backups restored into a temporary etcd: good ones match their verification, and bad ones are refused."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ pytestmark = pytest.mark.live
 FOUND = found_binaries()
 ROOT = Path(__file__).parents[2]
 STAMP = "2026-11-23_020004"
-VALUE = b"00000003"  # what values in the recorded snapshots hold
+VALUE = b"00000003"  # a value in the recorded snapshots
 
 
 def binaries(version: str) -> EtcdBinaries:
@@ -47,7 +47,7 @@ NEWEST = next((version for version in reversed(sorted(FOUND)) if version in REAL
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Where rehearsals make their folders: short enough for the name of a socket."""
+    """The temporary directory of rehearsals. Its path is short enough for a socket name."""
     import tempfile
 
     made = Path(tempfile.mkdtemp(prefix="rh-", dir="/tmp"))
@@ -70,7 +70,7 @@ def tried(path: Path, using: EtcdBinaries | None = None) -> RehearsalResult:
 def test_a_good_one_is_what_was_proven(version: str, tmp_path: Path) -> None:
     done = tried(written(tmp_path, REAL[version]), binaries(version))
     assert done.outcome is CheckOutcome.OK, done.message
-    assert f"Restored with etcd {version} it is what was verified: revision 9, 74 live keys" in done.message
+    assert f"Restored with etcd {version}, it matches the backup: revision 9, 74 live keys" in done.message
     assert [check.name for check in done.checks] == ["etcd's hash", "revision", "keys", "objects"]
     assert all(check.ok for check in done.checks) and done.manifest_note == ""
 
@@ -103,13 +103,13 @@ def test_one_with_a_raised_revision_is_what_was_proven(tmp_path: Path) -> None:
 def test_a_bad_one_is_refused_before_anything_is_started(
     damage: Callable[[bytes], bytes], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(scratch_etcd.ScratchEtcd, "__enter__", lambda self: pytest.fail("it was begun"))
+    monkeypatch.setattr(scratch_etcd.ScratchEtcd, "__enter__", lambda self: pytest.fail("etcd was started"))
     done = tried(written(tmp_path, damage(REAL[NEWEST])))
     assert done.outcome is CheckOutcome.FAILED and "was not restored" in done.message
 
 
 def test_bad_ones_at_random(tmp_path: Path) -> None:
-    """With a digest that fits, what the proof lets pass is what etcd restores."""
+    """With a recomputed digest, etcd must be able to restore whatever passes the verification."""
     pick = random.Random(5)
     for _ in range(40):
         damaged = mutated(REAL[NEWEST], pick)
@@ -120,7 +120,7 @@ def test_bad_ones_at_random(tmp_path: Path) -> None:
 
 
 def swapped(folder: Path, snapshot: Path) -> EtcdBinaries:
-    """A program that restores another file than it is asked to."""
+    """Return binaries whose etcdutl restores ``snapshot`` instead of the requested file."""
     real = binaries(NEWEST)
     script = folder / "etcdutl"
     script.write_text(
@@ -142,7 +142,7 @@ def test_what_is_restored_to_something_else_is_found_out(
     backup = placed(tmp_path, STAMP, NEWEST)
     assert backup.file_set.snapshot is not None
     done = tried(Path(backup.file_set.directory) / backup.file_set.snapshot.name, using)
-    assert done.outcome is CheckOutcome.FAILED and "it is NOT what was verified" in done.message
+    assert done.outcome is CheckOutcome.FAILED and "it does NOT match the backup" in done.message
     _, manifest = manifests.load_manifest(Path(backup.file_set.directory))
     assert not manifest.is_good  # nobody relies on it any more
 
@@ -154,7 +154,7 @@ def test_the_result_goes_into_the_manifest_once(tmp_path: Path) -> None:
     before = path.read_bytes()
     for _ in range(2):
         done = tried(path)
-        assert done.outcome is CheckOutcome.OK and "written into snapshot_" in done.manifest_note
+        assert done.outcome is CheckOutcome.OK and "saved in snapshot_" in done.manifest_note
     _, manifest = manifests.load_manifest(Path(backup.file_set.directory))
     (check,) = [check for check in manifest.checks if check.name == "restored"]
     assert check.ok and f"etcd {NEWEST}" in check.details and check.details[0].startswith("rehearsed 20")
@@ -168,12 +168,15 @@ def test_another_file_than_its_manifest_names_is_not_restored(tmp_path: Path) ->
     path = Path(backup.file_set.directory) / backup.file_set.snapshot.name
     path.write_bytes(REAL[next(version for version in REAL if version != NEWEST)])
     done = tried(path)
-    assert done.outcome is CheckOutcome.FAILED and "it is not the file that was verified" in done.message
+    assert (
+        done.outcome is CheckOutcome.FAILED
+        and "differs from that of the file that was verified" in done.message
+    )
     assert not manifests.load_manifest(path.parent)[1].is_good
 
 
 def saying(folder: Path, words: str) -> EtcdBinaries:
-    """An etcd that says something and dies."""
+    """Return binaries whose etcd only runs these shell commands."""
     script = folder / "etcd"
     script.write_text(f"#!/bin/sh\n{words}\n")
     script.chmod(0o755)
@@ -186,10 +189,10 @@ def saying(folder: Path, words: str) -> EtcdBinaries:
         (
             'echo \'{"level":"panic","msg":"failed to recover v3 backend","error":"bad"}\' >&2; exit 2',
             CheckOutcome.FAILED,
-            "The restored etcd ended with 2: failed to recover v3 backend: bad.",
+            "The restored etcd exited with code 2: failed to recover v3 backend: bad.",
         ),
         ("echo 'write: no space left on device' >&2; exit 1", CheckOutcome.NOT_APPLICABLE, "no space left"),
-        ("kill -9 $$", CheckOutcome.NOT_APPLICABLE, "was ended by SIGKILL"),
+        ("kill -9 $$", CheckOutcome.NOT_APPLICABLE, "was killed by SIGKILL"),
     ],
 )
 def test_an_etcd_that_dies_is_told_with_its_last_words(
@@ -212,7 +215,7 @@ def test_what_could_not_be_tried_says_why_and_is_no_verdict(
     done = rehearse_restore(path, none, lambda *_: None, lambda: False)
     assert done.outcome is CheckOutcome.NOT_APPLICABLE and "has no etcd" in done.message and done.hint
     done = tried(path, replace(binaries(NEWEST), version="3.3.27"))
-    assert done.outcome is CheckOutcome.NOT_APPLICABLE and "an older one cannot restore it" in done.message
+    assert done.outcome is CheckOutcome.NOT_APPLICABLE and "too old to restore" in done.message
 
     def full(folder: Path, count: int, hint: str) -> None:
         raise LocalFileError("/tmp has 1M free, and 160M are needed.", hint, disk_full=True)
@@ -281,12 +284,12 @@ def test_however_the_program_ends_its_etcd_is_gone(number: int, tmp_path: Path, 
 UNTOLD = """
 import os, signal, sys
 from etcdtui.child_processes.reaper import Reaper
-told = []
-def family(self, pid):
-    told.append(pid)
-    if len(told) == 2:  # the first only looks at the snapshot, this one restores it
+pids = []
+def register(self, pid):
+    pids.append(pid)
+    if len(pids) == 2:  # the first child only inspects the snapshot; the second restores it
         os.kill(os.getpid(), signal.SIGKILL)
-Reaper.family = family
+Reaper.register_process_tree = register
 from etcdtui.cli.main import main
 sys.exit(main(sys.argv[1:]))
 """
@@ -299,7 +302,7 @@ def test_killed_before_anybody_was_told_of_its_child_nothing_is_left(tmp_path: P
     slow.mkdir()
     for program in (real.etcd, real.etcdctl):
         (slow / program.name).symlink_to(program)
-    # By the time it writes, the folder would have been taken away.
+    # The restore is delayed until the directory would have been removed.
     (slow / "etcdutl").write_text(f'#!/bin/sh\n[ "$2" != restore ] || sleep 2\nexec {real.etcdutl} "$@"\n')
     (slow / "etcdutl").chmod(0o755)
     words = ["rehearse", "--etcd-dir", str(slow), str(written(tmp_path, REAL[NEWEST]))]
@@ -310,14 +313,14 @@ def test_killed_before_anybody_was_told_of_its_child_nothing_is_left(tmp_path: P
 
 UNMARKED = """
 import os, signal, subprocess, sys
-from etcdtui.child_processes.processes import MARK
+from etcdtui.child_processes.processes import MARKER_VARIABLE
 from etcdtui.cli.main import main
 class Starved(subprocess.Popen):
-    def __init__(self, words, **options):
-        if "restore" not in words:
-            return super().__init__(words, **options)
-        mark = options["env"].pop(MARK)
-        late = ["sh", "-c", 'sleep 2; cd /; exec env "$@"', "sh", f"{MARK}={mark}", *words]
+    def __init__(self, args, **options):
+        if "restore" not in args:
+            return super().__init__(args, **options)
+        mark = options["env"].pop(MARKER_VARIABLE)
+        late = ["sh", "-c", 'sleep 2; cd /; exec env "$@"', "sh", f"{MARKER_VARIABLE}={mark}", *args]
         super().__init__(late, **options)
         os.kill(os.getpid(), signal.SIGKILL)
 subprocess.Popen = Starved
@@ -326,7 +329,7 @@ sys.exit(main(sys.argv[1:]))
 
 
 def test_killed_before_its_child_shows_the_mark_nothing_is_left(tmp_path: Path, folder: Path) -> None:
-    """The mark comes with exec, which a busy machine delays."""
+    """The marker only appears with exec, which a busy machine delays."""
     words = ["rehearse", "--etcd-dir", str(FOUND[NEWEST]), str(written(tmp_path, REAL[NEWEST]))]
     done = subprocess.run([sys.executable, "-c", UNMARKED, *words], timeout=GIVE_UP)
     assert done.returncode == -signal.SIGKILL
@@ -334,13 +337,13 @@ def test_killed_before_its_child_shows_the_mark_nothing_is_left(tmp_path: Path, 
 
 
 def until_nothing_is_left(folder: Path) -> None:
-    """First every process has ended, the reaper too: one that still runs could write again."""
+    """Wait for every process to end, including the reaper, and check that the directory is empty."""
     until(lambda: not alive(folder) and not find_processes_with_variable(f"TMPDIR={folder}"))
     assert not list(folder.iterdir())
 
 
 def alive(folder: Path) -> list[str]:
-    """Processes that have something of that folder in their words."""
+    """List the processes whose data directory is in that directory."""
     if processes._HAS_PROCFS:  # a bare Debian has no ps
         lines = [os.fsdecode(words).replace("\0", " ") for _, words in processes._read_proc_files("cmdline")]
     else:
@@ -358,10 +361,10 @@ def test_the_command_its_exit_codes_and_metrics(tmp_path: Path) -> None:
     (told,) = json.loads(out)["rehearsals"]
     assert process.returncode == 0, err
     assert told["restored"] is True and told["etcd"] == NEWEST and len(told["checks"]) == 4
-    told = f'cluster="",snapshot="snapshot_{STAMP}.db"'  # there is no manifest
-    assert f"etcdtui_rehearsal_success{{{told}}} 1" in metrics.read_text()
+    labels = f'cluster="",snapshot="snapshot_{STAMP}.db"'  # there is no manifest
+    assert f"etcdtui_rehearsal_success{{{labels}}} 1" in metrics.read_text()
     process = etcdtui(str(bad))
     out, err = process.communicate(timeout=GIVE_UP)
     assert process.returncode == 1 and "NOT good" in out
     process = etcdtui(str(tmp_path / "nosuch"))
-    assert "is no file" in process.communicate(timeout=GIVE_UP)[1] and process.returncode == 64
+    assert "is not a file" in process.communicate(timeout=GIVE_UP)[1] and process.returncode == 64

@@ -1,4 +1,4 @@
-"""Records that a released program wrote under the name "cluster" go to their cluster, and to no other."""
+"""Records that an earlier release wrote under the name "cluster" are used only for their own cluster."""
 
 import io
 import json
@@ -41,7 +41,7 @@ def closed_port():
 
 @pytest.fixture
 def use_context(tmp_path, monkeypatch, closed_port):
-    """KUBECONFIG has a lab and a cluster whose API is down, both after a file that only chooses one."""
+    """Put a lab and a cluster whose API is down into KUBECONFIG, and yield a function that selects either."""
     for variable in ("XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
         monkeypatch.setenv(variable, str(tmp_path))
     ssh = tmp_path / "bin" / "ssh"  # for ssh -G: the nodes' port 22 would be this machine's

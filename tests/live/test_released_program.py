@@ -1,4 +1,4 @@
-"""What a released program had begun when it was killed, this one finishes; its backups and journal open."""
+"""Runs that an earlier release left interrupted are finished, and its backups and journal can be read."""
 
 import io
 import json
@@ -17,7 +17,7 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.guiding import GONE, Guided, assert_settled, keys_of, whole
 from tests.live.labs import Lab
-from tests.live.watched import watched
+from tests.live.watched import Watched, watched
 from tests.support.labs.restore import Typing, keys, on_etcd
 from tests.waiting import GIVE_UP
 
@@ -29,7 +29,7 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture(scope="module", params=RELEASED)
 def released(request, tmp_path_factory):
-    """The folder of a released program, named after its commit."""
+    """The directory of a released program, named after its commit."""
     done = subprocess.run(
         ["git", "archive", request.param, "etcdtui"], cwd=ROOT, capture_output=True, check=False
     )
@@ -43,7 +43,7 @@ def released(request, tmp_path_factory):
 
 @pytest.fixture
 def state(tmp_path, monkeypatch):
-    """The state folder of both programs."""
+    """The state directory of both programs."""
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     return tmp_path / "state" / "etcdtui"
@@ -55,7 +55,7 @@ def cluster(state, tmp_path):
         yield watch
 
 
-def begun(released, cluster, state, *words, until=("", ""), after=0.0):
+def begun(released, cluster: Watched, state, *words, until=("", ""), after=0.0):
     """Run a procedure with the released program, and kill it ``after`` seconds in that state of a step."""
     process = subprocess.Popen(
         [
@@ -85,7 +85,7 @@ def begun(released, cluster, state, *words, until=("", ""), after=0.0):
     return told
 
 
-def etcdtui(cluster, *words):
+def etcdtui(cluster: Watched, *words):
     """Run a command, which must end with exit code 0; returns its output."""
     where = ("--config", str(cluster.lab.config))
     done = subprocess.run(
@@ -99,14 +99,14 @@ def etcdtui(cluster, *words):
     return done.stdout
 
 
-def left(cluster, state):
-    """The one interrupted run, and the plan that goes on with it."""
+def left(cluster: Watched, state):
+    """Return the operations, and the plan that resumes the only interrupted run."""
     operations = Operations(cluster.cluster, state)
     (run,) = operations.list_interrupted_runs()
     return operations, operations.resume(run)
 
 
-def test_a_backup(released, cluster, state):
+def test_a_backup(released, cluster: Watched, state):
     assert begun(released, cluster, state, "backup")["ending"] == "done"
     begun(released, cluster, state, "backup", until=("take", "running"), after=0.2)
     etcdtui(cluster, "resume", "--yes")
@@ -118,7 +118,7 @@ def test_a_backup(released, cluster, state):
         etcdtui(cluster, "verify", backup["stamp"])
 
 
-def test_a_restore(released, cluster, state):
+def test_a_restore(released, cluster: Watched, state):
     on_etcd(cluster, "put", "/wanted/before", "1")
     assert begun(released, cluster, state, "backup")["ending"] == "done"
     before = keys(cluster)
@@ -152,10 +152,10 @@ def test_restore_that_the_quorum_guard_held_up_is_resumed_and_settles(released, 
         assert "guard off" in etcdtui(cluster, "journal", made.id, "--json")
 
 
-def test_a_replacement(released, cluster, state):
+def test_a_replacement(released, cluster: Watched, state):
     before = keys_of(cluster)
     target = cluster.look().member(GONE).member.id
-    cluster.lab.do("destroy-node", GONE)
+    cluster.lab.run_action("destroy-node", GONE)
     begun(released, cluster, state, "replace", GONE, until=("remove", "done"))
     operations, made = left(cluster, state)
     guided = Guided(cluster, made, Journal(state / "journal"))
@@ -165,10 +165,10 @@ def test_a_replacement(released, cluster, state):
     assert before <= keys_of(cluster)
 
 
-def test_interrupted_repair_is_finished(released, cluster, state):
+def test_interrupted_repair_is_finished(released, cluster: Watched, state):
     if released.name == RELEASED[0]:
         pytest.skip("it repaired no members")
-    cluster.lab.do("freeze", GONE)
+    cluster.lab.run_action("freeze", GONE)
     begun(released, cluster, state, "repair", GONE, until=("end", "verifying"))
     etcdtui(cluster, "resume", "--yes")
     (run,) = Journal(state / "journal").list_runs("lab")
@@ -181,7 +181,7 @@ def test_interrupted_repair_is_finished(released, cluster, state):
     cluster.healthy()
 
 
-def test_a_restore_that_is_undone(released, cluster, state):
+def test_a_restore_that_is_undone(released, cluster: Watched, state):
     assert begun(released, cluster, state, "backup")["ending"] == "done"
     on_etcd(cluster, "put", "/wanted/after", "1")
     begun(released, cluster, state, "restore", until=("safe", "done"))

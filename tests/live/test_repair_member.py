@@ -1,4 +1,4 @@
-"""Members of a real cluster that ail, each repaired by what its cause asks for, without losing a key."""
+"""Faulty members of a real cluster, each repaired according to its cause without losing a key."""
 
 from __future__ import annotations
 
@@ -32,9 +32,10 @@ from tests.waiting import GIVE_UP, until
 
 pytestmark = pytest.mark.live
 M2, M3 = "masternode2", "masternode3"
-# What ails it, and the step that ends it. In the first two etcd is down: `etcdtui fix --yes` repairs them.
+# Each fault and the step that repairs it. In the first two groups etcd is down, and `etcdtui fix --yes`
+# works.
 DOWN = {"stop": "start", "freeze": "end", "manifest-away": "manifest"}
-STUCK = {"hang-start": "end"}  # etcd tells after 10 s what it waits for
+STUCK = {"hang-start": "end"}  # etcd logs after 10 s what it is waiting for
 CERTIFICATES = dict.fromkeys(("expire-cert", "expire-peer-cert", "wrong-cert"), "secrets")
 ON_SCREEN = {"fill-disk": "remove", "clock-off": "clock", **CERTIFICATES}
 JOINING = {"expire-kubelet-cert": "approve"}
@@ -69,12 +70,14 @@ def diagnosed(watch: Watched) -> DiagnosisReport:
 
 
 def stuck_by_its_log(found: DiagnosisReport) -> bool:
-    """Before etcd says what it waits for it is only silent, and on a busy host that allows no repair."""
-    return found.cause is Cause.HUNG and "hangs in its start" in found.one_line_text
+    """Until etcd logs what it is waiting for, it only seems silent, and a busy host allows no repair for
+    that.
+    """
+    return found.cause is Cause.HUNG and "is stuck starting up" in found.one_line_text
 
 
 def ailing(watch: Watched, trouble: str) -> None:
-    """Hurt the member, and wait until that is seen."""
+    """Inject the fault, and wait until it is noticed."""
     watch.lab.run_action(trouble, M3)
     if trouble in DOWN | STUCK:
         watch.until(lambda seen: not seen.member(M3).is_healthy)
@@ -87,7 +90,7 @@ def ailing(watch: Watched, trouble: str) -> None:
         watch.until(
             lambda seen: (
                 seen.member(M3).is_healthy
-                and any(f.next_step.startswith(f"F on {M3}") for f in seen.findings)
+                and any(f.next_step.startswith(f"Press F on {M3}") for f in seen.findings)
             )
         )
 
@@ -158,7 +161,7 @@ def test_a_killed_repair_is_gone_on_with(cluster: Watched, trouble: str) -> None
 def test_a_repair_on_the_screen_is_killed_in_every_step(
     cluster: Watched, tmp_path: Path, trouble: str
 ) -> None:
-    """Each life says what is true, and continues there; a quorum guard that is off is remembered."""
+    """Each process reports the interruption and resumes. A disabled quorum guard is never forgotten."""
     before = keys_of(cluster)
     ailing(cluster, trouble)
     middle = frozenset({StepState.RUNNING.value, StepState.VERIFYING.value})
@@ -204,7 +207,7 @@ def test_node_whose_update_is_stuck_is_repaired_by_typing_but_not_by_yes(
         cluster.until(lambda s: not s.member(M3).is_voting and bool(list_restart_risks(s.view, M3)))
         argv = [sys.executable, "-m", "etcdtui", "fix", M3, "--yes", "--config", str(lab.config)]
         done = subprocess.run(argv, capture_output=True, text=True, timeout=GIVE_UP, check=False)
-        on_screen = f"Only a person decides that: start etcdtui --config {lab.config}, and continue there."
+        on_screen = f"This needs your decision. Start etcdtui --config {lab.config} and continue there."
         assert done.returncode == 2 and on_screen in done.stdout, done.stdout + done.stderr
         made = repair_of(cluster.cluster, Operations(cluster.cluster, tmp_path), M3)
         assert [risk.key for risk in made.decision.accept] == [Refusal.UPDATE_RUNNING]

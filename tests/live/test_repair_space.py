@@ -1,4 +1,4 @@
-"""Space in a real database: free pages given back, and the alarm NOSPACE ended, without losing a key."""
+"""Defragmentation and clearing the NOSPACE alarm on a real database, without losing a key."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_defective_etcd_is_defragmented_after_a_backup_and_a_phrase(
 
 @pytest.mark.long
 def test_keys_that_fill_the_quota_are_deleted_and_the_second_repair_ends_the_alarm(tmp_path: Path) -> None:
-    """During a rollout, which cannot end under the alarm."""
+    """A rollout is in progress, and cannot finish while the alarm is raised."""
     with Lab(keys=300) as lab, watched(lab, tmp_path) as watch:
         host, access = watch.cluster.find_etcdctl()
         urls = [endpoint.url for endpoint in watch.healthy().view.endpoints]
@@ -145,7 +145,7 @@ def test_a_full_database_takes_writes_again(version: str, way: dict[str, str], t
         run = Repairing(watch, made, Journal(tmp_path / "journal"))
         finished = run.run()
         assert finished.ending is Ending.DONE, finished.message
-        assert run.done("write") == "The cluster takes writes."
+        assert run.done("write") == "The cluster is accepting writes."
         assert keys_of(watch) == before
         watch.healthy()
 
@@ -168,7 +168,7 @@ def test_a_killed_defragmentation_is_gone_on_with(
 def test_a_killed_end_of_the_alarm_is_gone_on_with(
     lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Without the screen, its backup included."""
+    """It runs on the command line, including its backup."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with watched(lab, tmp_path) as watch:

@@ -1,4 +1,4 @@
-"""A real member replaced on a living control plane, or only removed where no node needs it."""
+"""Replacing a member of a running control plane, or only removing it if it belongs to no node."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ KEYS = 300
 def cluster(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Watched]:
-    """A control plane of its own for each test, with the etcd in the folder of the parameter."""
+    """A separate control plane for each test, with the etcd from the directory in the parameter."""
     folder: Path | None = getattr(request, "param", None)
     if folder is not None and not (folder / "etcdctl").exists():
         pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
@@ -54,7 +54,7 @@ def test_a_crash_loop_on_damaged_data(cluster: Watched, tmp_path: Path) -> None:
     assert "/etcd-replaced-20" in kept and Path(kept.split(" ")[6]).is_dir()
     layout = cluster.cluster.get_layout(GONE)
     there = {path.name for path in Path(layout.resolve(layout.data)).iterdir()}
-    assert there <= {"member", "revision.json"}, "the next restore wants it empty"
+    assert there <= {"member", "revision.json"}, "leftovers would block the next restore"
     assert {row.member.name for row in cluster.look().health.members} == {f"masternode{n}" for n in (1, 2, 3)}
     assert before <= keys_of(cluster)
 
@@ -87,7 +87,7 @@ def test_a_bare_metal_machine_is_refused_before_anything_is_deleted(cluster: Wat
     cluster.healthy()
     cluster.lab.run_action("bare-metal")
     cluster.lab.run_action("destroy-node", GONE)
-    with pytest.raises(NotAllowed, match="a new Machine gets no host before you register one"):
+    with pytest.raises(NotAllowed, match="a new Machine gets no host until you register one"):
         planned(cluster, Operations(cluster.cluster, tmp_path))
     assert len(cluster.cluster.get_api_client().get_list(MACHINES_PATH)) == 3
     assert GONE in {row.member.name for row in cluster.look().health.members}

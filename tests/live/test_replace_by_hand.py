@@ -1,4 +1,4 @@
-"""No API and no operator: the guide itself adds the member as a learner, and lets it vote."""
+"""Replacement without the API and the operator: etcdtui adds the member as a learner and promotes it."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def test_added_caught_up_and_promoted(
         pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with Lab(keys=100, pace=0.3, etcd_dir=folder) as lab:
-        lab.run_action("api-down")  # its operator rests meanwhile
+        lab.run_action("api-down")  # the operator is idle while the API is down
         told = [line for line in lab.config.read_text().splitlines() if not line.startswith("kubeconfig")]
         alone = tmp_path / "clusters.toml"
         alone.write_text("\n".join(told))
@@ -55,17 +55,17 @@ def _walk(watch: Watched, state: Path) -> None:
     decision = made.decision.members[0]
 
     def put_back() -> None:
-        """As the step says: with the list as it is now, and as one that joins."""
-        told = Path(decision.manifest_aside).read_text()
+        """Do the manual step: restore the manifest with the current member list, as a joining member."""
+        told = Path(decision.moved_manifest_path).read_text()
         for name, value in (("CLUSTER", decision.initial_cluster), ("CLUSTER_STATE", "existing")):
             told, count = re.subn(rf"(name: ETCD_INITIAL_{name}\n\s+value: ).*", rf"\g<1>{value}", told)
             assert count == 1
-        Path(decision.manifest).write_text(told)
+        Path(decision.manifest_path).write_text(told)
 
     guided = Guided(watch, made, Journal(state / "journal"), {("start", StepState.WAITING): put_back})
     finished = guided.run()
     assert finished.ending is Ending.DONE, (finished.message, guided.awaited[-3:])
-    assert "--learner" in made.get_step("add").argv and "votes" in guided.done("promote")
+    assert "--learner" in made.get_step("add").argv and "is voting" in guided.done("promote")
     assert (
         f"{GONE}=https://" in made.get_step("start").explanation
         and "existing" in made.get_step("start").explanation

@@ -1,4 +1,4 @@
-"""The ground moves while a member is replaced: the API, the leader, the host that is spoken through."""
+"""Faults during a replacement: the API goes down, the leader changes, or the query host is lost."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from tests.waiting import GIVE_UP, until
 
 pytestmark = [pytest.mark.live, pytest.mark.drill]
 
-AWAY = 8.0  # seconds for which something is away
-LONG = 30.0  # seconds: longer than a frozen host is waited for without a word
+AWAY = 8.0
+LONG = 30.0  # longer than a frozen host is waited for silently
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched
 
 
 class Fault:
-    """Something that is taken away for a while, and comes back by itself."""
+    """An outage that ends by itself after some seconds."""
 
     def __init__(self, begin: Callable[[], object], end: Callable[[], object], seconds: float = AWAY) -> None:
         self._begin, self._end, self._seconds = begin, end, seconds
@@ -45,7 +45,6 @@ class Fault:
         self._timer.start()
 
     def over(self) -> None:
-        """Wait until it is."""
         assert self._timer is not None, "it never happened"
         self._timer.join()
 
@@ -54,7 +53,7 @@ Deeds = dict[tuple[str, StepState], Callable[[], object]]
 
 
 def walked(cluster: Watched, state: Path, deeds_of: Deeds | Callable[[Procedure], Deeds]) -> Guided:
-    """masternode3 is destroyed and replaced, to the end, while deeds are done; no key is lost."""
+    """Destroy and replace masternode3 while the hooks are called, and check that no key is lost."""
     cluster.healthy()
     before = keys_of(cluster)
     target = cluster.look().member(GONE).member.id
@@ -65,7 +64,7 @@ def walked(cluster: Watched, state: Path, deeds_of: Deeds | Callable[[Procedure]
     guided = Guided(cluster, made, Journal(state / "journal"), deeds)
     finished = guided.run()
     assert finished.ending is Ending.DONE, (finished.message, guided.told, guided.awaited[-3:])
-    assert not guided.left, "everything happened that was to happen"
+    assert not guided.left, "a hook was never called"
     for deed in deeds.values():
         if isinstance(deed, Fault):
             deed.over()
@@ -77,7 +76,7 @@ def walked(cluster: Watched, state: Path, deeds_of: Deeds | Callable[[Procedure]
 
 
 def test_the_api_is_down_in_the_middle(cluster: Watched, tmp_path: Path) -> None:
-    """Once where it is written to, once where it is watched through: both wait, and say for what."""
+    """It goes down before a write and again during a wait. Both steps report what they wait for."""
     writing, watching = (
         Fault(lambda: cluster.lab.run_action("api-down"), lambda: cluster.lab.run_action("api-up"))
         for _ in range(2)
@@ -85,7 +84,7 @@ def test_the_api_is_down_in_the_middle(cluster: Watched, tmp_path: Path) -> None
     deeds = {("remove", StepState.DONE): writing, ("scale", StepState.VERIFYING): watching}
     guided = walked(cluster, tmp_path, deeds)
     said = [e.text for e in guided.events if isinstance(e, Output) and e.step == "old node"]
-    assert any("Waiting for the API; nothing is lost by that." in line for line in said), said
+    assert any("Waiting for the API; no progress is lost." in line for line in said), said
     assert any("The API does not answer; waiting for it." in why for why in guided.awaited)
 
 
@@ -113,11 +112,11 @@ def test_the_leader_changes_in_the_middle(cluster: Watched, tmp_path: Path) -> N
     deeds = {("guard off", StepState.DONE): hand_over, ("scale", StepState.VERIFYING): kill_it}
     guided = walked(cluster, tmp_path, deeds)
     assert len(led) == 3 and led[0] != led[1] and led[2] in led[:2]
-    assert "in nobody's list any more" in guided.done("remove")
+    assert f"No member lists {GONE} any more" in guided.done("remove")
 
 
 def sides(cluster: Watched) -> tuple[str, str]:
-    """Who leads, and another voter that is well."""
+    """Return the names of the leader and of a healthy follower."""
 
     def found() -> tuple[str, str] | None:
         rows = [row for row in cluster.look().health.members if row.is_healthy and not row.member.learner]
@@ -131,7 +130,7 @@ def sides(cluster: Watched) -> tuple[str, str]:
 
 
 def test_the_host_that_is_spoken_through_dies_for_good(cluster: Watched, tmp_path: Path) -> None:
-    """After the removal: the guide goes on through the other one."""
+    """The host is lost right after the removal."""
     spoken: list[str] = []
 
     def die() -> None:
@@ -151,7 +150,6 @@ def test_the_host_that_is_spoken_through_dies_for_good(cluster: Watched, tmp_pat
 def test_the_host_of_the_removal_dies_just_before_it(
     cluster: Watched, tmp_path: Path, away: str, back: str
 ) -> None:
-    """It waits for that host, says so, and names the other way."""
     host: list[str] = []
 
     def deeds(made: Procedure) -> Deeds:
@@ -165,4 +163,4 @@ def test_the_host_of_the_removal_dies_just_before_it(
         }
 
     guided = walked(cluster, tmp_path, deeds)
-    assert f"{host[0]}, on which this runs, does not answer" in guided.told, guided.told
+    assert f"This step runs on {host[0]}, which does not answer" in guided.told, guided.told

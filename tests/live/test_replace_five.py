@@ -1,4 +1,4 @@
-"""Two machines of five are destroyed: both leave the list, and are replaced one after the other."""
+"""Two of five machines are destroyed. Both members are removed, and then replaced in turn."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_two_of_five(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
         def count() -> None:
             counts.append(assess_cluster_health(watch.cluster.refresh_view(GIVE_UP)).quorum.voters)
-            with pytest.raises(NotAllowed, match="One at a time"):
+            with pytest.raises(NotAllowed, match="Two replacements at once"):
                 operations.plan(ReplaceRequest(second), watch.look().view)
 
         made = planned(watch, operations, FIRST, SECOND)

@@ -1,4 +1,4 @@
-"""The process that runs the guide is killed with SIGKILL at every step: the next goes on with the truth."""
+"""The process of a replacement is killed with SIGKILL at every step, and the next process resumes it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.waiting import GIVE_UP
 pytestmark = [pytest.mark.live, pytest.mark.drill]
 
 OLD = Path("/usr/bin")
-LIVES = 90  # more than there are moments to be killed at
+LIVES = 90  # more than there are kill points
 
 
 @pytest.fixture
@@ -46,7 +46,7 @@ def guard_off(watch: Watched) -> bool:
 
 @pytest.mark.parametrize("cluster", [None, OLD], indirect=True, ids=["etcd 3.5", "etcd 3.4"])
 @pytest.mark.parametrize("hurt", ["destroy-node", "damage-data"])
-@pytest.mark.parametrize("mortal", [BEGUN, ENDED], ids=["begun", "ended"])
+@pytest.mark.parametrize("mortal", [BEGUN, ENDED], ids=["started", "finished"])
 def test_killed_after_every_single_step(
     cluster: Watched, tmp_path: Path, hurt: str, mortal: frozenset[str]
 ) -> None:
@@ -60,13 +60,11 @@ def test_killed_after_every_single_step(
     while victim.life(victim.at_every_step):
         lives += 1
         assert lives < LIVES, victim.killed
-        assert victim.run.is_resumable, "what was killed can be gone on with"
+        assert victim.run.is_resumable
         if guard_off(cluster):
-            assert guard_reminder.find_guard_reminders([victim.run]), (
-                "a guard that is off is owed, whatever became of us"
-            )
+            assert guard_reminder.find_guard_reminders([victim.run]), "the disabled guard was forgotten"
     assert victim.ending.startswith(Ending.DONE.value), (victim.ending, victim.killed[-3:])
-    assert victim.ending.endswith("3/3 members healthy, tolerates 1 failure."), "as it is, also in a new life"
+    assert victim.ending.endswith("3/3 members healthy, tolerates 1 failure.")
 
     run, steps = victim.run, {step for step, _ in victim.killed}
     reached = {e.step for e in run.entries if e.kind == "state" and e.get_text("state") in mortal}
@@ -75,7 +73,7 @@ def test_killed_after_every_single_step(
     assert len(victim.resumed) == lives and all("was interrupted" in told for told in victim.resumed)
     assert run.ending is Ending.DONE
     removals = [e for e in run.entries if e.kind == "ended" and e.step == "remove"]
-    assert [e.facts.get("status") for e in removals] in ([0], []), "removed once, or before it could say so"
+    assert [e.facts.get("status") for e in removals] in ([0], []), "removed once, possibly unrecorded"
     asked = {" ".join(e.facts["argv"]) for e in run.entries if e.kind == "command" and e.step == "remove"}
     assert all(argv.endswith(f"member remove {ids[GONE]:x}") for argv in asked)
 
@@ -89,7 +87,6 @@ def test_killed_after_every_single_step(
 
 
 def locked(watch: Watched) -> list[str]:
-    """The hosts on which a lock lies."""
     found = []
     for host in watch.cluster.view().hosts:
         if host.link.problem is not None:
@@ -103,7 +100,7 @@ def locked(watch: Watched) -> list[str]:
 
 
 def test_a_lock_that_was_left_is_seen_and_lifted(cluster: Watched, tmp_path: Path) -> None:
-    """Killed with the guard off: a second operator is told who has the lock, and who left it can lift it."""
+    """The run is killed with the quorum guard off. Abandoning it keeps the reminder to enable the guard."""
     cluster.healthy()
     target = cluster.look().member(GONE).member.id
     cluster.lab.run_action("destroy-node", GONE)
@@ -115,18 +112,18 @@ def test_a_lock_that_was_left_is_seen_and_lifted(cluster: Watched, tmp_path: Pat
     made = plan_of(cluster, second, target)
     finished = Guided(cluster, made, Journal(tmp_path / "second" / "journal")).run()
     assert finished.ending is not Ending.DONE
-    assert "“Replace masternode3 in lab” on lab" in finished.message, "is, or was"
+    assert "“Replace masternode3 in lab” on lab" in finished.message
     assert "Two procedures at once can break quorum" in finished.message
     assert any(row.member.id == target for row in cluster.look().health.members), "nothing was removed"
 
     ours = Operations(cluster.cluster, victim.ours)
     (left,) = ours.list_interrupted_runs(query_hosts=False)
-    with pytest.raises(NotAllowed, match="A reason is needed"):
+    with pytest.raises(NotAllowed, match="Give a reason"):
         ours.abandon(left, " ")
     (debt,) = ours.list_guard_reminders()
     ours.abandon(left, "it comes back by itself")
     cluster.until(lambda seen: not locked(cluster))
-    assert ours.list_guard_reminders() == (debt,), "abandoning pays nothing"
+    assert ours.list_guard_reminders() == (debt,), "abandoning must keep the reminder"
     paid = Guided(cluster, ours.plan(GuardRequest(debt)), Journal(victim.ours / "journal"))
     assert paid.run().ending is Ending.DONE and paid.done("guard on")
     assert not guard_off(cluster) and ours.list_guard_reminders() == ()

@@ -1,4 +1,4 @@
-"""A restore on a living control plane, from the adviser to the last look."""
+"""A restore on a running control plane, from the advice to the final check."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from tests.support.labs.restore import NUMBERS, Typing, backed_up, keys, on_etcd
 from tests.waiting import GIVE_UP, until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
-OLD = Path("/usr/bin")  # etcd 3.4
+OLD = Path("/usr/bin")
 
 
 @pytest.fixture(scope="module")
@@ -53,8 +53,8 @@ def test_restore_brings_the_backup_back_and_its_undo_the_later_keys(cluster: Wat
     assert finished.ending is Ending.DONE, (finished.message, run.stuck, run.events[-3:])
     decision = made.decision
     assert decision.phrase in run.typed and "lab" in run.typed and "take lab back" in run.typed
-    assert "keys of the backup" in run.sentence("etcd") and "as they were" in run.sentence("keys")
-    assert "its checksum is right" in run.sentence("fresh")
+    assert "keys of the backup" in run.sentence("etcd") and "match the backup" in run.sentence("keys")
+    assert "checksum verified" in run.sentence("fresh")
     assert "written, read and deleted" in run.sentence("write")
     assert "check what was written" in " ".join(finished.next_steps) and list(
         (tmp_path / "state").rglob("restore-lab-*.md")
@@ -68,12 +68,12 @@ def test_restore_brings_the_backup_back_and_its_undo_the_later_keys(cluster: Wat
     )
     assert kept.position.revision > decision.backup.revision
     for master in decision.others:
-        words = (*master.layout.sudo, "test", "-d", decision.data_aside(master))
+        words = (*master.layout.sudo, "test", "-d", decision.get_moved_data_path(master))
         assert cluster.cluster.runner(master.host).run(words, timeout=GIVE_UP).ok
     for name in (decision.recovery.host, *(m.host for m in decision.others)):
         data = cluster.cluster.get_layout(name)
         there = {path.name for path in Path(data.resolve(data.data)).iterdir()}
-        assert there <= {"member", "revision.json"}, "the next restore wants it empty"
+        assert there <= {"member", "revision.json"}, "leftovers would block the next restore"
     assert seen.view.members.value is not None
     assert finished.incomplete == ""
     assert_settled(cluster)
@@ -96,7 +96,7 @@ def test_the_way_back_leads_to_what_was_before_the_restore(
     on_etcd(cluster, "put", wanted, "1")
     before = keys(cluster)
     made, journal = planned(cluster), Journal(tmp_path / "journal")
-    # Stopped where nothing runs: before the script, or when it is done and the rest was not begun.
+    # Stop while nothing is running: before the script, or after it and before the remaining steps.
     run = Typing(cluster, made, journal, stop=stop)
     finished = run.run()
     assert finished.ending is Ending.STOPPED and "To undo it" in finished.message
@@ -135,7 +135,7 @@ def test_a_script_that_fails_late_is_gone_on_with(cluster: Watched, tmp_path: Pa
     assert finished.ending is Ending.DONE, (finished.message, run.stuck)
     offered = [e for e in run.events if isinstance(e, StepChanged) and e.state is StepState.FAILED]
     assert [e.choices for e in offered] == [(UserChoice.PROCEED, UserChoice.STOP)], offered
-    assert "does not exist in" in offered[0].message and "was started" in offered[0].message
+    assert "does not exist in" in offered[0].message and "it started the restored etcd" in offered[0].message
     cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == before - {"/wanted/too-late"}
 
@@ -160,7 +160,7 @@ def test_left_in_the_middle_of_every_step_it_comes_to_the_same_end(cluster: Watc
     assert finished.ending is Ending.DONE, (finished.message, run.stuck)
     assert {"prove", "deliver", "safe", "restore", "redeploy etcd"} <= left
     started = [e.step for e in journal.read_run(made.id).entries if e.kind == "started"]
-    assert sorted(started) == ["fresh", "restore", "safe", "take"], started  # each once, whatever was left
+    assert sorted(started) == ["fresh", "restore", "safe", "take"], started  # each job ran once
     cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == before - {"/wanted/later"}
 
@@ -187,7 +187,7 @@ def test_data_of_stopped_members_is_ranked_from_their_disks(cluster: Watched, tm
         )
         last = told.ranked_survivors[-1]
         assert last.name == "masternode1" and "revisions behind masternode" in told.survivor_descriptions[-1]
-        assert told.need is RestoreNeed.NO and "no data is lost" in told.reason
+        assert told.need is RestoreNeed.NO and "without a restore or data loss" in told.reason
         assert told.alternatives[0].title.startswith("Start etcd on ")
     finally:
         for name in ("masternode1", "masternode2", "masternode3"):

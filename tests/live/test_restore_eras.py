@@ -1,4 +1,4 @@
-"""A restore on a living control plane of each release, with etcd 3.4 and 3.5: the keys, and who watches."""
+"""A restore on each OpenShift release, with etcd 3.4 and 3.5: the restored keys, and what watchers see."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ from tests.support.labs.restore import Typing, backed_up, keys, on_etcd, planned
 from tests.waiting import until
 
 pytestmark = [pytest.mark.live, pytest.mark.long]
-OLD = Path("/usr/bin")  # etcd 3.4
-# Names a folder with an etcd whose restore can raise the revision: 3.5.10 and later.
+OLD = Path("/usr/bin")
+# Names a directory with an etcd whose restore can raise the revision: 3.5.10 and later.
 NEWER = "ETCDTUI_TEST_NEWER_ETCD"
 FOLDERS = {"3.4": OLD, "3.5": None, "newer": Path(os.environ.get(NEWER, ""))}
 CASES = [
@@ -48,7 +48,7 @@ def test_exactly_the_keys_of_the_backup_are_back_on_three_members(
     era, _, etcd = case.partition("-")
     folder = FOLDERS[etcd]
     if etcd == "newer" and NEWER not in os.environ:
-        pytest.skip(f"{NEWER} names no folder with an etcd that can raise the revision: 3.5.10 and later")
+        pytest.skip(f"{NEWER} names no directory with an etcd that can raise the revision: 3.5.10 and later")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with (
         Lab(keys=300, pace=0.2, etcd_dir=folder, release=era) as lab,
@@ -56,16 +56,16 @@ def test_exactly_the_keys_of_the_backup_are_back_on_three_members(
         Reflector(lab) as watching,
     ):
         run = there_and_back(watch, tmp_path, watching)
-        # Nothing of the others raises the revision. Where the operator is so quick that a second member is
-        # there before anybody looks, nobody saw at which one etcd began: then the careful answer is right.
+        # Only the newer etcd raises the revision. If a second member joins before the first poll, the initial
+        # revision is unknown, and the restore rightly asks for the watchers to be restarted.
         raised = etcd == "newer"
-        joined = "members already" in run.sentence("etcd")
+        joined = "and already has" in run.sentence("etcd")
         assert was_asked(run, "watchers") == (not raised or joined)
         if raised:
             sees_what_is_there(lab, watching)
             assert watching.relists > 0
         else:
-            # As the step asks for: who watches is started anew.
+            # Restart the watcher, as the step asks.
             with Reflector(lab) as anew:
                 sees_what_is_there(lab, anew)
 
@@ -93,7 +93,7 @@ def was_asked(run: Typing, step: str) -> bool:
 
 
 def sees_what_is_there(lab: Lab, watching: Reflector) -> None:
-    """All of it, and nothing that the restore has taken away."""
+    """Check that the reflector has all current objects, and none that the restore removed."""
     until(lambda: watching.items == fresh(lab))
     assert watching.items and LATE not in watching.items
 

@@ -1,4 +1,4 @@
-"""kill -9 at every step of a restore, SSH dropped at every step, frozen for a minute: the same end."""
+"""A restore ends the same when it is killed at every step, or when SSH drops at every step or freezes."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ from tests.waiting import GIVE_UP
 pytestmark = [pytest.mark.live, pytest.mark.drill]
 
 ROOT = Path(__file__).parents[2]
-LIVES = 90  # more than there are moments to be killed at
+LIVES = 90  # more than there are kill points
 LONG = {"prove": 0.2, "fresh": 1.0, "safe": 0.2, "restore": 2.0, "redeploy etcd": 4.0, "take": 1.0}
-"""Steps in whose middle it is killed once more, and after how many seconds."""
+"""The steps that are killed a second time while they run, with the delay in seconds."""
 FROZEN = 60.0
 
 
@@ -44,7 +44,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Watched
 
 
 class Victim:
-    """One restore, run by processes killed at ``mortal`` steps. ``killed``: where that was, in turn."""
+    """A restore whose process is killed at each step in ``mortal``. ``killed`` lists where, in order."""
 
     def __init__(self, watch: Watched, state: Path, made: Procedure, mortal: set[str]) -> None:
         self.watch, self.state, self.id, self.mortal = watch, state, made.id, mortal
@@ -55,7 +55,7 @@ class Victim:
         self.ending, self.sentence, self.said = "", "", ""
 
     def life(self) -> bool:
-        """One process until it is killed, or to its end; whether it was killed."""
+        """Run a process until it is killed or ends. Return whether it was killed."""
         child = subprocess.Popen(
             [
                 *(sys.executable, "-m", "tests.live.restore_process"),
@@ -72,10 +72,10 @@ class Victim:
             for line in child.stdout:
                 told = json.loads(line)
                 if "ending" in told:
-                    self.ending, self.sentence = told["ending"], told["sentence"]
+                    self.ending, self.sentence = told["ending"], told["message"]
                     continue
                 at = (told["step"], told["state"])
-                self.said = f"{told['step']}: {told['sentence']}"
+                self.said = f"{told['step']}: {told['message']}"
                 middle = (told["step"], "in the middle")
                 if at[0] not in self.mortal:
                     continue
@@ -105,7 +105,7 @@ class Victim:
 
 
 def nothing_twice(run: RunRecord) -> None:
-    """Each job once; each move once, or announced once more because nobody knew whether it had run."""
+    """Check that each job started once and each move finished once."""
     jobs = [e.step for e in run.entries if e.kind == "started"]
     assert len(jobs) == len(set(jobs)) and {"safe", "restore"} <= set(jobs), jobs
     moved = [e.step for e in run.entries if e.kind == "ended" and e.step.startswith(("stop ", "aside "))]
@@ -115,7 +115,7 @@ def nothing_twice(run: RunRecord) -> None:
 def the_backup_again(cluster: Watched, before: set[str]) -> None:
     cluster.until(lambda s: s.health.level is HealthLevel.HEALTHY and len(s.health.members) == 3)
     assert keys(cluster) == before
-    cluster.healthy()  # the last cut of a line may not be over
+    cluster.healthy()  # the last SSH outage may not be over yet
     layout = cluster.cluster.get_layout("masternode1")
     lock = (*layout.sudo, "test", "-e", f"{layout.resolve(layout.jobs)}/lock")
     assert not cluster.cluster.runner("masternode1").run(lock, timeout=GIVE_UP).ok
@@ -159,7 +159,7 @@ def test_killed_at_every_step_and_in_the_middle_of_the_long_ones(
 
 
 class Hurting(Typing):
-    """A human whose line is cut at the first sign of every step that runs or watches something."""
+    """A run that drops SSH at the start of every step that runs or verifies something."""
 
     def __init__(
         self, watch: Watched, made: Procedure, journal: Journal, hurt: Callable[[str], None]
@@ -176,7 +176,7 @@ class Hurting(Typing):
             self.hurt_at.add(event.step)
             self.hurt(event.step)
         if isinstance(event, StepChanged) and event.state is StepState.FAILED and len(self.stuck) < 60:
-            # The line is back after some seconds: who reads that tries again.
+            # SSH is back after a few seconds, so a user would retry.
             choice = next((c for c in (UserChoice.RETRY, UserChoice.WAIT) if c in event.choices), None)
             if choice is not None:
                 self.events.append(event)

@@ -58,7 +58,7 @@ def digest(data: bytes) -> str:
 
 @pytest.fixture(autouse=True)
 def surroundings(monkeypatch, tmp_path_factory):
-    """Credentials as boto finds them, and nothing else of this machine."""
+    """Set dummy credentials for boto, and hide this machine's AWS and proxy settings."""
     for name in list(os.environ):
         if name.startswith("AWS_") or name.lower() in ("http_proxy", "https_proxy", "no_proxy"):
             monkeypatch.delenv(name)
@@ -72,18 +72,18 @@ def surroundings(monkeypatch, tmp_path_factory):
 
 
 class Between:
-    """In front of moto: answers itself where ``faults`` says so, and notes what was asked."""
+    """A WSGI app in front of moto that records requests, and answers by itself where ``faults`` applies."""
 
     def __init__(self):
         from moto import server as moto_server  # slow to import, and each worker collects all tests
 
         self.app = moto_server.DomainDispatcherApplication(moto_server.create_backend_app)
         self.faults: dict[str, object] = {}
-        self.asked: list[tuple[str, str, dict[str, str]]] = []
+        self.requests: list[tuple[str, str, dict[str, str]]] = []
 
     def __call__(self, environ, start_response):
         query, method = environ.get("QUERY_STRING", ""), environ["REQUEST_METHOD"]
-        self.asked.append((method, query, dict(environ)))
+        self.requests.append((method, query, dict(environ)))
         if said := self.faults.get(method):
             status, code = said
             body = f"<Error><Code>{code}</Code><Message>no more</Message></Error>"
@@ -141,7 +141,7 @@ def server():
 def moto(server):
     between, url = server
     between.faults.clear()
-    between.asked.clear()
+    between.requests.clear()
     import boto3
 
     fields = {"aws_access_key_id": "a", "aws_secret_access_key": "b", "region_name": "us-east-1"}
@@ -149,7 +149,7 @@ def moto(server):
     client.create_bucket(Bucket="etcd")
     while kept := client.list_objects_v2(Bucket="etcd").get("Contents"):
         client.delete_objects(Bucket="etcd", Delete={"Objects": [{"Key": each["Key"]} for each in kept]})
-    between.asked.clear()
+    between.requests.clear()
     yield between, url, client
     client.close()
 
@@ -179,7 +179,7 @@ def large(tmp_path):
     return UploadItem(path, "a/large", digest(LARGE))
 
 
-# --- what is sent, and what is there then -----------------------------------------------------------------
+# --- uploads and downloads --------------------------------------------------------------------------------
 
 
 def test_a_small_file_goes_in_one_request_and_the_store_tells_its_digest(moto, small):
@@ -192,9 +192,9 @@ def test_a_small_file_goes_in_one_request_and_the_store_tells_its_digest(moto, s
     found = store.stat("a/small")
     assert found and (found.size, found.digest) == (len(SMALL), small.sha256)
     assert abs((found.modified or 0) - time.time()) < 60
-    between.asked.clear()
+    between.requests.clear()
     assert upload_and_verify(store, [small])[0].sha256 == small.sha256
-    assert {method for method, *_ in between.asked} == {"HEAD"}  # nothing is sent again
+    assert {method for method, *_ in between.requests} == {"HEAD"}  # nothing is sent again
     store.delete("a/small")
     store.delete("a/small")
     assert store.stat("a/small") is None and store.list() == []
@@ -204,7 +204,7 @@ def test_a_large_file_goes_in_parts_and_is_read_back(moto, large):
     between, url, client = moto
     store, told = at(url), []
     assert upload_and_verify(store, [large], told.append)[0].verified_by == "read back"
-    parts = [asked for asked in between.asked if "partNumber" in asked[1]]
+    parts = [asked for asked in between.requests if "partNumber" in asked[1]]
     assert len(parts) == 3 and all(int(asked[2]["CONTENT_LENGTH"]) <= PART_BYTES for asked in parts)
     assert client.get_object(Bucket="etcd", Key="prod/a/large")["Body"].read() == LARGE
     sent = [moved.done for moved in told if moved.name == "a/large"]
@@ -222,10 +222,10 @@ def test_what_is_fetched_goes_on_in_the_middle(moto, large, tmp_path):
     between, url, _ = moto
     upload_and_verify(at(url), [large])
     (tmp_path / "here.part").write_bytes(LARGE[: BLOCK_BYTES + 9])
-    between.asked.clear()
+    between.requests.clear()
     made = download_from_store(at(url), "a/large", tmp_path / "here", size=len(LARGE), sha256=digest(LARGE))
     assert made.sha256 == digest(LARGE) and (tmp_path / "here").read_bytes() == LARGE
-    assert [asked[2].get("HTTP_RANGE") for asked in between.asked][-1] == f"bytes={BLOCK_BYTES + 9}-"
+    assert [asked[2].get("HTTP_RANGE") for asked in between.requests][-1] == f"bytes={BLOCK_BYTES + 9}-"
 
 
 def test_an_empty_file(moto, tmp_path):
@@ -240,9 +240,9 @@ def test_the_list_is_of_the_prefix_alone_and_complete(moto, monkeypatch):
     keys = [f"prod/x/{i:04}" for i in range(20)] + ["test/y", "prod/odd name", "prod2", "prod/xy/z"]
     for key in keys:
         client.put_object(Bucket="etcd", Key=key, Body=b"12")
-    between.asked.clear()
+    between.requests.clear()
     listed = at(url).list("x")
-    assert len(between.asked) > 2  # in pages
+    assert len(between.requests) > 2  # in pages
     assert [(s.name, s.size) for s in listed] == [(f"x/{i:04}", 2) for i in range(20)]
     assert at(url).list() == [*listed, at(url).stat("xy/z")]
     assert at(url, prefix="").stat("test/y") is not None
@@ -254,12 +254,12 @@ def test_nothing_is_overwritten(moto, file, request, monkeypatch):
     store = at(url)
     client.put_object(Bucket="etcd", Key=f"prod/{item.name}", Body=b"mine")
     with pytest.raises(
-        NotAllowed, match=f"minio has another object called {item.name}; it is not overwritten"
+        NotAllowed, match=f"minio already has a different object called {item.name}; it was not overwritten"
     ):
         upload_and_verify(store, [item])
     with pytest.raises(NotAllowed, match="not overwritten"):
         store.put(item.path, item.name, item.sha256)
-    # It came between our question and our upload: the server itself refuses.
+    # The object appears between the check and the upload, so the server itself refuses.
     stat, asked = store.stat, []
     monkeypatch.setattr(store, "stat", lambda name: stat(name) if asked else asked.append(name))
     with pytest.raises(NotAllowed, match="not overwritten"):
@@ -273,9 +273,9 @@ def test_the_same_content_is_already_there(moto, file, request):
     item, (between, url, _) = request.getfixturevalue(file), moto
     store = at(url)
     store.put(item.path, item.name, item.sha256)
-    between.asked.clear()
+    between.requests.clear()
     store.put(item.path, item.name, item.sha256)
-    assert "PUT" not in {method for method, *_ in between.asked}
+    assert "PUT" not in {method for method, *_ in between.requests}
 
 
 @pytest.mark.parametrize("file", ["small", "large"])
@@ -289,13 +289,13 @@ def test_a_server_that_knows_no_conditions(moto, file, request):
 def test_a_cancel_leaves_nothing(moto, file, request):
     item, (_, url, client) = request.getfixturevalue(file), moto
     stop = threading.Event()
-    with pytest.raises(Cancelled, match=f"Bringing {item.name} to minio was stopped"):
+    with pytest.raises(Cancelled, match=f"The upload of {item.name} to minio was stopped"):
         at(url).put(item.path, item.name, item.sha256, lambda _: stop.set(), stop)
     assert "Contents" not in client.list_objects_v2(Bucket="etcd")
     assert "Uploads" not in client.list_multipart_uploads(Bucket="etcd")
 
 
-# --- stores that lie and fail -----------------------------------------------------------------------------
+# --- stores that return wrong data or fail ----------------------------------------------------------------
 
 
 def test_a_store_that_keeps_something_else(moto, large):
@@ -325,24 +325,24 @@ def test_a_digest_that_is_none_of_the_whole_is_not_believed(moto, small, claim):
     ("status", "code", "kind", "says"),
     [
         (403, "AccessDenied", Forbidden, "answers 403 (AccessDenied: no more)"),
-        (403, "InvalidAccessKeyId", AuthFailed, "does not know this access key"),
-        (403, "SignatureDoesNotMatch", AuthFailed, "secret key does not belong"),
+        (403, "InvalidAccessKeyId", AuthFailed, "access key is unknown"),
+        (403, "SignatureDoesNotMatch", AuthFailed, "secret key does not match"),
         (403, "RequestTimeTooSkewed", AuthFailed, "clock of this machine is wrong"),
-        (400, "ExpiredToken", AuthFailed, "log in again"),
+        (400, "ExpiredToken", AuthFailed, "Log in again"),
         (401, "Unauthorized", AuthFailed, "answers 401"),
-        (404, "NoSuchBucket", NotFound, "etcdtui makes no bucket"),
-        (400, "EntityTooLarge", StoreFull, "no object so large"),
-        (413, "TooMuch", StoreFull, "no object so large"),
-        (403, "QuotaExceeded", StoreFull, "It is full"),
-        (507, "XMinioStorageFull", StoreFull, "It is full"),
-        (507, "", StoreFull, "It is full"),
-        (301, "PermanentRedirect", ConfigError, "Check region and endpoint"),
-        (400, "AuthorizationHeaderMalformed", ConfigError, "Check region and endpoint"),
-        (400, "BadDigest", DigestMismatch, "not what was sent"),
+        (404, "NoSuchBucket", NotFound, "etcdtui does not create buckets"),
+        (400, "EntityTooLarge", StoreFull, "object is too large"),
+        (413, "TooMuch", StoreFull, "object is too large"),
+        (403, "QuotaExceeded", StoreFull, "The store is full"),
+        (507, "XMinioStorageFull", StoreFull, "The store is full"),
+        (507, "", StoreFull, "The store is full"),
+        (301, "PermanentRedirect", ConfigError, "Check the region and the endpoint"),
+        (400, "AuthorizationHeaderMalformed", ConfigError, "Check the region and the endpoint"),
+        (400, "BadDigest", DigestMismatch, "corrupted in transit"),
         (500, "InternalError", StoreFault, "answers 500"),
         (503, "SlowDown", StoreFault, "answers 503 (SlowDown"),
-        (404, "", NotFound, "Check endpoint and bucket"),
-        (502, "", StoreFault, "or it is no S3"),
+        (404, "", NotFound, "Check the endpoint and the bucket"),
+        (502, "", StoreFault, "or it is not S3"),
     ],
 )
 def test_what_s3_refuses(moto, small, status, code, kind, says):
@@ -351,7 +351,7 @@ def test_what_s3_refuses(moto, small, status, code, kind, says):
     with pytest.raises(kind) as refused:
         at(url).put(small.path, small.name, small.sha256)
     assert says in str(refused.value) and "<html>" not in str(refused.value)
-    assert str(refused.value).startswith("a/small cannot be brought to minio: ")
+    assert str(refused.value).startswith("a/small cannot be uploaded to minio: ")
     assert small.path.read_bytes() == SMALL
 
 
@@ -360,7 +360,7 @@ def test_the_region_that_s3_names_is_passed_on():
 
     said = make_client_error(
         "minio",
-        "x cannot be brought",
+        "x cannot be uploaded",
         {
             "Error": {
                 "Code": "AuthorizationHeaderMalformed",
@@ -370,10 +370,10 @@ def test_the_region_that_s3_names_is_passed_on():
             "ResponseMetadata": {"HTTPStatusCode": 400},
         },
     )
-    assert "Name region = 'eu'." in str(said) and "\x1b" not in str(said)
+    assert "Set region = 'eu'." in str(said) and "\x1b" not in str(said)
     head = {"Error": {"Code": "301"}, "ResponseMetadata": {"HTTPStatusCode": 301}}
     head["ResponseMetadata"]["HTTPHeaders"] = {"x-amz-bucket-region": "us-west-2"}
-    assert make_client_error("minio", "x", head).hint == "Name region = 'us-west-2'."
+    assert make_client_error("minio", "x", head).hint == "Set region = 'us-west-2'."
 
 
 def test_a_part_that_is_refused_ends_the_upload(moto, large):
@@ -386,38 +386,38 @@ def test_a_part_that_is_refused_ends_the_upload(moto, large):
 
 def test_another_bucket_and_no_right_to_look(moto, small):
     between, url, _ = moto
-    with pytest.raises(NotFound, match=r"NoSuchBucket.*etcdtui makes no bucket"):
+    with pytest.raises(NotFound, match=r"NoSuchBucket.*etcdtui does not create buckets"):
         at(url, bucket="nothing").put(small.path, small.name, small.sha256)
     with pytest.raises(NotFound, match="The backups in minio cannot be listed: minio answers 404"):
         at(url, bucket="nothing").list()
     between.faults["HEAD"] = (403, "AccessDenied")
-    with pytest.raises(Forbidden, match="without it S3 answers 403 for what is not there"):
+    with pytest.raises(Forbidden, match="Without s3:ListBucket, S3 answers 403"):
         at(url).stat("x")
 
 
 def test_what_is_no_s3_is_not_taken_for_an_empty_bucket(moto):
     between, url, _ = moto
     between.faults["GET"] = (200, "")
-    with pytest.raises(UnexpectedOutput, match="does not answer as S3 does"):
+    with pytest.raises(UnexpectedOutput, match="does not respond like S3"):
         at(url).list()
 
 
-# --- credentials, TLS, the way there ----------------------------------------------------------------------
+# --- credentials, TLS and the network ---------------------------------------------------------------------
 
 
 def test_credentials_are_found_as_boto_finds_them(moto, monkeypatch, tmp_path):
     between, url, _ = moto
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
-    with pytest.raises(AuthFailed, match="no credentials for minio are found"):
+    with pytest.raises(AuthFailed, match="no credentials were found for minio"):
         at(url).list()
     with pytest.raises(ConfigError, match="backups"):
         at(url, profile="backups").list()
     (tmp_path / "shared").write_text("[backups]\naws_access_key_id = FROMFILE\naws_secret_access_key = y\n")
     monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(tmp_path / "shared"))
     at(url, profile="backups", region="eu-central-1").list()
-    assert "FROMFILE" in between.asked[-1][2]["HTTP_AUTHORIZATION"]
-    assert "eu-central-1" in between.asked[-1][2]["HTTP_AUTHORIZATION"]
+    assert "FROMFILE" in between.requests[-1][2]["HTTP_AUTHORIZATION"]
+    assert "eu-central-1" in between.requests[-1][2]["HTTP_AUTHORIZATION"]
 
 
 def test_tls_with_an_authority_of_its_own(small, large, tmp_path):
@@ -431,7 +431,7 @@ def test_tls_with_an_authority_of_its_own(small, large, tmp_path):
             small.sha256,
             large.sha256,
         ]
-        with pytest.raises(TlsFailed, match=r"certificate of 127\.0\.0\.1 does not fit: self-signed"):
+        with pytest.raises(TlsFailed, match=r"certificate of 127\.0\.0\.1 was rejected: self-signed"):
             at(url).stat("x")
         with pytest.raises(TlsFailed, match=r"localhost"):
             at(url.replace("127.0.0.1", "localhost"), ca=str(tmp_path / "crt")).stat("x")
@@ -440,14 +440,14 @@ def test_tls_with_an_authority_of_its_own(small, large, tmp_path):
 
 
 def test_nobody_there():
-    with pytest.raises(ConnectionRefused, match=r"127\.0\.0\.1 cannot be connected to: Connection refused"):
+    with pytest.raises(ConnectionRefused, match=r"connection to 127\.0\.0\.1 failed: Connection refused"):
         at(f"http://127.0.0.1:{free_port()}").stat("x")
-    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid has no address"):
+    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid does not resolve"):
         at("http://no-such-host.invalid").stat("x")
 
 
 class Failing:
-    """A way to moto that lets ``limit`` bytes of each connection through, ``times`` times, then fails."""
+    """A proxy to moto that fails a connection after ``limit`` bytes, up to ``times`` times."""
 
     def __init__(self, url: str, how: str, limit: int, times: int = 99) -> None:
         self.to, self.how, self.limit, self.times = urlsplit(url), how, limit, times
@@ -507,7 +507,7 @@ def test_a_store_that_closes_early(failing, large):
 
 
 def test_a_store_that_stalls(failing, large):
-    with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|takes no more)"):
+    with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|stopped accepting data)"):
         at(failing("stall", 3 * BLOCK_BYTES), stall_timeout=0.4).put(large.path, large.name, large.sha256)
 
 
@@ -520,7 +520,7 @@ def test_a_part_that_fails_once_is_sent_again(moto, failing, large):
 
 
 def test_memory_stays_bounded(moto, tmp_path):
-    """A file eight times as large takes no more of it; the server is in another process."""
+    """The upload runs in a separate process, so that the server's memory does not count."""
     code = """
 import resource, sys
 from pathlib import Path

@@ -97,7 +97,7 @@ def test_three_copies_and_nothing_else_stays_on_the_cluster(watch: Watched) -> N
     assert digests(new[first]) == digests(new[second]) == digests(here) and len(here) == 3
     until(lambda: debug_pods(watch.lab) == [])
     view = watch.cluster.refresh_backup_listings(GIVE_UP)
-    known = next(backup for backup in view.known_backups if backup.copies[0].file_set.stamp in min(here).name)
+    known = next(other for other in view.known_backups if other.copies[0].file_set.stamp in min(here).name)
     assert set(known.location_labels) == {first, second, "here"} and all(
         copy.is_verified for copy in known.copies
     )
@@ -112,7 +112,7 @@ def test_a_second_node_whose_disk_fills_up_spoils_nothing(watch: Watched) -> Non
     try:
         finished = backed_up(watch, made, operations)
         assert finished.ending is Ending.DONE
-        assert f"and here: 2 copies. There is none on {second}. Skipped: it fails." in finished.message
+        assert f"and here: 2 copies. There is no copy on {second}. Skipped: it fails." in finished.message
         assert on_hosts(watch.lab)[second] == before
     finally:
         watch.lab.run_action("free-disk", second)

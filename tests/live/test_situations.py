@@ -1,6 +1,6 @@
-"""What goes wrong in a cluster, done to a real one: the view says so, with the cause.
+"""Faults injected into a real cluster: the view reports each with its cause.
 
-Each situation is also asked of ``etcdtui status --json``: the same truth, and the exit code.
+``etcdtui status --json`` must report the same, with the matching exit code.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
     if not old and not (shutil.which("sshd") or Path("/usr/sbin/sshd").exists()):
         pytest.skip("OpenSSH's sshd is not installed (openssh-server)")
     with Lab(etcd_dir=OLD if old else None, ssh="builtin" if old else "openssh", keys=300) as running:
-        # What SSH alone shows: a host whose sshd is silent would be reached through the API.
+        # Use SSH only. Otherwise a host whose sshd is silent would be reached through the API.
         text = running.config.read_text()
         running.config.write_text(text.replace("[clusters.lab]\n", '[clusters.lab]\nreach = "ssh"\n', 1))
         yield running
@@ -68,7 +68,7 @@ def test_a_killed_member_is_down_because_nothing_listens(cluster: Watched) -> No
     seen = cluster.until(lambda s: s.health.level is HealthLevel.DEGRADED)
     assert seen.health.quorum.fault_tolerance == 0
     assert "connection refused" in seen.finding("member").summary
-    assert "One more failure loses quorum." in seen.finding("member").evidence
+    assert "One more failure will lose quorum." in seen.finding("member").evidence
     cluster.rows_go_on(others(M3))
     code, told = cluster.status()
     assert (code, told["verdict"], told["can_lose"]) == (1, "DEGRADED", 0)
@@ -79,7 +79,7 @@ def test_a_frozen_member_gives_no_answer_and_the_leader_is_followed(cluster: Wat
     frozen = leader(cluster.look())
     cluster.lab.run_action("freeze", frozen)
     seen = cluster.until(lambda s: s.member(frozen).state is MemberState.UNRESPONSIVE)
-    # Without it the others may be told of for a moment, too.
+    # The other members may briefly have findings too.
     assert "not responding" in seen.finding(f"member-{seen.member(frozen).member.hex_id}").summary
     seen = cluster.until(lambda s: s.health.level is HealthLevel.DEGRADED and s.health.leader is not None)
     assert leader(seen) != frozen
@@ -119,7 +119,7 @@ def test_without_any_ssh_the_operator_is_quoted_and_then_nobody(cluster: Watched
         cluster.lab.run_action("stop-ssh", node)
     seen = cluster.until(lambda s: s.health.source == "operator")
     assert seen.health.level is HealthLevel.HEALTHY
-    assert "etcd itself was not asked" in seen.health.summary
+    assert "etcd itself was not queried" in seen.health.summary
     cluster.lab.run_action("api-down")
     seen = cluster.until(lambda s: s.health.level is HealthLevel.UNKNOWN)
     assert len(seen.health.members) == 3, "the last known members stay on the screen"
@@ -165,7 +165,7 @@ def test_a_wrong_certificate_is_told_from_a_dead_member(cluster: Watched) -> Non
     assert "TLS handshake" in seen.finding("member").summary
     assert "not signed" in seen.finding("member").evidence
     cluster.rows_go_on(others(M2))
-    assert cluster.look().member(M2).state is MemberState.TLS_ERROR, "and it stays said"
+    assert cluster.look().member(M2).state is MemberState.TLS_ERROR, "the state must persist"
     code, told = cluster.status()
     assert code == 1 and {m["name"]: m["fault"] for m in told["members"]}[M2] == "TLS"
 

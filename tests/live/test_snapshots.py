@@ -1,6 +1,6 @@
-"""The proof against etcd's own programs: what they say of real snapshots, and which they restore.
+"""Snapshot verification compared with what etcd's own tools report and restore.
 
-Run as a program it makes the small snapshots in ``tests/data/snapshots``.
+Run as a program, this file creates the small snapshots in ``tests/data/snapshots``.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ CASES = (
 
 @dataclass
 class Taken:
-    """Snapshots by case, with what the cluster said when each was taken."""
+    """Snapshots by case, with the state that the cluster reported when each was taken."""
 
     version: str
     binaries: Path
@@ -64,7 +64,7 @@ class Taken:
 
 
 class Camera:
-    """One member of its own, brought into every situation, a snapshot taken in each."""
+    """Brings a single-member etcd into every situation, and takes a snapshot in each."""
 
     def __init__(self, version: str, binaries: Path, folder: Path) -> None:
         self.cluster = Trio(binaries, folder / "etcd", 1)
@@ -87,7 +87,7 @@ class Camera:
         raise RuntimeError(f"{words}: {done}")
 
     def put(self, count: int, size: int, kind: str = "configmaps", first: int = 0) -> bool:
-        """Whether there was room for all."""
+        """Write keys, and return whether they all fit within the quota."""
         batch = max(1, min(100, (1 << 20) // size))
         for start in range(first, first + count, batch):
             puts = [
@@ -124,7 +124,7 @@ class Camera:
     def all(self) -> Taken:
         extra = ["--quota-backend-bytes", str(48 << 20)]
         if not self.taken.version.startswith("3.4"):
-            extra.append("--unsafe-no-fsync")  # only time is at stake here
+            extra.append("--unsafe-no-fsync")  # only makes it faster
         self.cluster.start(extra=extra)
         try:
             self.cluster.wait_ready()
@@ -169,7 +169,7 @@ class Camera:
             self.cluster.close()
 
     def small(self) -> None:
-        """What the tests of single pages need: several leaves, changed and deleted keys, a namespace."""
+        """Write what the page-level tests need: several leaves, changed and deleted keys, and a namespace."""
         self.put(70, 96)
         self.put(10, 96, first=5)
         for name in ("prod", "stage"):
@@ -197,7 +197,7 @@ def taken(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 
 
 def _program(taken: Taken) -> str:
-    """Of this version: from 3.5 on etcdutl."""
+    """Return etcdutl from etcd 3.5 on, and etcdctl before that."""
     program = taken.binaries / "etcdutl"
     return str(program if program.exists() else taken.binaries / "etcdctl")
 
@@ -226,7 +226,7 @@ def test_proof_agrees_with_status_restore_and_the_living_cluster(taken: Taken, t
         assert max(1, facts.last_revision) == taken.revisions[case], case
         identity = identify_origin(facts, RunningCluster(members=tuple(taken.members[case])))
         assert identity.is_foreign is False, identity.evidence
-        assert "Nothing was written" in describe_revision_lag(facts.last_revision, facts.last_revision)
+        assert "Nothing has been written" in describe_revision_lag(facts.last_revision, facts.last_revision)
         assert _restores(taken, path, tmp_path), case
 
 
@@ -281,12 +281,12 @@ def test_what_restore_refuses_is_refused(taken: Taken, tmp_path: Path) -> None:
 
 
 def test_what_status_and_restore_refuse_is_refused_at_random(taken: Taken, tmp_path: Path) -> None:
-    """With a digest that fits, so that etcd's programs look at the structure alone."""
+    """The digest is recomputed, so that etcd's tools judge only the structure."""
     good, pick, bad = taken.snapshots["few"].read_bytes(), random.Random(11), tmp_path / "bad.db"
     refused = 0
     for _ in range(60):
         bad.write_bytes(resealed(mutated(good, pick)))
-        # Damaged pages can lead etcd's program round for ever, and into all memory there is.
+        # Damaged pages can make etcd's tool loop forever and use up all memory.
         words = ["sh", "-c", 'ulimit -t 5 -v 4000000; exec "$@"', "limited", _program(taken)]
         done = subprocess.run([*words, "snapshot", "status", str(bad), "-w", "json"], capture_output=True)
         status = done.returncode

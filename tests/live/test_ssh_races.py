@@ -1,4 +1,4 @@
-"""SSH when threads interleave badly, as on a busy machine. Each test makes one such order certain."""
+"""SSH when threads interleave badly, as on a busy machine. Each test forces a particular order."""
 
 from __future__ import annotations
 
@@ -189,7 +189,7 @@ def test_an_answer_that_waited_for_this_process_counts(runner, monkeypatch):
 
 
 def test_keys_that_the_host_renews_stop_nothing(tmp_path):
-    """Hardened hosts do that every hour. No input may be sent meanwhile, and nothing may wait for it."""
+    """Hardened hosts rekey every hour. No input may be sent meanwhile, and nothing may block on it."""
     data = bytes(range(256)) * 2000
     with stopping(Sshd(tmp_path / "server", "RekeyLimit 256K")) as server:
         runner = server.runner()

@@ -1,4 +1,4 @@
-"""Stores with real servers: nginx with PUT, TLS and passwords, and what Nexus says beyond that."""
+"""Stores with real servers: nginx with PUT, TLS and passwords, and a simulated Nexus with its REST API."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_nginx_takes_and_gives_back(nginx, certificate, local):
     assert isinstance(told[0], TransferProgress) and told[-1].done == len(DATA)
     found = store.stat("snapshot.db")
     assert found and found.size == len(DATA) and abs((found.modified or 0) - time.time()) < 60
-    with pytest.raises(StoreFault, match="does not answer as Nexus does"):
+    with pytest.raises(StoreFault, match="does not respond like Nexus"):
         store.list()
     store.delete("snapshot.db")
     store.delete("snapshot.db")
@@ -95,7 +95,9 @@ def test_nginx_takes_and_gives_back(nginx, certificate, local):
 def test_nginx_keeps_another_file(nginx, certificate, local):
     folder, url = nginx
     (folder / "data/repository/etcd/mine").write_bytes(b"mine")
-    with pytest.raises(NotAllowed, match="nexus has another object called mine; it is not overwritten"):
+    with pytest.raises(
+        NotAllowed, match="already has a different object called mine; it was not overwritten"
+    ):
         upload_and_verify(at(url, certificate), [UploadItem(local, "mine", SUM)])
     assert (folder / "data/repository/etcd/mine").read_bytes() == b"mine"
 
@@ -104,7 +106,7 @@ def test_nginx_takes_nothing_so_large(nginx, certificate, local):
     local.write_bytes(DATA * 2)
     with pytest.raises(StoreFull, match="answers 413") as large:
         at(nginx[1], certificate).put(local, "large", "")
-    assert "no object so large" in large.value.hint and not large.value.retryable
+    assert "object is too large" in large.value.hint and not large.value.retryable
 
 
 def test_a_wrong_password_a_closed_door_and_no_repository(nginx, certificate, local):
@@ -119,36 +121,36 @@ def test_a_wrong_password_a_closed_door_and_no_repository(nginx, certificate, lo
 
 def test_a_cancel_leaves_nothing_at_nginx(nginx, certificate, local):
     stop = threading.Event()
-    with pytest.raises(Cancelled, match="Bringing x to nexus was stopped"):
+    with pytest.raises(Cancelled, match="The upload of x to nexus was stopped"):
         at(nginx[1], certificate).put(local, "x", SUM, lambda m: stop.set(), stop)
     assert at(nginx[1], certificate).stat("x") is None
 
 
 def test_certificates_that_do_not_fit(nginx, certificate, tmp_path):
-    with pytest.raises(TlsFailed, match=r"certificate of 127\.0\.0\.1 does not fit: self-signed certificate"):
+    with pytest.raises(TlsFailed, match=r"certificate of 127\.0\.0\.1 was rejected: self-signed certificate"):
         at(nginx[1], certificate, ca=None).stat("x")
     with pytest.raises(TlsFailed, match=r"Hostname mismatch|hostname"):
         at(nginx[1].replace("127.0.0.1", "localhost"), certificate).stat("x")
-    with pytest.raises(ConfigError, match=r"authority .* cannot be read"):
+    with pytest.raises(ConfigError, match=r"CA file .* cannot be read"):
         at(nginx[1], certificate, ca=str(tmp_path / "none"))
 
 
 def test_nobody_there(certificate):
     with pytest.raises(ConnectionRefused, match="Connection refused"):
         at(f"https://127.0.0.1:{free_port()}/repository/x", certificate).stat("x")
-    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid has no address"):
+    with pytest.raises(NameNotResolved, match=r"no-such-host\.invalid does not resolve"):
         at("https://no-such-host.invalid/repository/x", certificate).stat("x")
 
 
 def test_a_proxy_of_the_environment(nginx, certificate, monkeypatch):
     monkeypatch.setenv("https_proxy", f"http://user:word@127.0.0.1:{free_port()}")
-    with pytest.raises(Unreachable, match="the proxy does not let us through: Connection refused"):
+    with pytest.raises(Unreachable, match="the proxy connection failed: Connection refused"):
         at(nginx[1], certificate).stat("x")
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     assert at(nginx[1], certificate).stat("x") is None
 
 
-# --- what Nexus says --------------------------------------------------------------------------------------
+# --- Nexus ------------------------------------------------------------------------------------------------
 
 
 @pytest.fixture
@@ -229,7 +231,7 @@ def test_a_store_that_stalls_and_one_that_closes_early(nexus, local):
         store.put(local, "x", SUM)
     del handler.faults["close"]
     handler.faults["stall"] = True
-    with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|takes no more)"):
+    with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|stopped accepting data)"):
         store.put(local, "x", SUM)
     with contextlib.suppress(KeyError):
         del handler.objects["prod/x"]

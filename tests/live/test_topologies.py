@@ -1,4 +1,4 @@
-"""Every kind of control plane that OpenShift has, as its lab is."""
+"""A lab for each control plane topology that OpenShift has."""
 
 from __future__ import annotations
 
@@ -40,4 +40,4 @@ def test_a_hosted_control_plane(tmp_path: Path) -> None:
     with Lab(keys=0, topology="External") as lab:
         told = said(tmp_path, "status", "--kubeconfig", str(lab.directory / "kubeconfig"))
         assert told.returncode == 3
-        assert "etcd is not in this cluster" in told.stdout
+        assert "etcd does not run in this cluster" in told.stdout

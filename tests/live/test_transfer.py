@@ -1,4 +1,4 @@
-"""Files from a host with a real sshd: dropped, cancelled, changed, full, two at once."""
+"""Downloads from a real sshd: dropped connections, cancels, changed files, full disks and concurrent runs."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def runner(server):
 
 @pytest.fixture(scope="module")
 def content():
-    return random.Random(7).randbytes(SIZE)  # its pieces end as no mark begins
+    return random.Random(7).randbytes(SIZE)  # no piece ends with the start of a marker
 
 
 @pytest.fixture
@@ -60,7 +60,7 @@ def target(tmp_path, source):
 
 
 def fetch_one(runner, source, target, *, size, digest=None, **more):
-    """One file, under its own name."""
+    """Download a single file under its own name."""
     assert Path(source).name == target.name
     (came,) = download_from_host(runner, [HostFileSpec(str(source), size, digest)], target.parent, **more)
     return came
@@ -96,7 +96,7 @@ def test_an_empty_file_and_one_of_a_single_byte(runner, tmp_path):
 
 
 STUCK = """#!/bin/sh
-# A line that stands still after {at} bytes of the first transfer.
+# Stalls the first transfer after {at} bytes.
 case "$*" in *send-file*) ;; *) exec "$@";; esac
 if [ -e {flag} ]; then exec "$@"; fi
 : >{flag}
@@ -139,10 +139,10 @@ def test_a_host_that_stays_away_is_given_up_and_the_rest_comes_later(tmp_path, s
                 server.stop()
 
         with pytest.raises(
-            ConnectionDropped, match=r"could not be fetched from master1: nothing came for"
+            ConnectionDropped, match=r"could not be fetched from master1: no data arrived for"
         ) as failed:
             fetch_one(runner, str(source), target, size=SIZE, progress=tell, retry_timeout=1.0)
-        assert "the next attempt continues there" in failed.value.hint
+        assert "the next attempt resumes from there" in failed.value.hint
         kept = target.with_name(target.name + ".part").stat().st_size
         assert (
             kept >= half // BLOCK_BYTES * BLOCK_BYTES and not target.exists()
@@ -192,19 +192,19 @@ def test_a_file_that_changes_under_us(runner, source, target):
 
 
 def test_a_file_that_grows_or_shrinks(runner, source, target):
-    with pytest.raises(NotAllowed, match=r"has 24M now, and 23M before"):
+    with pytest.raises(NotAllowed, match=r"changed size from 23M to 24M"):
         fetch_one(runner, str(source), target, size=23 * BLOCK_BYTES)
 
     def shrink(moved: TransferProgress) -> None:
         os.truncate(source, BLOCK_BYTES)
 
-    with pytest.raises(NotAllowed, match=r"has 1\.0M now|changed while"):
+    with pytest.raises(NotAllowed, match=r"changed size from 24M to 1\.0M|changed while"):
         fetch_one(runner, str(source), target, size=SIZE, progress=shrink)
     assert not target.exists()
 
 
 def test_a_digest_that_does_not_fit(runner, source, target):
-    with pytest.raises(UnexpectedOutput, match="did not arrive as it is"):
+    with pytest.raises(UnexpectedOutput, match="was corrupted in transit"):
         fetch_one(runner, str(source), target, size=SIZE, digest="0" * 64)
     assert os.listdir(target.parent) == []
 
@@ -212,7 +212,7 @@ def test_a_digest_that_does_not_fit(runner, source, target):
 def test_nothing_is_overwritten_and_what_is_here_is_not_fetched_again(runner, source, target, content):
     target.parent.mkdir(mode=0o700)
     target.write_bytes(b"mine")
-    with pytest.raises(NotAllowed, match="already there and is another file"):
+    with pytest.raises(NotAllowed, match="already exists and will not be overwritten"):
         fetch_one(runner, str(source), target, size=SIZE)
     assert target.read_bytes() == b"mine"
     target.write_bytes(content)
@@ -223,7 +223,7 @@ def test_nothing_is_overwritten_and_what_is_here_is_not_fetched_again(runner, so
 
 def test_a_folder_open_to_others_is_refused(runner, source, tmp_path):
     tmp_path.joinpath("open").mkdir(mode=0o755)
-    with pytest.raises(NotAllowed, match=r"open to others \(mode 755\)"):
+    with pytest.raises(NotAllowed, match=r"accessible to others \(mode 755\)"):
         fetch_one(runner, str(source), tmp_path / "open" / source.name, size=SIZE)
 
 
@@ -233,7 +233,6 @@ def test_no_such_file(runner, target):
 
 
 def test_two_at_once(server, source, target, content):
-    """The second is refused while the first is at it."""
     runners = [server.runner(), server.runner()]
     inside, go_on = threading.Event(), threading.Event()
 
@@ -247,7 +246,7 @@ def test_two_at_once(server, source, target, content):
     thread.start()
     try:
         assert inside.wait(GIVE_UP)
-        with pytest.raises(NotAllowed, match="Another etcdtui is just writing"):
+        with pytest.raises(NotAllowed, match="Another etcdtui process is writing"):
             fetch_one(runners[1], str(source), target, size=SIZE)
     finally:
         go_on.set()
@@ -271,7 +270,7 @@ def small_disk(tmp_path):
 
 
 def test_too_little_room_is_said_before_anything_comes(runner, source, small_disk):
-    with pytest.raises(LocalFileError, match=r"has 12M free, and 24M are needed"):
+    with pytest.raises(LocalFileError, match=r"has 12M free, but 24M is needed"):
         fetch_one(runner, str(source), small_disk / source.name, size=SIZE)
     assert os.listdir(small_disk) == []
 
@@ -308,7 +307,7 @@ def test_a_set_is_all_or_nothing(runner, pair, tmp_path, monkeypatch):
     os.rename(pair[1].path + ".away", pair[1].path)
     told: list[TransferProgress] = []
     came = download_from_host(runner, pair, folder, progress=told.append)
-    assert told[0].done >= 24 * BLOCK_BYTES  # the first file was all here
+    assert told[0].done >= 24 * BLOCK_BYTES  # the first file was already complete
     assert sorted(os.listdir(folder)) == sorted(s.name for s in pair)
     assert all(mode(folder / name) == 0o600 for name in os.listdir(folder))
     assert [f.path.name for f in came] == [s.name for s in pair]
@@ -320,18 +319,18 @@ import os, signal, sys
 from pathlib import Path
 from etcdtui import local_files
 from etcdtui.remote.local import LocalRunner
-from etcdtui.remote.host_download import Source, fetch
-name, when, folder, *paths = sys.argv[1:]
-whole, count = getattr(local_files.Landing, name), 0
+from etcdtui.remote.host_download import HostFileSpec, download_from_host
+name, when, directory, *paths = sys.argv[1:]
+original, count = getattr(local_files.PartialFile, name), 0
 def once(self, *args):
     global count
     count += 1
     if count == int(when):
         os.kill(os.getpid(), signal.SIGKILL)
-    return whole(self, *args)
-setattr(local_files.Landing, name, once)
-sources = [Source(p, os.path.getsize(p)) for p in paths]
-fetch(LocalRunner(), sources, Path(folder))
+    return original(self, *args)
+setattr(local_files.PartialFile, name, once)
+sources = [HostFileSpec(p, os.path.getsize(p)) for p in paths]
+download_from_host(LocalRunner(), sources, Path(directory))
 """
 
 
@@ -341,10 +340,10 @@ fetch(LocalRunner(), sources, Path(folder))
         ("write", 9),
         ("sync", 1),
         ("sync", 2),
-        ("settle", 1),
-        ("settle", 2),
-        ("_drop", 1),
-        ("_drop", 2),
+        ("commit", 1),
+        ("commit", 2),
+        ("_unlink_part", 1),
+        ("_unlink_part", 2),
     ],
 )
 def test_killed_in_every_phase_and_started_again(pair, tmp_path, content, name, when):
@@ -361,12 +360,13 @@ def test_killed_in_every_phase_and_started_again(pair, tmp_path, content, name, 
 
 
 def test_what_is_larger_than_a_process_may_write(source, target):
-    """The limit of the file system, met in a process of its own."""
+    """The limit is set in a separate process."""
     code = (
         "import resource, sys\nfrom pathlib import Path\nfrom etcdtui.remote.local import LocalRunner\n"
-        "from etcdtui.remote.host_download import Source, fetch\n"
+        "from etcdtui.remote.host_download import HostFileSpec, download_from_host\n"
         f"resource.setrlimit(resource.RLIMIT_FSIZE, ({8 * BLOCK_BYTES},) * 2)\n"
-        "try:\n    fetch(LocalRunner(), [Source(sys.argv[1], int(sys.argv[3]))], Path(sys.argv[2]).parent)\n"
+        "files = [HostFileSpec(sys.argv[1], int(sys.argv[3]))]\n"
+        "try:\n    download_from_host(LocalRunner(), files, Path(sys.argv[2]).parent)\n"
         "except Exception as exc:\n    print(type(exc).__name__, exc)\n"
     )
     done = subprocess.run(
@@ -375,5 +375,7 @@ def test_what_is_larger_than_a_process_may_write(source, target):
         text=True,
         cwd=Path(__file__).parents[2],
     )
-    assert done.stdout.startswith("LocalFault") and "File too large" in done.stdout, done.stdout + done.stderr
+    assert done.stdout.startswith("LocalFileError") and "File too large" in done.stdout, (
+        done.stdout + done.stderr
+    )
     assert target.with_name(target.name + ".part").stat().st_size == 8 * BLOCK_BYTES

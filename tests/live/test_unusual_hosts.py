@@ -1,5 +1,4 @@
-"""A cluster as others have set it up: shells that greet, alarms, backups in the documented folder, ssh_config
-that speaks of addresses."""
+"""Clusters as others set them up: login greetings, alarms, manual backups, and ssh_config by address."""
 
 from __future__ import annotations
 
@@ -39,7 +38,7 @@ def cluster(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
 
 
 def test_a_backup_in_the_documented_folder_is_found(lab: Lab, cluster: Watched) -> None:
-    """Through shells that print a line before every command; the short look notices the new files."""
+    """The shells print a greeting before every command. The regular poll notices the new files."""
     folder = lab.directory / "nodes" / HOST / "home/core/assets/backup"
     assert not cluster.look().view.known_backups
     done = LabClient(lab).tried(HOST, f"sudo cluster-backup.sh {folder}")

@@ -1,4 +1,4 @@
-"""The lab's API is watched: events of what really is in its etcd, and what who watches the past is told."""
+"""Watches on the lab's API: events for changes in its etcd, and responses to outdated revisions."""
 
 from __future__ import annotations
 
@@ -35,13 +35,13 @@ NEW = pytest.mark.parametrize("lab", ["etcd 3.5"], indirect=True)
 
 @pytest.fixture(scope="module")
 def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
-    """Of one member and without keys: nothing is written but by the tests."""
+    """A lab with a single member and no keys, so that only the tests write to it."""
     old = "3.4" in request.param
     if old and not (OLD / "etcd").exists():
         pytest.skip("Debian's etcd 3.4 is not installed (etcd-server, etcd-client)")
     with Lab(nodes=1, keys=0, pace=0.2, etcd_dir=OLD if old else None) as running, Reflector(running):
         yield running
-        # Who still watches holds nobody up.
+        # An open watch must not delay the shutdown.
         with soon():
             running.close()
 
@@ -54,7 +54,7 @@ def wire(lab: Lab) -> Iterator[Wire]:
 
 
 class Etcd:
-    """The one member, written to by its own gateway: ssh and etcdctl would take longer than all the rest."""
+    """Writes to the member through its gateway, because ssh and etcdctl would dominate the test time."""
 
     def __init__(self, lab: Lab) -> None:
         ports = json.loads(lab.run_action("status"))["nodes"][NODE]
@@ -95,7 +95,7 @@ def revision(wire: Wire) -> int:
 
 
 def first(count: int, lab: Lab, path: str, **query: int) -> list[Any]:
-    """The first events of a watch that is hung up then."""
+    """Return the first events of a watch, and close it."""
     wire = Wire(lab)
     events = list(itertools.islice(wire.watch(path, **query), count))
     wire.close()
@@ -125,7 +125,7 @@ def test_what_is_written_to_etcd_is_told(lab: Lab, wire: Wire, etcd: Etcd) -> No
     assert versions == [began + 1, began + 2, began + 3, began + 4, began + 7]
     digests = [event["object"]["data"]["sha256"] for event in events]
     assert digests[0] == digests[2] != digests[1] == digests[3]
-    # From nowhere it begins with what is there.
+    # Without a revision, a watch starts with the existing objects.
     assert told(first(1, lab, "/api/v1/namespaces/store/configmaps")) == [("ADDED", "two")]
     etcd.put("/elsewhere")
     status, listed = wire.asked("/api/v1/namespaces/store/configmaps")
@@ -166,7 +166,7 @@ def test_who_saw_more_than_there_is_waits_and_silently_misses_what_lies_between(
     refused, answer = between.asked(CONFIGMAPS, resourceVersion=above + 1000)
     assert len(fresh(lab, "/api/v1/namespaces/shop-production/configmaps")) == 40
     assert [name for _, name in seen] == [f"late-order-{number:03d}" for number in range(20, 40)]
-    # A list tells what a watch does not.
+    # Unlike a watch, a list request reports the error.
     assert (refused, answer["reason"]) == (504, "Timeout")
     assert answer["message"] == f"Timeout: Too large resource version: {above + 1000}, current: {above + 20}"
     assert answer["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
@@ -209,7 +209,7 @@ def test_what_etcd_has_compacted_meanwhile_needs_a_new_list(lab: Lab, etcd: Etcd
         for _ in range(3):
             now = etcd.put("/elsewhere")
         etcd.compact(now)
-        assert watching.relists == 0  # while its own watch goes on, the API server has missed nothing
+        assert watching.relists == 0  # the API server's own watch has missed nothing yet
         lab.run_action("stop", NODE)
         lab.run_action("start", NODE)
         until(lambda: watching.relists == 1)

@@ -36,7 +36,7 @@ def wait_for_ssh(monkeypatch):
 
 
 def test_with_ssh_nothing_is_made_on_the_cluster(lab: Lab, tmp_path: Path) -> None:
-    """Its API is only read: no object is written, and no command is run in a pod."""
+    """No object is written, and no command is run in a pod."""
     ended: list[Finished] = []
 
     def heard(event: Event) -> None:

@@ -1,4 +1,4 @@
-"""A lab monitored by a Cluster."""
+"""A lab together with the Cluster that monitors it."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class Watched:
         return Seen(view, health, collect_findings(view, health))
 
     def until(self, true: Callable[[Seen], bool]) -> Seen:
-        """The first state for which ``true`` holds."""
+        """Wait for the first state that meets the condition, and return it."""
         return until(lambda: seen if true(seen := self.look()) else None, self._told)
 
     def _told(self) -> str:

@@ -16,7 +16,7 @@ START = 600  # seconds for each stage
 
 
 def write_logins(key, host_key):
-    """What a user of the rig holds: an SSH key, and a cluster for each way to the hosts."""
+    """Write what a user of the rig needs: an SSH key, and a cluster configuration for each transport."""
     write_private_file(PLAN.operator_key, key)
     PLAN.known_hosts.write_text("".join(f"{node.name},{node.address} {host_key}\n" for node in NODES))
     lines = ["User core", f"IdentityFile {PLAN.operator_key}", f"UserKnownHostsFile {PLAN.known_hosts}"]

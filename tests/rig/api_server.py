@@ -12,7 +12,7 @@ from tests.rig.layout import ETCD, KUBERNETES
 
 @contextmanager
 def start_api_server(folder, *options, quota=2**30):
-    """Gives its kubectl, and the URL of etcd."""
+    """Start the server, and yield its kubectl and the URL of its etcd."""
     authority = CertificateAuthority("api")
     client, peer, port = find_free_ports(3)
     etcd = f"http://{LOOPBACK}:{client}"

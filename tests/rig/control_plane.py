@@ -82,7 +82,7 @@ class Kubectl:
         return json.loads(self("get", "-o", "json", *words))
 
     def log_in(self, namespace, account, path):
-        """Write a kubeconfig with the rights of a service account."""
+        """Write a kubeconfig with the permissions of a service account."""
         document = json.loads(self.kubeconfig.read_text())
         document["users"][0]["user"] = {"token": self("create", "token", "-n", namespace, account).strip()}
         document["contexts"][0]["context"]["namespace"] = namespace

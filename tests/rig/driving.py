@@ -1,8 +1,9 @@
-"""Runs the program as its users do, and asks the nodes without it."""
+"""Runs the program as its users do, and queries the nodes independently of it."""
 
 import json
 import subprocess
 import sys
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 from etcdtui.config import clusters
@@ -22,7 +23,7 @@ kubectl = Kubectl(PLAN.kubeconfig)
 
 
 def list_words(way, *words):
-    """``way``: a cluster of the rig's configuration; None if ``words`` name one."""
+    """Build the command line. ``way`` is a configured cluster, or None if ``words`` select it."""
     return [sys.executable, "-m", "etcdtui", *words, *(("--config", CONFIG, "--cluster", way) if way else ())]
 
 
@@ -34,7 +35,7 @@ def etcdtui(way, *words, code=0):
 
 
 @contextmanager
-def watch_rig(way, state):
+def watch_rig(way, state) -> Iterator[Watched]:
     cluster = Cluster(clusters.load_config(CONFIG).get_cluster(way), state)
     cluster.start()
     try:

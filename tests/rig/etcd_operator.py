@@ -43,22 +43,22 @@ class ApiObjects:
     def find(self, resource, name):
         return request(f"{API}{COLLECTIONS[resource]}/{name}")
 
-    def names(self, resource):
+    def list_names(self, resource):
         return tuple(item["metadata"]["name"] for item in list_items(COLLECTIONS[resource]))
 
     def create(self, resource, document):
         return request(f"{API}{COLLECTIONS[resource]}", document)
 
-    def change(self, resource, name, how):
+    def update(self, resource, name, transform):
         before = self.find(resource, name)
         if before is None:
             raise make_not_found_error(resource, name)
-        after = how(before)
+        after = transform(before)
         return before if after == before else request(f"{API}{COLLECTIONS[resource]}/{name}", after, "PUT")
 
 
 class EtcdPods:
-    """As their mirror pods show them. The installer is no pod here: the operator writes the files."""
+    """The etcd pods as their mirror pods show them. The operator writes the files, not an installer pod."""
 
     def __init__(self, keyring, readiness):
         self._keyring, self._readiness = keyring, readiness
@@ -138,7 +138,7 @@ def operate(operator, objects):
         reported = ask(RESOURCE).get("status", {}).get("conditions", summarized)
         if reported != summarized:
             with suppress(LabApiError, OSError):
-                objects.change(CLUSTER_OPERATORS, "etcd", partial(summarize, reported))
+                objects.update(CLUSTER_OPERATORS, "etcd", partial(summarize, reported))
                 summarized = reported
         time.sleep(STEP_INTERVAL_SECONDS)
 

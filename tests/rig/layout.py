@@ -1,4 +1,4 @@
-"""Folders, names and addresses of the rig."""
+"""Directories, names and addresses of the rig."""
 
 from pathlib import Path
 

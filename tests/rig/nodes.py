@@ -102,11 +102,11 @@ def mount_root(node):
 
 
 def write(node, path, text):
-    values = {"ROOT": "", "IMAGE": "/opt/etcd", "ETCD_IMAGE": IMAGE, "CLIENT_PORT": str(node.client)}
+    values = {"ROOT": "", "IMAGE": "/opt/etcd", "ETCD_IMAGE": IMAGE, "CLIENT_PORT": str(node.client_port)}
     values |= {"NODE": node.name, "SHELL_NAME": node.shell_name, "ADDRESS": node.address}
     for key, value in values.items():
         text = text.replace(f"@{key}@", value)
-    # Made elsewhere: the kubelet would run a second file among its manifests.
+    # Written outside the target directory, because the kubelet would run a partial file among its manifests.
     part = node.local_path("/etc/part")
     write_private_file(part, text.encode(), 0o755 if text.startswith("#!") else 0o644)
     node.local_path(path).parent.mkdir(parents=True, exist_ok=True)

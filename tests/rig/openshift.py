@@ -100,7 +100,7 @@ def request(url, body=None, method=None):
 
 
 def ask(url, body=None):
-    """As ``request``, but empty if there is no good answer."""
+    """Like ``request``, but return an empty dictionary on any failure."""
     try:
         return request(url, body) or {}
     except OSError:

@@ -94,7 +94,7 @@ def test_command_that_cannot_start_raises_its_cause(server, method, pod, error):
 
 
 def test_debug_pod_under_nospace_fails_with_the_reason_of_etcd(server):
-    """Last: the database stays full."""
+    """This test must run last, because the database stays full."""
     put = (ETCD / "etcdctl", f"--endpoints={server.etcd}", "put", "/filler")
     assert not all(run(*put, stdin="x" * 2**20, check=False) for _ in range(100))
     with pytest.raises(Unreachable, match="database space exceeded") as caught:

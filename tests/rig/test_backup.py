@@ -77,7 +77,7 @@ def test_backup_avoids_a_namespace_that_selects_other_nodes():
 
 
 def test_cronjob_on_changing_nodes_leaves_neither_snapshots_nor_pods_piling_up(tmp_path, monkeypatch):
-    """Its command with its account and configuration, outside a pod and with a folder as the store."""
+    """Run the CronJob's command with its account and configuration, but locally, with a directory store."""
     kubectl.apply(*manual_objects.objects())
     kubectl("delete", "cronjob", "-n", "etcdtui", "backup")
     wait(lambda: kubectl("get", "serviceaccount", "-n", "etcdtui", "default", check=False))

@@ -1,4 +1,4 @@
-"""The doctor on genuine nodes: silent about sound ones, and exact about what is broken on purpose."""
+"""The doctor on genuine nodes: no complaint about healthy nodes, and an exact report of injected faults."""
 
 import json
 import os
@@ -30,7 +30,7 @@ stores = [{{kind = "directory", name = "nas", path = "{folder}/nas", age_recipie
 
 
 def list_complaints(config, code):
-    """What is not ok, by check and code."""
+    """Return the checks that are not ok, by name and code."""
     checks = json.loads(etcdtui(None, "doctor", "--json", *config, code=code))["checks"]
     return {(one["check"], one["code"]): one for one in checks if one["state"] != "ok"}
 

@@ -42,7 +42,8 @@ only_plain = pytest.mark.parametrize("server", ["plain"], indirect=True)
 def server(request, tmp_path_factory):
     """With a cipher, all kinds are encrypted."""
     folder, backup = tmp_path_factory.mktemp("api"), tmp_path_factory.mktemp("backup")
-    config, options = None, ["--feature-gates=APIServerIdentity=false"]  # its lease never rests
+    # its lease changes constantly
+    config, options = None, ["--feature-gates=APIServerIdentity=false"]
     if request.param != "plain":
         config = make_config({(request.param, "7"): bytes(range(32))}, ["*.*"])
         (folder / "encryption").write_bytes(config)

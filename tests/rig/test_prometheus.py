@@ -1,4 +1,4 @@
-"""Alerts and past figures from a genuine Prometheus that scrapes the nodes, through the genuine API."""
+"""Alerts and metric history from a genuine Prometheus that scrapes the nodes, through the genuine API."""
 
 import json
 import time
@@ -98,7 +98,7 @@ def prometheus(rig):
 
 
 def query(expression):
-    """Asked without the program; empty while Prometheus starts."""
+    """Query Prometheus without the program. The result is empty while Prometheus starts."""
     curl = ("curl", "-sfG", "http://localhost:9090/api/v1/query", "--data-urlencode", f"query={expression}")
     answer = kubectl("exec", "-n", NAMESPACE, POD, "--", *curl, check=False)
     return json.loads(answer)["data"]["result"] if answer else []
@@ -117,7 +117,7 @@ def watch(kubeconfig, folder):
 
 
 def move_leader():
-    """Returns the name of the new one."""
+    """Move the leadership, and return the name of the new leader."""
     statuses = read_statuses()
     node, status = next(
         (n, s) for n, s in zip(NODES, statuses, strict=True) if s["header"]["member_id"] != s["leader"]
@@ -127,7 +127,7 @@ def move_leader():
 
 
 def read_whole(cluster, span, winner, moved):
-    """The span's history, once it has every line and that election."""
+    """Return the history of the span once it has every series and the election."""
 
     def read():
         past = cluster.view().prometheus.get_history(span).value or MetricHistory()
@@ -168,7 +168,7 @@ def test_prometheus_tells_what_happened_before_the_start(prometheus, tmp_path):
                 assert 0 < past.series[GraphMetric.FSYNC, name].points[-1][1] < 10
                 assert 2**16 < past.series[GraphMetric.DATABASE, name].points[-1][1] < 2 * QUOTA
         view = cluster.view()
-        assert view.prometheus.get_history(HOUR).value.began < view.started
+        assert view.prometheus.get_history(HOUR).value.start_time < view.started
         (alert,) = view.prometheus.alerts.value
     assert (alert.name, alert.severity, list(alert.members)) == ("etcdHighFsyncDurations", "critical", NAMES)
     assert began - SCRAPE_INTERVAL < alert.since < view.started

@@ -15,7 +15,7 @@ from tests.rig.hosted_etcd import run_hosted_etcd
 from tests.rig.layout import NODES, PLAN
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
-by_either_way = pytest.mark.parametrize("way", WAYS)
+by_either_way = pytest.mark.parametrize("transport", WAYS)
 
 NODE = NODES[1]
 FIX = ("fix", NODE.name, "--yes")
@@ -36,8 +36,8 @@ def is_api_steady():
         return all(list(pool.map(openshift.ask, 3 * urls)))
 
 
-def list_diagnosed_causes(way):
-    output = etcdtui(way, "diagnose", NODE.name, "--json", code=None)
+def list_diagnosed_causes(transport):
+    output = etcdtui(transport, "diagnose", NODE.name, "--json", code=None)
     return [diagnosis["cause"] for diagnosis in json.loads(output)["diagnoses"]]
 
 
@@ -47,23 +47,24 @@ def assert_repaired():
 
 
 @by_either_way
-def test_fix_restarts_a_frozen_etcd_and_not_that_of_another_pod(way):
+def test_fix_restarts_a_frozen_etcd_and_not_that_of_another_pod(transport):
     frozen = sudo(NODE, FIND_ETCD)
-    if way == "api":  # it cannot tell a young etcd that is silent from one that starts
+    if transport == "api":  # the API cannot tell a silent new etcd from a starting one
         wait(lambda: int(sudo(NODE, f"ps -o etimes= -p {frozen}")) > STARTUP_PROBE_SECONDS)
     with run_hosted_etcd(NODE):
         sudo(NODE, f"kill -STOP {frozen}")
-        if way == "api":  # until the API servers give up that member, a repair may have to be begun twice
+        # until the API servers give up on that member, a repair may need a second attempt
+        if transport == "api":
             wait(is_api_steady)
         else:  # only the state of the member's own process shows this cause
-            wait(lambda: list_diagnosed_causes(way) == [Cause.FROZEN.value])
-        etcdtui(way, *FIX)
+            wait(lambda: list_diagnosed_causes(transport) == [Cause.FROZEN.value])
+        etcdtui(transport, *FIX)
     assert sudo(NODE, FIND_ETCD) != frozen
     assert_repaired()
 
 
-@pytest.mark.parametrize("way", [*WAYS, None], ids=[*WAYS, "kubeconfig alone"])
-def test_fix_puts_back_a_moved_manifest(way):
+@pytest.mark.parametrize("transport", [*WAYS, None], ids=[*WAYS, "kubeconfig alone"])
+def test_fix_puts_back_a_moved_manifest(transport):
     sudo(NODE, f"mv {MANIFESTS_DIR}/etcd-pod.yaml /root")
     wait(
         lambda: (
@@ -73,7 +74,7 @@ def test_fix_puts_back_a_moved_manifest(way):
             == ""
         )
     )
-    etcdtui(way, *FIX, *(() if way else ("--kubeconfig", PLAN.kubeconfig)))
+    etcdtui(transport, *FIX, *(() if transport else ("--kubeconfig", PLAN.kubeconfig)))
     assert_repaired()
 
 

@@ -11,7 +11,7 @@ from tests.rig.layout import NODES, QUOTA
 from tests.waiting import until
 
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
-by_either_way = pytest.mark.parametrize("way", WAYS)
+by_either_way = pytest.mark.parametrize("transport", WAYS)
 
 MIB = 2**20
 
@@ -31,22 +31,22 @@ def read_sizes():
 
 
 @by_either_way
-def test_defrag_shrinks_every_database(way):
+def test_defrag_shrinks_every_database(transport):
     write_history(lambda: min(read_sizes()) > 40 * MIB)
     etcdctl("compact", "--physical", str(read_statuses()[0]["header"]["revision"]))
     wait(lambda: all(status["dbSizeInUse"] < 20 * MIB for status in read_statuses()))
     assert min(read_sizes()) > 40 * MIB
-    etcdtui(way, "defrag", "--yes")
+    etcdtui(transport, "defrag", "--yes")
     assert max(read_sizes()) < 20 * MIB
 
 
 @by_either_way
-def test_fix_under_nospace_makes_the_api_writable(way):
+def test_fix_under_nospace_makes_the_api_writable(transport):
     write_history(lambda: "NOSPACE" in (etcdctl("alarm", "list", check=False) or ""))
-    write = ("create", "configmap", f"after-nospace-{way}")
+    write = ("create", "configmap", f"after-nospace-{transport}")
     assert kubectl(*write, check=False) is None
     assert "database space exceeded" in etcdtui("api", "backup", code=2)
-    etcdtui(way, "fix", NODES[1].name, "--yes")
+    etcdtui(transport, "fix", NODES[1].name, "--yes")
     assert max(read_sizes()) < QUOTA / 4
     assert etcdctl("alarm", "list") == ""
     kubectl(*write)

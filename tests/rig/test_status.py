@@ -1,4 +1,4 @@
-"""The verdict on genuine nodes, by each way and with few rights."""
+"""The status of genuine nodes, over each transport and with limited permissions."""
 
 import json
 import os

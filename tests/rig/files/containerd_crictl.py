@@ -47,16 +47,16 @@ def print_log(container, words):
 def main(verb, *words):
     containers = sorted(read_containers(), key=lambda container: container["created"], reverse=True)
     if verb == "ps":
-        return crictl.ps(containers, words)
+        return crictl.run_ps(containers, words)
     if verb == "stop":
-        return crictl.stop(containers, words)
+        return crictl.run_stop(containers, words)
     for container in containers:
         if verb == "exec" and container["id"].startswith(words[0]):
             runc = ["runc", "--root", "/run/containerd/runc/k8s.io"]
             os.execv("/usr/sbin/runc", [*runc, "exec", container["id"], *words[1:]])
         if verb == "logs" and container["id"].startswith(words[-1]):
             return print_log(container, words)
-    return crictl.on_one("inspect", containers, words, "", "")
+    return crictl.run_container_command("inspect", containers, words, "", "")
 
 
 sys.exit(main(*sys.argv[1:]))

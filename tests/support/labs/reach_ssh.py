@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_reach_ssh.py)."""
+"""A running ssh-agent as a fixture, and a helper that adds keys to it."""
 
 from __future__ import annotations
 

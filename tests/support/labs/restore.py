@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_restore.py)."""
+"""Helpers for restores on a lab: a run with automatic answers, a backup, a plan, and access to the keys."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ NUMBERS = count(1)
 
 
 class Typing:
-    """A human who types what is asked for, and notes it."""
+    """A run that types every required phrase and records it."""
 
     def __init__(
         self,
@@ -53,7 +53,7 @@ class Typing:
         if not isinstance(event, StepChanged):
             return
         if self.left is not None and event.state is StepState.RUNNING and event.step not in self.left:
-            # The laptop is closed, once in the middle of every step that runs something.
+            # Leave the run once during every step that runs something, as if the laptop were closed.
             self.left.add(event.step)
             self.engine.leave()
             return
@@ -78,7 +78,9 @@ class Typing:
 
 
 def on_etcd(watch: Watched, *words: str) -> str:
-    """By an etcdctl that is there now: after a rollout the container of before is gone."""
+    """Run etcdctl on the first host that answers. Its container is looked up each time, as a rollout replaces
+    it.
+    """
     for name in ("masternode1", "masternode2", "masternode3"):
         layout, runner = watch.cluster.get_layout(name), watch.cluster.runner(name)
         try:

@@ -1,4 +1,4 @@
-"""Shared by several test files: TODO describe (from test_topologies.py)."""
+"""Runs etcdtui in a separate process with its own state and data directory."""
 
 from __future__ import annotations
 
