@@ -26,6 +26,20 @@ class EtcdTuiError(Exception):
         return f"{self.message} {self.hint}".strip()
 
 
+class InternalError(EtcdTuiError):
+    """An unexpected exception, ``defect``, interrupted ``activity``. This says nothing about the cluster.
+
+    The message leaves out the exception's text, which may quote a secret.
+    """
+
+    def __init__(self, activity: str, defect: BaseException) -> None:
+        super().__init__(
+            f"Bug in etcdtui: {type(defect).__name__} while {activity}.",
+            "To log the details, add --log-file PATH.",
+        )
+        self.defect = defect
+
+
 class ConfigError(EtcdTuiError):
     """A file or an option that the user supplied is invalid."""
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.errors import ConfigError
+from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.terminal_output import print_wrapped
 from etcdtui.text import sanitize
 
@@ -167,3 +167,8 @@ def make_cluster(config: ClusterConfig) -> Cluster:
         return leftover_locks.explain_lock(journal, lock)
 
     return Cluster(config, state, explain_lock=explain_lock)
+
+
+def print_probe_error(error: EtcdTuiError) -> None:
+    """Tell the user that a member's diagnosis is missing because its probe failed."""
+    print_wrapped(f"etcdtui: {sanitize(str(error), 4000)}", sys.stderr)

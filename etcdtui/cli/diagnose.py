@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import load_cluster_config, make_cluster
+from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
     ETCD_CONNECT_TIMEOUT,
@@ -71,7 +71,9 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
         if not explained_ids or not all(
             row.is_healthy or row.member.id in explained_ids for row in build_member_rows(view)
         ):
-            view = diagnose_members(cluster, extra_ids=[member.id for member in members])
+            view = diagnose_members(
+                cluster, extra_ids=[member.id for member in members], on_error=print_probe_error
+            )
     finally:
         cluster.close()
     empty_probe = MemberProbeResult(started_at=view.profile.at if view.profile else view.now, duration=0.0)

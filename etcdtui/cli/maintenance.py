@@ -6,7 +6,7 @@ import argparse
 import json
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import load_cluster_config
+from etcdtui.cli.cluster import load_cluster_config, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
     DIAGNOSIS_TIMEOUT,
@@ -49,7 +49,7 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
 
     with open_cluster(config) as (cluster, _):
         cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
-        view = diagnose_members(cluster, DIAGNOSIS_TIMEOUT)
+        view = diagnose_members(cluster, DIAGNOSIS_TIMEOUT, on_error=print_probe_error)
         try:
             member = find_member(view, node)
         except NotAllowed as refusal:

@@ -7,7 +7,7 @@ import json
 import sys
 from dataclasses import replace
 
-from etcdtui.cli.cluster import load_cluster_config, make_cluster
+from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, suggest_log_file
 from etcdtui.cli.session import (
     DIAGNOSIS_TIMEOUT,
@@ -99,7 +99,9 @@ def _run_status_command(options: argparse.Namespace) -> int:
             and not options.timeout
         ):
             cluster.collect_profile()  # in all other cases the probes take the profile
-        latest_view = diagnose_members(cluster, options.timeout or DIAGNOSIS_TIMEOUT)
+        latest_view = diagnose_members(
+            cluster, options.timeout or DIAGNOSIS_TIMEOUT, on_error=print_probe_error
+        )
         # Take only the diagnoses from the newer view, so that the verdict stays the confirmed one.
         view = replace(view, probes=latest_view.probes, profile=latest_view.profile)
     finally:

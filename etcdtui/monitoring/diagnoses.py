@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import partial
 from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError
@@ -17,6 +18,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import are_hosts_inspected
 from etcdtui.monitoring.watchers.watcher import Watcher
+from etcdtui.parallel import BackgroundCall, Failure, Value, call_for_each
 
 PROBE_WAIT_TIMEOUT = 30.0  # seconds; a probe times out by itself before this
 # An etcd that is shutting down looks hung, so the first probe waits a little after a failure.
@@ -35,28 +37,27 @@ class ProbeProvider(Protocol):
 
 
 def diagnose_members(
-    cluster: ProbeProvider, timeout: float = PROBE_WAIT_TIMEOUT, extra_ids: Iterable[int] = ()
+    cluster: ProbeProvider,
+    timeout: float = PROBE_WAIT_TIMEOUT,
+    extra_ids: Iterable[int] = (),
+    on_error: Callable[[EtcdTuiError], None] = lambda error: None,
 ) -> ClusterView:
     """Probe the unhealthy members and ``extra_ids`` in parallel, and return the view with the results.
 
-    A probe that takes longer than ``timeout`` is left out.
+    A probe that fails or takes longer than ``timeout`` is left out. ``on_error`` receives each failure.
     """
-    probes: dict[int, MemberProbeResult] = {}
 
-    def run_probe(member_id: int) -> None:
-        probes[member_id] = cluster.probe_member(member_id, lambda partial_result: None)
+    def run_probe(member_id: int) -> MemberProbeResult:
+        return cluster.probe_member(member_id, lambda partial_result: None)
 
     member_ids = {*_find_unhealthy_members(cluster.view()), *extra_ids}
-    threads = [
-        threading.Thread(target=run_probe, args=(member_id,), name="probe", daemon=True)
-        for member_id in member_ids
-    ]
-    for thread in threads:
-        thread.start()
-    deadline = time.monotonic() + timeout
-    for thread in threads:
-        thread.join(max(0.0, deadline - time.monotonic()))
-    return replace(cluster.view(), probes=dict(probes))
+    probes: dict[int, MemberProbeResult] = {}
+    for member_id, outcome in call_for_each("probing a member", run_probe, member_ids, timeout).items():
+        if isinstance(outcome, Value):
+            probes[member_id] = outcome.value
+        elif isinstance(outcome, Failure):
+            on_error(outcome.error)
+    return replace(cluster.view(), probes=probes)
 
 
 def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
@@ -78,7 +79,7 @@ class DiagnosisWatcher(Watcher):
         self._is_responding: dict[int, bool] = {}
         self._changed_at: dict[int, float] = {}  # monotonic
         self._next_probe_at: dict[int, float] = {}
-        self._probe_threads: dict[int, threading.Thread] = {}
+        self._probe_calls: dict[int, BackgroundCall[None]] = {}
 
     def poll(self) -> None:
         view, now = self.state.view(), time.monotonic()
@@ -86,20 +87,18 @@ class DiagnosisWatcher(Watcher):
         for member_id, _ in previous.items() ^ self._is_responding.items():
             self._changed_at[member_id], self._next_probe_at[member_id] = now, now + FIRST_PROBE_DELAY_SECONDS
             self.state.set_probe(member_id, None)  # it explains an earlier state
-        self._probe_threads = {
-            probed_id: thread for probed_id, thread in self._probe_threads.items() if thread.is_alive()
+        self._probe_calls = {
+            probed_id: call for probed_id, call in self._probe_calls.items() if call.is_running
         }
-        for member_id in self._is_responding.keys() - self._probe_threads.keys():
+        for member_id in self._is_responding.keys() - self._probe_calls.keys():
             if now >= self._next_probe_at[member_id] and are_hosts_inspected(view):
                 # A new failure may still be changing, so the interval grows with its age.
                 self._next_probe_at[member_id] = now + min(
                     REPROBE_INTERVAL, now - self._changed_at[member_id]
                 )
-                thread = threading.Thread(
-                    target=self._run_probe, args=(member_id, now), name="probe", daemon=True
+                self._probe_calls[member_id] = BackgroundCall(
+                    "probing a member", partial(self._run_probe, member_id, now)
                 )
-                self._probe_threads[member_id] = thread
-                thread.start()
 
     def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing, because a probe records its own errors."""
@@ -134,7 +133,7 @@ class ProfileWatcher(Watcher):
         )
         if is_due and are_hosts_inspected(view) and self._running.acquire(blocking=False):
             # Use a separate thread, because a refresh waits for the poll of every watcher.
-            threading.Thread(target=self._run_profile, name="profile", daemon=True).start()
+            BackgroundCall("taking a profile", self._run_profile)
 
     def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing, because a profile records its own errors."""

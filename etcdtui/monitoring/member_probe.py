@@ -8,15 +8,15 @@ they explain the member's state. A diagnosis that rests on missing responses wai
 
 from __future__ import annotations
 
-import logging
 import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, Protocol
 from urllib.parse import urlsplit
 
-from etcdtui.errors import EtcdTuiError, NotFound, UnexpectedOutput
+from etcdtui.errors import NotFound, UnexpectedOutput
 from etcdtui.model.cluster.measurements.slowness import may_be_running, needs_profiling
 from etcdtui.model.cluster.member_state import build_member_rows
 from etcdtui.model.cluster.probe import (
@@ -44,6 +44,7 @@ from etcdtui.openshift.host.probe_output import (
 )
 from etcdtui.openshift.host.probe_scripts import build_connect_script, build_member_script
 from etcdtui.openshift.paths import Layout
+from etcdtui.parallel import BackgroundCall, Failure, Finished
 from etcdtui.remote.runner import Runner
 
 QUICK_RESULT_SECONDS = 4.6
@@ -53,8 +54,6 @@ PORT_TIMEOUT, CONNECTED_PORT_TIMEOUT = 3, 15
 HOST_COMMAND_TIMEOUT = 10  # seconds for each command on the member's own host
 
 MACHINES_API_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
-
-log = logging.getLogger(__name__)
 
 ProbeCallback = Callable[[MemberProbeResult], None]
 
@@ -144,9 +143,9 @@ class _ProbeRun:
         self._probe = replace(self._probe, pending=tuple(check_name for check_name, _ in checks))
         self._on_progress(self._probe)
         for check_name, check in checks:
-            threading.Thread(
-                target=self._run_check, args=(check_name, check), name=f"examine {check_name}", daemon=True
-            ).start()
+            BackgroundCall(
+                f"checking {check_name}", check, on_finished=partial(self._finish_check, check_name)
+            )
         with self._result_arrived:
             while self._probe.pending:
                 elapsed = time.monotonic() - started_at
@@ -212,17 +211,11 @@ class _ProbeRun:
             checks.append((_LOAD_CHECK, self._collect_profile))
         return checks
 
-    def _run_check(self, check_name: str, check: Callable[[], MemberProbeResult]) -> None:
-        try:
-            result = check()
-        except EtcdTuiError as error:
-            problem = make_problem(error)
-            result = _make_failed_result(check_name, problem)
-        # Our own bugs must not show up as a traceback on the screen.
-        except Exception as error:
-            log.exception("examine %s", check_name)
-            problem = Problem(Fault.UNEXPECTED_RESPONSE, f"Bug in etcdtui: {type(error).__name__}: {error}")
-            result = _make_failed_result(check_name, problem)
+    def _finish_check(self, check_name: str, outcome: Finished[MemberProbeResult]) -> None:
+        if isinstance(outcome, Failure):
+            result = _make_failed_result(check_name, make_problem(outcome.error))
+        else:
+            result = outcome.value
         self._merge_result(result, check_name)
 
     def _merge_result(self, result: MemberProbeResult, finished_check: str = "") -> bool:

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import logging
-import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import Future, wait
 from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import TypeVar
 from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
@@ -35,6 +32,7 @@ from etcdtui.model.cluster.measurements.slowness import (
 )
 from etcdtui.model.cluster.member_state import MemberHealth, build_member_rows
 from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.model.sources.problems import Problem
 from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.member_probe import ProbedCluster
@@ -45,6 +43,7 @@ from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
 from etcdtui.openshift.host import audit_log
 from etcdtui.openshift.host.host_load import build_load_script, parse_load
 from etcdtui.openshift.host.host_output import make_script_error
+from etcdtui.parallel import BackgroundCall, Failure, Outcome, Timeout, Value, call_for_each
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 SAMPLE_WINDOW_SECONDS = 3.0  # between the two readings of each counter
@@ -56,8 +55,6 @@ MAX_PEER_PINGS = 12
 WRITE_SAMPLE_SECONDS = 1.5
 AUDIT_READ_TIMEOUT = 30.0  # seconds
 _PEER_PROBE_REQUEST = HttpRequest("GET", "/raft/probing")  # the same request that etcd's own probes send
-
-log = logging.getLogger(__name__)
 
 _T = TypeVar("_T")
 _MetricsAndPings = tuple[DiskMetrics, tuple[float, ...]]
@@ -80,49 +77,51 @@ def take_profile(
     query_host_by_member = {
         row.member.id: own_hosts.get(row.member.id) or next(iter(pipe_hosts.values()), None) for row in rows
     }
-    metrics_futures = [
-        _run_in_background(partial(_measure_member, query_host_by_member[row.member.id], row)) for row in rows
+    metrics_calls = [
+        _start_part(partial(_measure_member, query_host_by_member[row.member.id], row)) for row in rows
     ]
-    load_futures = [_run_in_background(partial(_read_host_load, cluster, row, clock)) for row in rows]
-    round_trip_futures = {
-        (row.member.id, other.member.id): _run_in_background(
+    load_calls = [_start_part(partial(_read_host_load, cluster, row, clock)) for row in rows]
+    round_trip_calls = {
+        (row.member.id, other.member.id): _start_part(
             partial(_measure_peer_round_trip, own_hosts[row.member.id], other)
         )
         for row in rows
         for other in rows
         if row.member.id in own_hosts and other is not row
     }
-    early_sample = _run_in_background(partial(_sample_writes_if_busy, cluster, query_host_by_member))
-    futures: list[Future[Any]] = [*metrics_futures, *load_futures, *round_trip_futures.values(), early_sample]
-    wait(futures, PROFILE_TIMEOUT)
+    early_sample = _start_part(partial(_sample_writes_if_busy, cluster, query_host_by_member)).wait()
+    all_metrics = [call.wait() for call in metrics_calls]
+    loads = [call.wait() for call in load_calls]
+    round_trips = {member_ids: call.wait() for member_ids, call in round_trip_calls.items()}
     pings = {
-        row.member.id: future.result()[1]
-        for row, future in zip(rows, metrics_futures, strict=True)
-        if row.member.id in own_hosts and _has_result(future)
+        row.member.id: metrics.value[1]
+        for row, metrics in zip(rows, all_metrics, strict=True)
+        if row.member.id in own_hosts and isinstance(metrics, Value)
     }
     members = [
-        _build_member_profile(row, metrics_future, load_future, pings.get(row.member.id, ()))
-        for row, metrics_future, load_future in zip(rows, metrics_futures, load_futures, strict=True)
+        _build_member_profile(row, metrics, load, pings.get(row.member.id, ()))
+        for row, metrics, load in zip(rows, all_metrics, loads, strict=True)
     ]
     # Every ping includes the round trip from this machine to the host. The fastest ping of the host's own
     # member is little more than that, so it serves as the baseline.
     baselines = {member_id: min(times) for member_id, times in pings.items() if times}
     links = [
-        PeerLink(source, target, max(0.0, round_trip.result() - baselines[source]))
-        for (source, target), round_trip in round_trip_futures.items()
-        if source in baselines and _has_result(round_trip)
+        PeerLink(source, target, max(0.0, round_trip.value - baselines[source]))
+        for (source, target), round_trip in round_trips.items()
+        if source in baselines and isinstance(round_trip, Value)
     ]
     busy_rows = [
         row
         for row, member in zip(rows, members, strict=True)
         if member.metrics and has_heavy_writes(member.metrics)
     ]
-    writes = early_sample.result() if _has_result(early_sample) else None
+    writes = early_sample.value if isinstance(early_sample, Value) else None
     if busy_rows and writes is None:
-        late_sample = _run_in_background(
-            partial(_watch_and_sample_writes, query_host_by_member[busy_rows[0].member.id], busy_rows[0])
-        )
-        writes = None if late_sample.exception() else late_sample.result()
+        late_sample = BackgroundCall(
+            "sampling the writes",
+            partial(_watch_and_sample_writes, query_host_by_member[busy_rows[0].member.id], busy_rows[0]),
+        ).wait()
+        writes = late_sample.value if isinstance(late_sample, Value) else None
     return Profile(clock(), tuple(members), tuple(links), writes)
 
 
@@ -140,67 +139,39 @@ def read_audit(cluster: ProbedCluster, clock: Callable[[], float]) -> AuditSampl
             raise make_script_error(host, completed.status, completed.stderr_text())
         return completed.stdout
 
-    outputs, read_errors = [], []
-    for future in [_run_in_background(partial(read_host_log, host.name)) for host in cluster.view().hosts]:
-        try:
-            outputs.append(future.result())
-        except Exception as error:
-            read_errors.append(_wrap_error(error).message)
-    return audit_log.parse_audit(outputs, clock(), tuple(read_errors))
+    host_names = [host.name for host in cluster.view().hosts]
+    outcomes = call_for_each("reading an audit log", read_host_log, host_names).values()
+    outputs = [outcome.value for outcome in outcomes if isinstance(outcome, Value)]
+    read_errors = tuple(outcome.error.message for outcome in outcomes if isinstance(outcome, Failure))
+    return audit_log.parse_audit(outputs, clock(), read_errors)
 
 
-def _run_in_background(work: Callable[[], _T]) -> Future[_T]:
-    """Run ``work`` in a daemon thread, because an executor's threads would delay the program's exit."""
-    future: Future[_T] = Future()
-
-    def run() -> None:
-        try:
-            future.set_result(work())
-        except Exception as error:
-            if not isinstance(error, EtcdTuiError):
-                log.exception("a part of the profile failed")
-            future.set_exception(error)
-
-    threading.Thread(target=run, name="profile", daemon=True).start()
-    return future
-
-
-def _has_result(future: Future[Any]) -> bool:
-    return future.done() and future.exception() is None
+def _start_part(measure: Callable[[], _T]) -> BackgroundCall[_T]:
+    return BackgroundCall("taking a profile", measure, PROFILE_TIMEOUT)
 
 
 def _build_member_profile(
     row: MemberHealth,
-    metrics_future: Future[_MetricsAndPings],
-    load_future: Future[_LoadAndSlowRanges],
+    metrics: Outcome[_MetricsAndPings],
+    load: Outcome[_LoadAndSlowRanges],
     pings: Sequence[float],
 ) -> MemberProfile:
     response_delay = sum(pings) / len(pings) - min(pings) if pings else None
     member_profile = MemberProfile(row.member.id, response_delay=response_delay)
-    try:
-        host, ranges = load_future.result(0)
+    if isinstance(load, Value):
+        host, ranges = load.value
         member_profile = replace(member_profile, host=host, slow_ranges=ranges)
-    except Exception as error:
-        member_profile = _attach_problem(member_profile, error)
-    try:
-        member_profile = replace(member_profile, metrics=metrics_future.result(0)[0])
-    except Exception as error:
-        member_profile = _attach_problem(member_profile, error)
-    return member_profile
+    else:
+        member_profile = replace(member_profile, problem=_explain_missing_part(load))
+    if isinstance(metrics, Value):
+        return replace(member_profile, metrics=metrics.value[0])
+    return replace(member_profile, problem=_explain_missing_part(metrics))
 
 
-def _attach_problem(member_profile: MemberProfile, error: Exception) -> MemberProfile:
-    return replace(member_profile, problem=make_problem(_wrap_error(error)))
-
-
-def _wrap_error(error: Exception) -> EtcdTuiError:
-    if isinstance(error, EtcdTuiError):
-        return error
-    if isinstance(error, TimeoutError):
-        return TimedOut(f"No response within {PROFILE_TIMEOUT:g} s.")
-    return EtcdTuiError(
-        f"etcdtui failed to read this: {type(error).__name__}.", "To log the details, add --log-file PATH."
-    )
+def _explain_missing_part(outcome: Failure | Timeout) -> Problem:
+    if isinstance(outcome, Failure):
+        return make_problem(outcome.error)
+    return make_problem(TimedOut(f"No response within {PROFILE_TIMEOUT:g} s."))
 
 
 def _open_member_pipe(query_host: QueryHost | None, row: MemberHealth, *, bulk: bool = False) -> GatewayPipe:

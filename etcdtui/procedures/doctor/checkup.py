@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.errors import ConfigError
+from etcdtui.errors import ConfigError, InternalError
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import assess_cluster_health, is_host_outside_cluster
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import are_hosts_inspected, are_locations_listed
+from etcdtui.parallel import BackgroundCall, Failure, Timeout
 from etcdtui.procedures.doctor import hosts
 from etcdtui.procedures.doctor.api import check_api
 from etcdtui.procedures.doctor.backups import check_backups, find_backup_finding
@@ -52,21 +51,19 @@ class CheckTask:
             f"No answer within {timeout:g} s.",
             blocked=_DEPENDENT_TOPICS.get(topic, ()),
         )
-        self._deadline = time.monotonic() + timeout
-        self._future: Future[list[DoctorResult]] = Future()
-        threading.Thread(target=self._run, args=(check,), name=f"check {topic}", daemon=True).start()
-
-    def _run(self, check: Callable[[], list[DoctorResult]]) -> None:
-        try:
-            self._future.set_result(check())
-        except Exception as error:  # a bug; ``wait`` raises it again
-            self._future.set_exception(error)
+        self._call = BackgroundCall(f"checking {topic}", check, timeout)
 
     def wait(self) -> list[DoctorResult]:
-        try:
-            return self._future.result(max(0.0, self._deadline - time.monotonic()))
-        except TimeoutError:
+        """Return the check's results, or raise its exception.
+
+        A defect is raised as it occurred, so that the doctor's exit code is not mistaken for a verdict.
+        """
+        outcome = self._call.wait()
+        if isinstance(outcome, Timeout):
             return [self._timeout_result]
+        if isinstance(outcome, Failure):
+            raise outcome.error.defect if isinstance(outcome.error, InternalError) else outcome.error
+        return outcome.value
 
 
 def run_all_checks(

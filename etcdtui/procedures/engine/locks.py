@@ -19,6 +19,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
+from etcdtui.parallel import Failure, call_for_each
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.job_follower import is_job_of_run
@@ -320,21 +321,13 @@ class RunLocks:
 
 def _release_in_parallel(cluster: ClusterAccess, run_id: str, host_names: Sequence[str]) -> dict[str, str]:
     """Release the locks in parallel, so that a failed host delays no other. Return the errors by host."""
-    failures: dict[str, str] = {}
 
     def release_host(host_name: str) -> None:
-        try:
-            lock.release_lock(
-                cluster.runner(host_name), cluster.get_layout(host_name), run_id, RELEASE_TIMEOUT
-            )
-        except EtcdTuiError as exc:
-            failures[host_name] = exc.message
+        lock.release_lock(cluster.runner(host_name), cluster.get_layout(host_name), run_id, RELEASE_TIMEOUT)
 
-    threads = [
-        threading.Thread(target=release_host, args=(host_name,), daemon=True) for host_name in host_names
-    ]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    return failures
+    outcomes = call_for_each("releasing the lock", release_host, host_names)
+    return {
+        host_name: outcome.error.message
+        for host_name, outcome in outcomes.items()
+        if isinstance(outcome, Failure)
+    }

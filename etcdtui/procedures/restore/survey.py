@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import threading
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import partial
 from urllib.parse import urlsplit
 
-from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift.host.host_output import make_script_error
@@ -20,6 +18,7 @@ from etcdtui.openshift.restore_scripts import (
     has_pacemaker,
     parse_report,
 )
+from etcdtui.parallel import BackgroundCall, Failure, Finished, Outcome, Timeout
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.restore.survey_data import (
     SurveyProgress,
@@ -67,31 +66,37 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
     Blocks for two rounds of at most half a minute each. ``on_progress`` receives the progress of each host.
     """
     view, survivors = find_survivors(cluster, SURVEY_TIMEOUT, on_progress)
-    reports: dict[str, HostReport | str] = {}
 
-    def query_host(host: HostView) -> None:
+    def query_host(host: HostView) -> HostReport:
         on_progress(SurveyProgress(host.name, "Reading its scripts, certificates and disks."))
-        try:
-            reports[host.name] = fetch_host_report(cluster, host)
-        except EtcdTuiError as exc:
-            message = describe_read_failure(host, exc)
-            reports[host.name] = message
-            on_progress(SurveyProgress(host.name, message, finished=True, failed=True))
-        else:
-            on_progress(
-                SurveyProgress(host.name, "Data, scripts, certificates and disks were read.", finished=True)
-            )
+        return fetch_host_report(cluster, host)
 
-    threads = [threading.Thread(target=query_host, args=(host,), daemon=True) for host in view.hosts]
-    for thread in threads:
-        thread.start()
-    deadline = time.monotonic() + SURVEY_TIMEOUT
-    for thread in threads:
-        thread.join(max(0.0, deadline - time.monotonic()))
-    reports_by_host = {
-        host.name: reports.get(host.name, "it did not respond in time.") for host in view.hosts
+    def report_outcome(host: HostView, outcome: Finished[HostReport]) -> None:
+        if isinstance(outcome, Failure):
+            message = describe_read_failure(host, outcome.error)
+        else:
+            message = "Data, scripts, certificates and disks were read."
+        on_progress(SurveyProgress(host.name, message, finished=True, failed=isinstance(outcome, Failure)))
+
+    calls = [
+        BackgroundCall(
+            f"surveying {host.name}", partial(query_host, host), SURVEY_TIMEOUT, partial(report_outcome, host)
+        )
+        for host in view.hosts
+    ]
+    reports = {
+        host.name: _get_report_or_reason(host, call.wait())
+        for host, call in zip(view.hosts, calls, strict=True)
     }
-    return Survey(view, survivors, reports_by_host)
+    return Survey(view, survivors, reports)
+
+
+def _get_report_or_reason(host: HostView, outcome: Outcome[HostReport]) -> HostReport | str:
+    if isinstance(outcome, Timeout):
+        return "it did not respond in time."
+    if isinstance(outcome, Failure):
+        return describe_read_failure(host, outcome.error)
+    return outcome.value
 
 
 def fetch_host_report(cluster: ClusterAccess, host: HostView) -> HostReport:

@@ -5,13 +5,12 @@ Nothing is stopped or copied. A host that does not respond in time is listed as 
 
 from __future__ import annotations
 
-import threading
-import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
 from urllib.parse import urlsplit
 
-from etcdtui.errors import EtcdTuiError, NotFound
+from etcdtui.errors import EtcdTuiError, InternalError, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.model.advice.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -19,6 +18,7 @@ from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES
 from etcdtui.model.diagnosis.report import get_diagnosis
 from etcdtui.model.membership.members import EndpointStatus, Member, MemberList
 from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.parallel import BackgroundCall, Finished, Outcome, Timeout, Value
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.remote.etcd_data import DatabaseOnDisk, read_database_position
 from etcdtui.text import format_number
@@ -44,11 +44,12 @@ def ignore_progress(_: SurveyProgress) -> None:
     """Ignore all progress."""
 
 
-@dataclass(slots=True)
-class _HostQuery:
-    host: HostView
+@dataclass(frozen=True, slots=True)
+class _HostData:
+    """The database on a host's disk, or the reason why it could not be read."""
+
     on_disk: DatabaseOnDisk | None = None
-    error: str = "It did not respond in time."
+    error: str = ""
     absent: bool = False
     may_be_intact: bool = True  # if its data could not be read
 
@@ -62,52 +63,58 @@ def find_survivors(
 
     The view that they were determined from is returned too, so that the loss is computed from the same data.
     """
-    queries = [_HostQuery(host) for host in cluster.view().hosts]
-    threads = [
-        threading.Thread(
-            target=_read_host_data, args=(cluster, query, on_progress), name="survivor", daemon=True
+    hosts = cluster.view().hosts
+    calls = [
+        BackgroundCall(
+            f"reading the data of {host.name}",
+            partial(_read_database, cluster, host.name, on_progress),
+            timeout,
+            partial(_report_host_data, host, on_progress),
         )
-        for query in queries
+        for host in hosts
     ]
-    for thread in threads:
-        thread.start()
-    deadline = time.monotonic() + timeout
     # Probe the members too, because a readable database does not mean that etcd can start.
     probes = diagnose_members(cluster, timeout).probes
-    for thread in threads:
-        thread.join(max(0.0, deadline - time.monotonic()))
+    all_data = [_make_host_data(host, call.wait()) for host, call in zip(hosts, calls, strict=True)]
     view = replace(cluster.view(), probes=probes)
     current_hosts = {host.name: host for host in view.hosts}
-    for query in queries:
-        query.host = current_hosts.get(query.host.name, query.host)
     member_list = view.members.value
-    return view, (
-        *(_make_survivor(view, member_list, query) for query in queries),
-        *_list_members_without_host(view, member_list),
+    survivors = (
+        _make_survivor(view, member_list, current_hosts.get(host.name, host), data)
+        for host, data in zip(hosts, all_data, strict=True)
     )
+    return view, (*survivors, *_list_members_without_host(view, member_list))
 
 
-def _read_host_data(cluster: ClusterAccess, query: _HostQuery, on_progress: SurveyProgressCallback) -> None:
-    layout, name = cluster.get_layout(query.host.name), query.host.name
-    on_progress(SurveyProgress(name, "Reading its data in place."))
-    try:
-        query.on_disk = read_database_position(
-            cluster.runner(query.host.name), layout.sudo, layout.resolve(layout.data)
-        )
-    except NotFound as exc:
-        query.error = exc.message
-        query.absent = True
-        query.may_be_intact = False
-    except DamagedDatabase as exc:
-        query.error = exc.message
-        query.may_be_intact = False
-    except EtcdTuiError as exc:
-        query.error = describe_read_failure(query.host, exc)
-    on_disk = query.on_disk
-    message = (
-        f"Its data is at revision {format_number(on_disk.position.revision)}." if on_disk else query.error
-    )
-    on_progress(SurveyProgress(name, message, failed=on_disk is None and not query.absent))
+def _read_database(
+    cluster: ClusterAccess, host_name: str, on_progress: SurveyProgressCallback
+) -> DatabaseOnDisk:
+    layout = cluster.get_layout(host_name)
+    on_progress(SurveyProgress(host_name, "Reading its data in place."))
+    return read_database_position(cluster.runner(host_name), layout.sudo, layout.resolve(layout.data))
+
+
+def _make_host_data(host: HostView, outcome: Outcome[DatabaseOnDisk]) -> _HostData:
+    if isinstance(outcome, Value):
+        return _HostData(outcome.value)
+    if isinstance(outcome, Timeout):
+        return _HostData(error="It did not respond in time.")
+    if isinstance(outcome.error, NotFound):
+        return _HostData(error=outcome.error.message, absent=True, may_be_intact=False)
+    if isinstance(outcome.error, DamagedDatabase):
+        return _HostData(error=outcome.error.message, may_be_intact=False)
+    return _HostData(error=describe_read_failure(host, outcome.error))
+
+
+def _report_host_data(
+    host: HostView, on_progress: SurveyProgressCallback, outcome: Finished[DatabaseOnDisk]
+) -> None:
+    data = _make_host_data(host, outcome)
+    if data.on_disk:
+        revision = format_number(data.on_disk.position.revision)
+        on_progress(SurveyProgress(host.name, f"Its data is at revision {revision}."))
+    else:
+        on_progress(SurveyProgress(host.name, data.error, failed=not data.absent))
 
 
 def describe_read_failure(host: HostView, error: EtcdTuiError) -> str:
@@ -116,11 +123,15 @@ def describe_read_failure(host: HostView, error: EtcdTuiError) -> str:
     If neither SSH nor the API reaches it, say so, because the last of the two errors alone would mislead.
     """
     is_unreachable = host.link.problem is not None and not host.access_method.has_host_access
-    return f"{host.name} is unreachable." if is_unreachable else error.message
+    if is_unreachable and not isinstance(error, InternalError):
+        return f"{host.name} is unreachable."
+    return error.message
 
 
-def _make_survivor(view: ClusterView, member_list: MemberList | None, query: _HostQuery) -> Survivor:
-    host, disk = query.host, query.on_disk
+def _make_survivor(
+    view: ClusterView, member_list: MemberList | None, host: HostView, data: _HostData
+) -> Survivor:
+    disk = data.on_disk
     member = find_member_on_host(view, host)
     endpoint = view.find_endpoint(member) if member else None
     status = endpoint.status.get_if_fresh(view.now, endpoint.max_age) if endpoint else None
@@ -152,9 +163,9 @@ def _make_survivor(view: ClusterView, member_list: MemberList | None, query: _Ho
         size=size_bytes,
         current_term=status.raft_term if status else None,
         foreign=foreign,
-        error="" if position else query.error,
-        has_no_data=position is None and query.absent,
-        unreadable=position is None and query.may_be_intact,
+        error="" if position else data.error,
+        has_no_data=position is None and data.absent,
+        unreadable=position is None and data.may_be_intact,
         cannot_start=diagnosis is not None and diagnosis.cause in FATAL_DATA_CAUSES,
     )
 

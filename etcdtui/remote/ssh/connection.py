@@ -23,6 +23,7 @@ from etcdtui.errors import (
     TimedOut,
     Unreachable,
 )
+from etcdtui.parallel import BackgroundCall, Failure, Timeout
 from etcdtui.remote.ssh import public_key_auth
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.host_key import HostKeyCheck
@@ -236,30 +237,24 @@ def _resolve_addresses(hop: SshTarget, timeout: float) -> list[tuple[int, tuple[
         ip = ipaddress.ip_address(hop.address)
         family = socket.AF_INET if ip.version == 4 else socket.AF_INET6
         return [(family, (hop.address, hop.port))]
-    addresses: list[tuple[int, tuple[object, ...]]] = []
-    errors: list[OSError | UnicodeError] = []
 
-    def resolve() -> None:
+    def resolve() -> list[tuple[int, tuple[object, ...]]]:
         try:
-            for family, _, _, _, address in socket.getaddrinfo(
-                hop.address, hop.port, type=socket.SOCK_STREAM
-            ):
-                addresses.append((family, tuple(address)))
+            entries = socket.getaddrinfo(hop.address, hop.port, type=socket.SOCK_STREAM)
         except (OSError, UnicodeError) as exc:
-            errors.append(exc)
+            detail = getattr(exc, "strerror", None) or exc
+            raise NameNotResolved(
+                f"The name {hop.address} does not resolve ({detail}).",
+                "Check its spelling and DNS, or give the host an address in the configuration.",
+            ) from exc
+        return [(family, tuple(address)) for family, _, _, _, address in entries]
 
-    thread = threading.Thread(target=resolve, name=f"resolve {hop.address}", daemon=True)
-    thread.start()
-    thread.join(timeout)
-    if errors:
-        detail = getattr(errors[0], "strerror", None) or errors[0]
-        raise NameNotResolved(
-            f"The name {hop.address} does not resolve ({detail}).",
-            "Check its spelling and DNS, or give the host an address in the configuration.",
-        ) from errors[0]
-    if thread.is_alive() or not addresses:
+    outcome = BackgroundCall(f"resolving {hop.address}", resolve, timeout).wait()
+    if isinstance(outcome, Failure):
+        raise outcome.error
+    if isinstance(outcome, Timeout) or not outcome.value:
         raise TimedOut(f"The name {hop.address} was not resolved within {timeout:g} s.", "Check DNS.")
-    return list(addresses)
+    return outcome.value
 
 
 def _start_transport(

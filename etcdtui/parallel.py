@@ -1,0 +1,107 @@
+"""Runs calls in parallel. Each call ends as a ``Value``, a ``Failure`` or a ``Timeout``.
+
+The calls run in daemon threads, because an executor would wait for a dead connection when the program exits.
+A call that misses its deadline is abandoned, not stopped.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Hashable, Iterable
+from concurrent.futures import Future
+from dataclasses import dataclass
+from functools import partial
+from typing import Generic, TypeAlias, TypeVar
+
+from etcdtui.errors import EtcdTuiError, InternalError
+
+log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+K = TypeVar("K", bound=Hashable)
+
+
+@dataclass(frozen=True, slots=True)
+class Value(Generic[T]):
+    """The call returned ``value``."""
+
+    value: T
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """The call raised ``error``. An unexpected exception is logged, and arrives here as an InternalError."""
+
+    error: EtcdTuiError
+
+
+@dataclass(frozen=True, slots=True)
+class Timeout:
+    """The call was still running at its deadline."""
+
+
+Finished: TypeAlias = Value[T] | Failure
+Outcome: TypeAlias = Value[T] | Failure | Timeout
+
+
+class BackgroundCall(Generic[T]):
+    """Starts ``function`` at once in its own thread.
+
+    ``activity`` describes the call for the log and for errors, as in "probing a member".
+
+    ``timeout`` is in seconds and counts from the start. ``on_finished`` is called in the same thread before
+    ``wait`` sees the result, and is still called if the function finishes after its deadline.
+    """
+
+    def __init__(
+        self,
+        activity: str,
+        function: Callable[[], T],
+        timeout: float | None = None,
+        on_finished: Callable[[Finished[T]], None] | None = None,
+    ) -> None:
+        self._deadline = None if timeout is None else time.monotonic() + timeout
+        self._future: Future[Finished[T]] = Future()
+
+        def run() -> None:
+            outcome = _call_and_catch(activity, function)
+            if on_finished is not None:
+                _call_and_catch(activity, partial(on_finished, outcome))
+            self._future.set_result(outcome)
+
+        threading.Thread(target=run, name=activity, daemon=True).start()
+
+    @property
+    def is_running(self) -> bool:
+        return not self._future.done()
+
+    def wait(self) -> Outcome[T]:
+        """Block until the call has finished or its deadline has passed, and return its outcome."""
+        seconds_left = None if self._deadline is None else max(0.0, self._deadline - time.monotonic())
+        try:
+            return self._future.result(seconds_left)
+        except TimeoutError:
+            return Timeout()
+
+
+def call_for_each(
+    activity: str, function: Callable[[K], T], keys: Iterable[K], timeout: float | None = None
+) -> dict[K, Outcome[T]]:
+    """Call ``function`` with every key in parallel, and return the outcomes in the order of the keys.
+
+    This blocks for at most ``timeout`` seconds in total.
+    """
+    calls = {key: BackgroundCall(activity, partial(function, key), timeout) for key in keys}
+    return {key: call.wait() for key, call in calls.items()}
+
+
+def _call_and_catch(activity: str, function: Callable[[], T]) -> Finished[T]:
+    try:
+        return Value(function())
+    except EtcdTuiError as error:
+        return Failure(error)
+    except BaseException as defect:  # Even SystemExit must not leave the caller waiting.
+        log.exception("%s failed", activity)
+        return Failure(InternalError(activity, defect))
