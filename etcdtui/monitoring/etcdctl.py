@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdtui.errors import (
-    CommandFailed,
     TimedOut,
     UnexpectedOutput,
 )
@@ -14,6 +13,7 @@ from etcdtui.etcd.stderr_causes import choose_error_class, find_cause
 from etcdtui.model.membership.members import EndpointStatus, MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.hosts.query_host import QueryHost
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 
 ETCDCTL_TIMEOUT = 8.0  # seconds; etcdctl's own timeout is 2 s per command
 
@@ -38,45 +38,31 @@ def query_with_etcdctl(query_host: QueryHost, url: str) -> EtcdctlReading:
     """
     # Avoid the container ID: a rollout changes it minutes before the access details are read again.
     access = query_host.access.make_client_access(query_host.sudo).with_container_lookup
-    completed = query_host.runner.run(
-        commands.make_endpoint_status_command(access, [url]), timeout=ETCDCTL_TIMEOUT
-    )
-    statuses = (
-        etcdctl_output.parse_endpoint_statuses(completed.stdout_text()) if completed.stdout.strip() else {}
-    )
-    status = statuses.get(url)
-    if status is None:
-        cause = find_cause(completed.stderr_text())
-        error_type = choose_error_class(cause) if cause else CommandFailed
-        if cause and cause.fault is Fault.NO_QUORUM_READ:  # "context deadline exceeded", and nothing else
+    etcdctl = EtcdctlClient(query_host.runner, access, ETCDCTL_TIMEOUT)
+    try:
+        status = etcdctl.read_status(url, ignore_exit_code=True)
+    except EtcdctlFailed as error:
+        if error.cause is None:
+            raise
+        error_type = choose_error_class(error.cause)
+        if error.cause.fault is Fault.NO_QUORUM_READ:  # "context deadline exceeded", and nothing else
             error_type = TimedOut
-        raise error_type(
-            f"etcdctl on {query_host.host} got no status from {url}: "
-            f"{cause.message if cause else 'no reason given'}.",
-            cause.hint if cause else "",
-        )
+        raise error_type(error.message, error.hint) from error
     duration: float | None = None
     problem: Problem | None = None
     if status.leader_id and not status.learner:
-        duration, problem = _check_endpoint_health(query_host, access, url)
+        duration, problem = _check_endpoint_health(etcdctl, url)
     if not status.leader_id:
         problem = Problem(Fault.NO_LEADER, "No leader, so quorum reads are not possible.")
-    list_result = query_host.runner.run(
-        commands.make_member_list_command(access, [url]), timeout=ETCDCTL_TIMEOUT
-    )
     try:
-        members = etcdctl_output.parse_member_list(list_result.stdout_text()) if list_result.ok else None
-    except UnexpectedOutput:
+        members = etcdctl.list_members(url)
+    except (EtcdctlFailed, UnexpectedOutput):
         members = None
     return EtcdctlReading(status, duration, problem, members)
 
 
-def _check_endpoint_health(
-    query_host: QueryHost, access: commands.ClientAccess, url: str
-) -> tuple[float | None, Problem | None]:
-    completed = query_host.runner.run(
-        commands.make_endpoint_health_command(access, [url]), timeout=ETCDCTL_TIMEOUT
-    )
+def _check_endpoint_health(etcdctl: EtcdctlClient, url: str) -> tuple[float | None, Problem | None]:
+    completed = etcdctl.run_unchecked(commands.make_endpoint_health_command(etcdctl.access, [url]))
     try:
         health = next(
             (

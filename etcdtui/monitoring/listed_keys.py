@@ -9,13 +9,13 @@ import base64
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from etcdtui.errors import Cancelled, CommandFailed, UnexpectedOutput
-from etcdtui.etcd import commands, json_fields
+from etcdtui.errors import Cancelled, UnexpectedOutput
+from etcdtui.etcd import json_fields
 from etcdtui.etcd.snapshot.contents import LiveKey
 from etcdtui.monitoring.hosts.query_host import QueryHost
+from etcdtui.remote.etcdctl_client import EtcdctlClient
 
 KEYS_PER_PAGE = 500
-PAGE_TIMEOUT = 30.0  # seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,9 +40,10 @@ def list_keys(
 ) -> ListedKeys:
     """List all keys at the current revision, page by page.
 
-    Raises Cancelled, CommandFailed, UnexpectedOutput, and the errors of ``Runner.run``.
+    Raises Cancelled, EtcdctlFailed, UnexpectedOutput, and the errors of ``Runner.run``.
     """
     access = query_host.access.make_client_access(query_host.sudo).with_container_lookup
+    etcdctl = EtcdctlClient(query_host.runner, access)
     revision_by_key: dict[bytes, int] = {}
     last_key, revision, total = b"", 0, 0
     while not cancelled():
@@ -55,16 +56,8 @@ def list_keys(
         )
         # Each page starts at the previous page's last key, cut off where it cannot be passed as an argument.
         start = last_key.decode("utf-8", "replace").replace("\ufffd", "\0").partition("\0")[0]
-        argv = commands.make_etcdctl_command(
-            access, "get", *options, "--", start, endpoints=(url,), json=True, timeout="20s"
-        )
-        completed = query_host.runner.run(argv, timeout=PAGE_TIMEOUT)
-        if not completed.ok:
-            raise CommandFailed(
-                f"etcdctl on {query_host.host} cannot list the keys: {completed.reason}.", "Try again."
-            )
-        page = json_fields.require_object(
-            json_fields.parse_json(completed.stdout_text(), "etcdctl get"), "The list of keys"
+        page = etcdctl.request_json(
+            "list the keys", "get", *options, "--", start, url=url, command_timeout="20s"
         )
         header = json_fields.require_object(page.get("header"), "The header of the list of keys")
         revision = revision or json_fields.parse_uint64(header.get("revision"), "revision")

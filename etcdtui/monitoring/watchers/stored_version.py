@@ -12,8 +12,8 @@ from etcdtui.etcd import cluster_version
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 
-QUERY_TIMEOUT = 15.0  # seconds
 RETRY_INTERVAL = 30.0  # seconds after a failure
 
 
@@ -51,11 +51,13 @@ class StoredVersionWatcher(Watcher):
         argv = cluster_version.make_read_command(
             query_host.access.make_client_access(query_host.sudo).with_container_lookup, endpoint.url
         )
-        completed = query_host.runner.run(argv, timeout=QUERY_TIMEOUT)
-        if completed.ok:
-            self.state.set_stored_openshift(cluster_version.parse_etcdctl_output(completed.stdout_text()))
-            self.closed.set()
-            self._on_version_read()
+        try:
+            output = EtcdctlClient(query_host.runner).run("read the cluster version", argv)
+        except EtcdctlFailed:
+            return  # A later poll tries again.
+        self.state.set_stored_openshift(cluster_version.parse_etcdctl_output(output))
+        self.closed.set()
+        self._on_version_read()
 
     def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing. The query is retried later, and the saved version applies until then."""

@@ -17,9 +17,9 @@ from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, format_size, join_with_and, sanitize
 
-COMMAND_TIMEOUT = 15.0  # seconds for one command
 COMPACTION_SETTLE_SECONDS = (
     3.0  # A compaction counts as finished once no member has freed a page for this long.
 )
@@ -129,7 +129,7 @@ def _describe_members_over_quota_share(members: Sequence[MemberHealth], share: f
 @deferred
 def check_compacted(context: StepContext, host: str, argv: tuple[str, ...], revision: int) -> CheckResult:
     """Check that earlier revisions can no longer be read."""
-    result = context.runner(host).run(argv, timeout=COMMAND_TIMEOUT)
+    result = EtcdctlClient(context.runner(host)).run_unchecked(argv)
     if "has been compacted" in result.stderr_text() + result.stdout_text():
         return CheckResult(True, f"Compacted to revision {format_number(revision)}.")
     return CheckResult(False, f"Revisions below {format_number(revision)} can still be read.")
@@ -162,11 +162,12 @@ class CompactionSettledCheck:
 def write_and_delete_test_key(
     context: StepContext, report: Reporter, host: str, put_argv: tuple[str, ...], delete_argv: tuple[str, ...]
 ) -> CheckResult:
-    for argv in (put_argv, delete_argv):
-        result = context.runner(host).run(argv, timeout=COMMAND_TIMEOUT)
-        if not result.ok:
-            error_text = sanitize(stderr_causes.find_last_error_line(result.stderr_text()), 200)
-            return CheckResult(False, f"etcd rejected the test write: {error_text or 'no reason given'}.")
+    etcdctl = EtcdctlClient(context.runner(host))
+    try:
+        etcdctl.run("write the test key", put_argv)
+        etcdctl.run("delete the test key", delete_argv)
+    except EtcdctlFailed as error:
+        return CheckResult(False, error.message)
     return CheckResult(True, "The cluster is accepting writes.")
 
 

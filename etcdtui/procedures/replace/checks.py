@@ -9,8 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd import etcdctl_output, stderr_causes
-from etcdtui.etcd.commands import make_member_list_command
+from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.hints import choose_wording, format_cli_command, format_diagnosis_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
@@ -38,6 +37,7 @@ from etcdtui.procedures.replace.failure_evidence import (
     weigh_evidence,
 )
 from etcdtui.procedures.states import GateKind
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 QUERY_TIMEOUT = 15.0  # seconds for one request to a host
@@ -239,17 +239,13 @@ def check_removed_everywhere(context: StepContext, decision: ReplaceDecision) ->
     if not voters:
         return CheckResult(False, "The member list is not known yet.")
     host, access = context.find_etcdctl(decision.host)
-    runner = context.runner(host)
+    etcdctl = EtcdctlClient(context.runner(host), access)
     for row in voters:
         name = row.member.label
-        result = runner.run(
-            make_member_list_command(access, [row.member.client_urls[0]]), timeout=QUERY_TIMEOUT
-        )
-        if not result.ok:
-            problem = stderr_causes.find_cause(result.stderr_text())
-            reason = problem.message if problem else stderr_causes.find_last_error_line(result.stderr_text())
-            return CheckResult(False, f"{name} did not return its member list: {reason or 'no output'}.")
-        listing = etcdctl_output.parse_member_list(result.stdout_text())
+        try:
+            listing = etcdctl.list_members(row.member.client_urls[0])
+        except EtcdctlFailed as error:
+            return CheckResult(False, f"{name} did not return its member list. {error.message}")
         if any(member.id == decision.target.id for member in listing.members):
             return CheckResult(False, f"{decision.name} is still in the member list of {name}.")
     names = join_with_and([row.member.label for row in voters])

@@ -40,6 +40,7 @@ from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
 from etcdtui.procedures.replace.operator_steps import FINAL_PHASE, NEW_MEMBER_PHASE
 from etcdtui.procedures.states import GateKind
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_count, join_with_and, sanitize
 
 SCALE_UP_TIMEOUT = (
@@ -322,21 +323,17 @@ def _promote_learner(context: StepContext, report: Reporter, decision: ReplaceDe
         try:
             host, access = context.find_etcdctl(decision.host)
             argv = make_member_promote_command(access, member.id)
-            result = context.runner(host).run(argv, timeout=checks.QUERY_TIMEOUT)
+            EtcdctlClient(context.runner(host), access).run(f"promote {member.label}", argv)
         except Unreachable as exc:
-            last_message = _report_if_changed(
-                report, last_message, f"{exc.message} Waiting for a host that can run etcdctl."
-            )
-            continue
-        if result.ok:
+            message = f"{exc.message} Waiting for a host that can run etcdctl."
+        except EtcdctlFailed as error:
+            # A learner that lags and a known problem of access or quorum are both worth waiting for.
+            if "in sync" not in error.reason and error.cause is None:
+                return CheckResult(False, error.message)
+            message = f"Not yet: {error.reason}{_format_lag(rows[0])}."
+        else:
             return CheckResult(True, f"{member.label} ({member.hex_id}) was promoted via {host}.")
-        problem = stderr_causes.find_cause(result.stderr_text())
-        reason = sanitize(stderr_causes.find_last_error_line(result.stderr_text())) or (
-            problem.message if problem else "no output"
-        )
-        if "in sync" not in reason and problem is None:
-            return CheckResult(False, f"{member.label} was not promoted: {reason}.")
-        last_message = _report_if_changed(report, last_message, f"Not yet: {reason}{_format_lag(rows[0])}.")
+        last_message = _report_if_changed(report, last_message, message)
     return CheckResult(False, f"{decision.name} is still a learner.")
 
 

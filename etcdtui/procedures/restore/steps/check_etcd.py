@@ -10,12 +10,10 @@ import re
 from dataclasses import dataclass
 
 from etcdtui.errors import Unreachable
-from etcdtui.etcd import etcdctl_output, json_fields, stderr_causes
+from etcdtui.etcd import json_fields
 from etcdtui.etcd.commands import (
     ClientAccess,
-    make_endpoint_status_command,
     make_etcdctl_command,
-    make_member_list_command,
 )
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
 from etcdtui.model.cluster.quorum import CheckResult
@@ -25,7 +23,8 @@ from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.text import format_number, join_with_and, sanitize
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
+from etcdtui.text import format_number, join_with_and
 
 REQUEST_TIMEOUT = 20.0  # seconds
 _COMPACT_REVISION_PATTERN = re.compile(r'"CompactRevision":\s*(\d{1,19})\b')
@@ -90,13 +89,11 @@ def read_single_member_status(
     joined.
     """
     host, url = decision.recovery.host, decision.recovery.client_url
-    runner = context.runner(host)
-    result = runner.run(make_member_list_command(access, [url]), timeout=REQUEST_TIMEOUT)
-    if not result.ok:
-        return CheckResult(
-            False, f"etcd on {host} is not responding yet: {describe_etcdctl_error(result.stderr_text())}"
-        )
-    members = etcdctl_output.parse_member_list(result.stdout_text()).members
+    etcdctl = EtcdctlClient(context.runner(host), access)
+    try:
+        members = etcdctl.list_members(url).members
+    except EtcdctlFailed as error:
+        return CheckResult(False, f"etcd on {host} is not responding yet. {error.message}")
     if [member.name for member in members] != [decision.recovery.node]:
         if len(members) > 1 and decision.recovery.node in [member.name for member in members]:
             return _pass_with_joined_members(decision, len(members))
@@ -105,12 +102,12 @@ def read_single_member_status(
             f"{host} should be the only member, but its list has "
             f"{join_with_and([member.label for member in members])}.",
         )
-    result = runner.run(make_endpoint_status_command(access, [url]), timeout=REQUEST_TIMEOUT)
-    status = etcdctl_output.parse_endpoint_statuses(result.stdout_text()).get(url) if result.ok else None
-    if status is None or not status.is_leader:
-        return CheckResult(
-            False, f"etcd on {host} has no leader yet. {describe_etcdctl_error(result.stderr_text())}".strip()
-        )
+    try:
+        status = etcdctl.read_status(url)
+    except EtcdctlFailed as error:
+        return CheckResult(False, f"etcd on {host} has no leader yet. {error.message}")
+    if not status.is_leader:
+        return CheckResult(False, f"etcd on {host} has no leader yet.")
     return status
 
 
@@ -160,18 +157,16 @@ def _count_keys_at_revision(
 ) -> int | None:
     """Return the number of keys at a revision, or None if that revision is compacted."""
     # etcdctl 3.4 has no --count-only, but the response for the first key includes the count.
-    args = ("get", "", "--from-key", "--keys-only", "--limit=1", "--consistency=s")
-    revision_flag = f"--rev={revision}"
-    endpoints = (decision.recovery.client_url,)
-    argv = make_etcdctl_command(access, *args, revision_flag, endpoints=endpoints, json=True, timeout="15s")
-    result = context.runner(decision.recovery.host).run(argv, timeout=REQUEST_TIMEOUT)
-    if not result.ok:
-        if "compacted" in result.stderr_text():
+    args = ("get", "", "--from-key", "--keys-only", "--limit=1", "--consistency=s", f"--rev={revision}")
+    etcdctl = EtcdctlClient(context.runner(decision.recovery.host), access)
+    try:
+        response = etcdctl.request_json(
+            "count the keys", *args, url=decision.recovery.client_url, command_timeout="15s"
+        )
+    except EtcdctlFailed as error:
+        if error.is_revision_compacted:
             return None
-        raise Unreachable(f"The keys cannot be counted: {describe_etcdctl_error(result.stderr_text())}")
-    response = json_fields.require_object(
-        json_fields.parse_json(result.stdout_text(), "etcdctl get"), "The output of etcdctl get"
-    )
+        raise
     return json_fields.parse_uint64(response.get("count"), "count")
 
 
@@ -182,7 +177,7 @@ def _read_compact_revision(decision: RestoreDecision, context: StepContext, acce
     argv = make_etcdctl_command(
         access, *args, endpoints=(decision.recovery.client_url,), json=True, timeout="15s"
     )
-    result = context.runner(decision.recovery.host).run(argv, timeout=REQUEST_TIMEOUT)
+    result = EtcdctlClient(context.runner(decision.recovery.host)).run_unchecked(argv)
     match = _COMPACT_REVISION_PATTERN.search(result.stdout_text())
     return int(match[1]) if match else 0
 
@@ -190,11 +185,3 @@ def _read_compact_revision(decision: RestoreDecision, context: StepContext, acce
 def get_highest_revision_before_restore(decision: RestoreTargets, context: StepContext) -> int:
     """Return the highest revision before the restore. Writes made after planning are in the safety copy."""
     return max(decision.highest_revision, context.get_fact("safe", "revision") or 0)
-
-
-def describe_etcdctl_error(stderr: str) -> str:
-    """Return etcdctl's error as a sentence."""
-    problem = stderr_causes.find_cause(stderr)
-    if problem:
-        return f"{problem.message}."
-    return sanitize(stderr_causes.find_last_error_line(stderr), 200) or "there was no error message."

@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
-from etcdtui.etcd import json_fields
-from etcdtui.etcd.commands import make_etcdctl_command
 from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.check_etcd import (
-    REQUEST_TIMEOUT,
     count_restored_keys,
-    describe_etcdctl_error,
     find_recovery_etcd_access,
 )
 from etcdtui.procedures.restore.steps.run_script import locate_local_backup
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, sanitize
 
 SAMPLE_KEY_COUNT = 8  # each costs one etcdctl call
@@ -67,19 +64,18 @@ def _compare_sample_keys(context: StepContext, report: Reporter, decision: Resto
         return CheckResult(
             True, f"Not compared: revision {format_number(backup.revision)} is already compacted on {host}."
         )
+    etcdctl = EtcdctlClient(context.runner(host), access)
     differences: list[str] = []  # differences that may come from later writes
     for entry in sample_entries:
         name = sanitize(entry.text, 200)
         args = ("get", entry.text, "--keys-only", "--consistency=s", f"--rev={key_count.revision}")
-        argv = make_etcdctl_command(
-            access, *args, endpoints=(decision.recovery.client_url,), json=True, timeout="15s"
-        )
-        result = context.runner(host).run(argv, timeout=REQUEST_TIMEOUT)
-        if not result.ok:
-            return CheckResult(
-                False, f"{name} cannot be looked up on {host}: {describe_etcdctl_error(result.stderr_text())}"
+        try:
+            response = etcdctl.request_json(
+                f"look up {name}", *args, url=decision.recovery.client_url, command_timeout="15s"
             )
-        difference = _describe_key_mismatch(entry, _parse_mod_revision(result.stdout_text()), host)
+        except EtcdctlFailed as error:
+            return CheckResult(False, error.message)
+        difference = _describe_key_mismatch(entry, _parse_mod_revision(response), host)
         if difference and key_count.is_conclusive:
             return CheckResult(False, difference)
         if difference:
@@ -109,12 +105,9 @@ def _describe_key_mismatch(entry: LiveKey, revision: int | None, host: str) -> s
     return ""
 
 
-def _parse_mod_revision(output: str) -> int | None:
+def _parse_mod_revision(response: Mapping[str, object]) -> int | None:
     """Return the revision of the key's last change, or None if the key does not exist."""
-    table = json_fields.require_object(
-        json_fields.parse_json(output, "etcdctl get"), "The output of etcdctl get"
-    )
-    kvs = table.get("kvs")
+    kvs = response.get("kvs")
     if not isinstance(kvs, list) or not kvs or not isinstance(kvs[0], dict):
         return None
     revision = kvs[0].get("mod_revision")

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from etcdtui.etcd import etcdctl_output, json_fields
-from etcdtui.etcd.commands import ClientAccess, make_alarm_list_command, make_etcdctl_command
+from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.advice.open_items import (
@@ -40,8 +38,6 @@ from etcdtui.procedures.operator.goals import build_open_item_facts, check_contr
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.steps.check_etcd import (
-    REQUEST_TIMEOUT,
-    describe_etcdctl_error,
     find_recovery_etcd_access,
 )
 from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_steps
@@ -49,6 +45,7 @@ from etcdtui.procedures.restore.steps.restart_ovn import was_ovn_restarted
 from etcdtui.procedures.restore.steps.rollout import describe_operator_problem, get_expected_node_names
 from etcdtui.procedures.restore.steps.stale_watches import assess_stale_watches, make_test_watch_steps
 from etcdtui.procedures.states import GateKind
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.remote.runner import Runner
 from etcdtui.text import format_count, join_with_and, sanitize
 
@@ -162,14 +159,10 @@ def _check_cluster_healthy(context: StepContext, decision: RestoreTargets) -> Ch
     health = assess_cluster_health(view)
     cluster = _RecoveryHostAccess(context, decision)
     host, access = cluster.find_etcdctl()
-    result = context.runner(host).run(
-        make_alarm_list_command(access, (decision.recovery.client_url,)), timeout=REQUEST_TIMEOUT
-    )
-    if not result.ok:
-        return CheckResult(
-            False, f"The alarms cannot be read: {describe_etcdctl_error(result.stderr_text())}"
-        )
-    alarms = etcdctl_output.parse_alarm_list(result.stdout_text())
+    try:
+        alarms = EtcdctlClient(context.runner(host), access).list_alarms(decision.recovery.client_url)
+    except EtcdctlFailed as error:
+        return CheckResult(False, error.message)
     if alarms:
         return CheckResult(False, f"Alarms are raised: {join_with_and([alarm.kind for alarm in alarms])}.")
     unsettled_message = describe_unready_pods_and_operators(decision, view)
@@ -220,25 +213,15 @@ def _make_test_write(decision: RestoreTargets) -> Work:
 
     def write_read_delete(context: StepContext, report: Reporter) -> CheckResult:
         access = find_recovery_etcd_access(decision, context)
-        endpoints = (decision.recovery.client_url,)
-        host = decision.recovery.host
-        runner = context.runner(host)
-
-        def run_etcdctl(*args: str) -> Mapping[str, object] | str:
-            result = runner.run(
-                make_etcdctl_command(access, *args, endpoints=endpoints, json=True, timeout="10s"),
-                timeout=REQUEST_TIMEOUT,
-            )
-            if not result.ok:
-                return describe_etcdctl_error(result.stderr_text())
-            return json_fields.require_object(
-                json_fields.parse_json(result.stdout_text(), "etcdctl"), "The output of etcdctl"
-            )
-
+        host, url = decision.recovery.host, decision.recovery.client_url
+        etcdctl = EtcdctlClient(context.runner(host), access)
         for args in (("put", key, value), ("get", key, "--keys-only"), ("del", key)):
-            response = run_etcdctl(*args)
-            if isinstance(response, str):
-                return CheckResult(False, f"etcdctl {args[0]} {key} failed on {host}: {response}")
+            try:
+                response = etcdctl.request_json(
+                    f"run “{args[0]} {key}”", *args, url=url, command_timeout="10s"
+                )
+            except EtcdctlFailed as error:
+                return CheckResult(False, error.message)
             count_field = {"get": "count", "del": "deleted"}.get(args[0], "")
             if count_field and response.get(count_field) != 1:
                 problem = "was not found there" if args[0] == "get" else "could not be deleted"

@@ -30,9 +30,10 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import make_host_identity_check
-from etcdtui.procedures.restore.steps.check_etcd import REQUEST_TIMEOUT, find_recovery_etcd_access
+from etcdtui.procedures.restore.steps.check_etcd import find_recovery_etcd_access
 from etcdtui.procedures.restore.steps.rollout import get_expected_node_names
 from etcdtui.procedures.states import GateKind
+from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.text import join_with_and, sanitize
 
 NODE_RESET_TIMEOUT = 120.0  # seconds for the services of one node to restart
@@ -229,9 +230,8 @@ def _read_network_type(decision: RestoreDecision, context: StepContext) -> str:
     argv = make_etcdctl_command(
         access, "get", ovn.NETWORK_KEY, "--print-value-only", endpoints=endpoints, timeout="10s"
     )
-    return ovn.parse_network_type(
-        context.runner(decision.recovery.host).run(argv, timeout=REQUEST_TIMEOUT).stdout_text()
-    )
+    result = EtcdctlClient(context.runner(decision.recovery.host)).run_unchecked(argv)
+    return ovn.parse_network_type(result.stdout_text())
 
 
 def _make_manual_ovn_step(decision: RestoreDecision) -> Step:
