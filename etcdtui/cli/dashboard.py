@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from etcdtui.cli.cluster import load_cluster_config, make_cluster
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR
 from etcdtui.errors import ConfigError
-from etcdtui.guidance.hints import format_cli_command, use_hint_style
+from etcdtui.guidance.current_hints import format_cli_command, use_hint_style
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig

@@ -19,7 +19,7 @@ from etcdtui.cli.session import (
     list_members,
     wait_for_sources,
 )
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.terminal_output import wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
@@ -136,7 +136,7 @@ def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
     if row is None or not diagnosis.has_problem:
         return ""
     if diagnosis.cause in CLIENT_LOAD_CAUSES and view.audit is None:
-        return format_default_step(diagnosis.cause)
+        return format_default_step(diagnosis.cause, get_hint_style())
     next_step = choose_next_step(view, health, row)
     if (
         next_step.kind is NextStepKind.REPAIR

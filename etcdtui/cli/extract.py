@@ -17,7 +17,7 @@ from etcdtui.cli.backup.verify import show_progress
 from etcdtui.cli.cluster import list_backup_directories
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import NotAllowed
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PartialFile, make_file_exists_error
 from etcdtui.model.backups.contents import ObjectName
@@ -99,7 +99,9 @@ def _run_extract_command(options: argparse.Namespace) -> int:
             verification = verify_snapshot(snapshot, progress=on_progress)
         if verification.failed_checks:
             raise NotAllowed(
-                verification.verdict, "Use the snapshot of another backup.", code=Refusal.BAD_BACKUP
+                verification.format_verdict(get_hint_style()),
+                "Use the snapshot of another backup.",
+                code=Refusal.BAD_BACKUP,
             )
         objects = read_objects(
             snapshot,

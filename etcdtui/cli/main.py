@@ -32,7 +32,7 @@ from etcdtui.cli.options import (
     suggest_log_file,
 )
 from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, TlsFailed, Unreachable
-from etcdtui.guidance.hints import use_hint_style
+from etcdtui.guidance.current_hints import use_hint_style
 from etcdtui.terminal_output import print_line, print_wrapped, silence_stream
 from etcdtui.text import sanitize
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
@@ -61,7 +61,8 @@ def _run_restore_command(options: argparse.Namespace) -> int:
     if not options.dry_run:
         raise ConfigError(
             "A restore needs your decisions, so it only runs in the dashboard.",
-            f"Start {format_cli_command()} and type :restore there. To see the plan, run: {WriteKey.RESTORE}",
+            f"Start {format_cli_command()} and type :restore there. "
+            f"To see the plan, run: {format_key(WriteKey.RESTORE)}",
         )
     if options.quorum and options.backup:
         raise ConfigError(

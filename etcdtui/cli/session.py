@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from etcdtui.cli.cluster import make_cluster
 from etcdtui.cli.options import suggest_log_file
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize

@@ -1,57 +1,12 @@
-"""Words a next step so that the user can take it: a key in the dashboard, a command on the command line.
-
-The style is set for the whole process, like a locale. Messages that use these hints must therefore be built
-in functions, never at import time.
-"""
+"""Words a next step so that the user can take it: a key in the dashboard, a command on the command line."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from dataclasses import dataclass
 from enum import Enum
 
-_cluster_options: Sequence[str] | None = None  # None in the dashboard
-
-
-@contextmanager
-def use_hint_style(cluster_options: Sequence[str] | None) -> Iterator[None]:
-    """Set the style of hints inside the block.
-
-    With ``cluster_options``, the options that selected the cluster, hints are commands. With None, they are
-    keys.
-    """
-    global _cluster_options
-    previous, _cluster_options = _cluster_options, cluster_options
-    try:
-        yield
-    finally:
-        _cluster_options = previous
-
-
-def choose_wording(dashboard: str, command_line: str) -> str:
-    """Return the wording for the interface that is in use."""
-    return dashboard if _cluster_options is None else command_line
-
-
-def format_cli_command(subcommand: str = "", *arguments: str) -> str:
-    """Format an etcdtui command that targets the current cluster. ``arguments`` are quoted for a shell."""
-    return shlex.join(("etcdtui", *(_cluster_options or ()), *subcommand.split(), *arguments))
-
-
-def format_help_command(page: str) -> str:
-    """Format the command that opens a page of the manual."""
-    return choose_wording(f":help {page}", f"etcdtui help {page}")
-
-
-def format_key_hint(key: str, command: str) -> str:
-    """Return ``key`` in the dashboard, and ``command`` on the command line.
-
-    A command that starts with a colon only exists in the dashboard.
-    """
-    return choose_wording(
-        key, f"{command} in the dashboard" if command.startswith(":") else format_cli_command(command)
-    )
+from etcdtui.guidance.write_keys import WriteKey
 
 
 class ReadKey(Enum):
@@ -65,21 +20,102 @@ class ReadKey(Enum):
     HASHES = ":hashes", ":hashes"
     SPACE = ":space", "space"
 
-    def __str__(self) -> str:
-        return format_key_hint(*self.value)
+    def __init__(self, key: str, command: str) -> None:
+        self.key, self.command = key, command
 
 
-def format_diagnosis_hint(row: str, *node: str) -> str:
-    """Return how to diagnose a member: the key to press on ``row``, or the command.
+@dataclass(frozen=True, slots=True)
+class HintStyle:
+    """How hints are worded.
 
-    Without ``node``, the command diagnoses all members.
+    With ``cluster_options``, the options that selected the cluster, hints are commands. With None, they are
+    the keys of the dashboard.
     """
-    return choose_wording(f"Enter on {row}", format_cli_command("diagnose", *node))
+
+    cluster_options: tuple[str, ...] | None = None
+
+    def choose_wording(self, dashboard: str, command_line: str) -> str:
+        """Return the wording for this style."""
+        return dashboard if self.cluster_options is None else command_line
+
+    def format_cli_command(self, subcommand: str = "", *arguments: str) -> str:
+        """Format an etcdtui command that targets the cluster. ``arguments`` are quoted for a shell."""
+        return shlex.join(("etcdtui", *(self.cluster_options or ()), *subcommand.split(), *arguments))
+
+    def format_help_command(self, page: str) -> str:
+        """Format the command that opens a page of the manual."""
+        return self.choose_wording(f":help {page}", f"etcdtui help {page}")
+
+    def format_key_hint(self, key: str, command: str) -> str:
+        """Return ``key`` in the dashboard, and ``command`` on the command line.
+
+        A command that starts with a colon only exists in the dashboard.
+        """
+        if command.startswith(":"):
+            return self.choose_wording(key, f"{command} in the dashboard")
+        return self.choose_wording(key, self.format_cli_command(command))
+
+    def format_key(self, key: ReadKey | WriteKey) -> str:
+        """Return the key in the dashboard, and its command on the command line."""
+        return self.format_key_hint(key.key, key.command)
+
+    def format_write_key(self, key: WriteKey, read_only: bool) -> str:
+        """Return the key or its command. In read-only mode, return a manual command or a help page."""
+        if read_only:
+            return key.manual_command or self.format_help_command(key.page)
+        return self.format_key(key)
+
+    def format_instruction(self, key: WriteKey, goal: str, read_only: bool) -> str:
+        """Return a complete instruction such as "Press b to back up now." ``goal`` is an infinitive."""
+        return _format_instruction(
+            goal, self.format_write_key(key, read_only), only_explains=read_only and not key.manual_command
+        )
+
+    def format_diagnosis_hint(self, row: str, *node: str) -> str:
+        """Return how to diagnose a member: the key to press on ``row``, or the command.
+
+        Without ``node``, the command diagnoses all members.
+        """
+        return self.choose_wording(f"Enter on {row}", self.format_cli_command("diagnose", *node))
+
+    def advise_diagnosis(self, node: str, warning: str = "") -> str:
+        """Return a complete instruction to diagnose a node. A command comes last so that it can be copied."""
+        return self.choose_wording(
+            f"Press Enter to diagnose {node}. {warning}",
+            f"{warning} To see why, run: {self.format_cli_command('diagnose', node)}",
+        ).strip()
+
+    def format_repair_hint(self, row: str, read_only: bool, node: str = "NODE") -> str:
+        """Return how to repair a member: the key to press on ``row``, or the command.
+
+        In read-only mode this points to the member's diagnosis, which shows the command to run manually.
+        """
+        if read_only:
+            return self.format_diagnosis_hint(row, node)
+        return self.choose_wording(
+            f"{WriteKey.REPAIR.key} on {row}", self.format_cli_command(WriteKey.REPAIR.command, node)
+        )
+
+    def advise_repair(self, goal: str, read_only: bool, node: str, *, row: str = "") -> str:
+        """Return a complete instruction to repair a member. ``goal`` is an infinitive."""
+        return _format_instruction(
+            goal, self.format_repair_hint(row or node, read_only, node), only_explains=read_only
+        )
 
 
-def advise_diagnosis(node: str, warning: str = "") -> str:
-    """Return a complete instruction to diagnose a node. A command comes last so that it can be copied."""
-    return choose_wording(
-        f"Press Enter to diagnose {node}. {warning}",
-        f"{warning} To see why, run: {format_cli_command('diagnose', node)}",
-    ).strip()
+DASHBOARD_HINTS = HintStyle()
+
+
+def _format_instruction(goal: str, hint: str, *, only_explains: bool) -> str:
+    """Combine a key or command with its goal. A shell command comes last so that it can be copied.
+
+    ``only_explains`` means that ``hint`` shows how to reach the goal instead of reaching it.
+    """
+    if only_explains:
+        goal = f"see how to {goal}"
+    if hint.startswith(":"):
+        return f"Run {hint} to {goal}."
+    first_word = hint.partition(" ")[0]
+    if len(first_word) == 1 or first_word == "Enter":
+        return f"Press {hint} to {goal}."
+    return f"To {goal}, run: {hint}"

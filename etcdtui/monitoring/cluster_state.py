@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
@@ -88,6 +89,7 @@ class ClusterState:
                 checked_from=self._checked_from,
                 started=self._started,
                 read_only=self._settings.read_only,
+                hints=get_hint_style(),
                 locations=tuple(self._locations.values()),
                 max_backup_age=self._settings.max_backup_age,
                 stored_openshift=self._stored_openshift,

@@ -19,7 +19,7 @@ from etcdtui.etcd.gateway_api import parse_json_response
 from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.space_usage import measure_space
 from etcdtui.etcd.snapshot_stream import SNAPSHOT_REQUEST, decode_snapshot
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import translate_os_errors
 from etcdtui.model.cluster.database_usage import SpaceUsage

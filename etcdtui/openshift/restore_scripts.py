@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from etcdtui.errors import NotAllowed, UnexpectedOutput
-from etcdtui.guidance.hints import choose_wording
+from etcdtui.guidance.current_hints import choose_wording
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift import releases
 from etcdtui.openshift.containers import RunningContainer, parse_containers

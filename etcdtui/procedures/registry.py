@@ -11,7 +11,7 @@ import msgspec
 
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.etcd.commands import upgrade_legacy_script
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure, Step

@@ -13,6 +13,7 @@ from typing import Protocol
 from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
 from etcdtui.etcd.snapshot.space_usage import measure_space
 from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.database_growth import estimate_growth
 from etcdtui.model.advice.space_advice import advise_deletions, find_lowest_quota
@@ -43,7 +44,11 @@ def measure_snapshot_file(path: Path, progress: ReadProgress) -> SpaceUsage:
         cancelled=progress.is_stopped,
     )
     if verification.failed_checks or verification.facts is None:
-        raise NotAllowed(verification.verdict, "Use the snapshot of another backup.", code=Refusal.BAD_BACKUP)
+        raise NotAllowed(
+            verification.format_verdict(get_hint_style()),
+            "Use the snapshot of another backup.",
+            code=Refusal.BAD_BACKUP,
+        )
     return measure_space(
         path, lambda done, total: progress.update("the keys", done, total), progress.is_stopped
     )

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PART_SUFFIX, translate_os_errors
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX, format_manifest_name

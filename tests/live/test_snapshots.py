@@ -26,6 +26,7 @@ from etcdtui.child_processes.etcd_binaries import EtcdBinaries
 from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.diff import compare_snapshots
 from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.hints import DASHBOARD_HINTS
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.verification import CheckOutcome, describe_revision_lag
 from etcdtui.model.membership.members import Member
@@ -215,7 +216,7 @@ def test_proof_agrees_with_status_restore_and_the_living_cluster(taken: Taken, t
         said = run([_program(taken), "snapshot", "status", str(path), "-w", "json"])
         status = json.loads(str(said["stdout"]))
         proof = verify_snapshot(path, etcd_hash=True)
-        assert proof.is_good, (case, proof.verdict, proof.failed_checks)
+        assert proof.is_good, (case, proof.format_verdict(DASHBOARD_HINTS), proof.failed_checks)
         assert proof.facts is not None
         facts = proof.facts
         assert (facts.revision, facts.entries) == (status["revision"], status["totalKey"]), case

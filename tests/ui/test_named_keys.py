@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.hints import DASHBOARD_HINTS, ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.manual.pages import find_page
 from etcdtui.model.cluster.view import ClusterView
@@ -35,7 +35,7 @@ def sentences() -> Iterator[str]:
 def test_keys_and_commands_in_findings_and_advice_exist() -> None:
     shown = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.BACKUPS]
     keys = {key for one in shown for key in bindings.format_keys(one).split()} | {"enter"}
-    texts = [*sentences(), *(f"({key})" for key in ReadKey)]
+    texts = [*sentences(), *(f"({key.key})" for key in ReadKey)]
     named = {key for text in texts for key in KEY.findall(text)}
     typed = {command for text in texts for command in COMMAND.findall(text)}
     assert {"m", "enter"} <= named <= keys
@@ -49,7 +49,7 @@ def test_keys_and_commands_in_findings_and_advice_exist() -> None:
 def test_a_write_key_is_one_that_read_only_mode_refuses(key: WriteKey) -> None:
     # The question of :guard opens in read-only mode too, and says there that it can do nothing.
     assert key.key in REFUSED | {":guard"}
-    assert key.format_hint(True) not in REFUSED and find_page(key.page)
+    assert DASHBOARD_HINTS.format_write_key(key, True) not in REFUSED and find_page(key.page)
 
 
 @pytest.mark.parametrize(

@@ -23,7 +23,7 @@ from etcdtui.cli.session import (
     run_to_completion,
 )
 from etcdtui.errors import ConfigError, NotAllowed
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.terminal_output import print_line, print_wrapped
 from etcdtui.text import join_with_and, sanitize
 

@@ -17,6 +17,7 @@ from etcdtui.cli.backup.verify_text import FileVerification
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.terminal_output import StatusLine, format_progress_bar, is_terminal, wrap_for_terminal
 from etcdtui.text import format_size, sanitize
 
@@ -234,7 +235,7 @@ def _verify_against_manifest(path: Path, manifest: Manifest | None, etcd_hash: b
             result = FileVerification(
                 path,
                 good,
-                verification.verdict,
+                verification.format_verdict(get_hint_style()),
                 verification.sha256,
                 verification.checks,
                 verification.facts,

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
 from etcdtui.cli.runs.run_lines import RunPrinter
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from etcdtui.guidance.hints import format_diagnosis_hint, format_help_command
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.etcd_versions import find_defrag_defect
 from etcdtui.model.cluster.health import (
@@ -90,7 +90,7 @@ def _list_obstacles(
         yield Refusal.STALE_DATA, "the member list is not available. Try again when it is shown."
     # Replacing the member is no alternative, because that writes to the API, which the alarm blocks.
     manual_hint = (
-        f" If it is gone for good, free space manually: {format_help_command('maintenance')}"
+        f" If it is gone for good, free space manually: {view.hints.format_help_command('maintenance')}"
         if out_of_space
         else ""
     )
@@ -115,7 +115,7 @@ def _list_obstacles(
             yield (
                 Refusal.QUORUM_AT_RISK,
                 f"{lag_message} Wait for it to catch up, "
-                f"or diagnose it ({format_diagnosis_hint('its row')}).",
+                f"or diagnose it ({view.hints.format_diagnosis_hint('its row')}).",
             )
     if not leadership_moves and row.role == "leader" and len(health.members) > 1:
         yield (
@@ -140,12 +140,12 @@ def has_only_nospace_alarm(row: MemberHealth) -> bool:
     return row.state is MemberState.ALARM and row.status is not None and row.status.alarms == (NOSPACE,)
 
 
-def describe_known_defects(health: ClusterHealth) -> tuple[str, ...]:
+def describe_known_defects(health: ClusterHealth, hints: HintStyle) -> tuple[str, ...]:
     """Describe each known defect of the running etcd versions that a defragmentation can trigger."""
     versions = sorted({row.status.version for row in health.members if row.status})
     defect_by_version = ((version, find_defrag_defect(version)) for version in versions)
     return tuple(
-        f"etcd {sanitize(version, 40)}: {defect.summary} ({defect.issue}). {defect.advice}"
+        f"etcd {sanitize(version, 40)}: {defect.summary} ({defect.issue}). {defect.format_advice(hints)}"
         for version, defect in defect_by_version
         if defect is not None
     )

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from etcdtui.guidance.hints import choose_wording, format_diagnosis_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.etcd_versions import parse_version
@@ -85,9 +84,9 @@ def assess_member_removal(
 
     obstacle = _find_general_obstacle(view, rows, now)
     if obstacle:
-        restore = WriteKey.RESTORE.format_hint(view.read_only)
+        restore = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
         quorum_hint = (
-            f"Regain quorum first. Diagnose a failed member ({format_diagnosis_hint('its row')}), "
+            f"Regain quorum first. Diagnose a failed member ({view.hints.format_diagnosis_hint('its row')}), "
             f"or restore ({restore})."
         )
         if obstacle == NO_QUORUM_REASON:
@@ -135,7 +134,7 @@ def assess_member_removal(
         if others:
             hint = (
                 f"Repair {join_with_and([other.member.label for other in others])} first "
-                f"({format_diagnosis_hint('its row')})."
+                f"({view.hints.format_diagnosis_hint('its row')})."
             )
         return RemovalVerdict(
             False,
@@ -263,7 +262,7 @@ def _find_general_obstacle(view: ClusterView, rows: tuple[MemberHealth, ...], no
     if max(ages) > MAX_VIEW_AGE_SECONDS:
         return (
             f"the data shown is {format_duration(max(ages))} old; "
-            f"{choose_wording('press r to refresh', 'refresh')} first"
+            f"{view.hints.choose_wording('press r to refresh', 'refresh')} first"
         )
     return ""
 
@@ -328,7 +327,7 @@ def _describe_removal_notes(
     if row.is_voting:
         notes.append("It is healthy and needs no replacement.")
     if row.role == "leader":
-        key = WriteKey.LEADERSHIP.format_hint(view.read_only)
+        key = view.hints.format_write_key(WriteKey.LEADERSHIP, view.read_only)
         notes.append(f"It is the leader, so move leadership first ({key}).")
     others = [other for other in rows if other is not row and _is_failed_voter(other)]
     blocker = find_addition_blocker(view) if others and _is_failed_voter(row) else ""

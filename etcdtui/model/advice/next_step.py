@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.guidance.hints import advise_diagnosis, choose_wording, format_help_command
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.guidance.write_keys import WriteKey, advise_repair
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.defragmentation import NOSPACE, has_only_nospace_alarm
 from etcdtui.model.advice.quorum_recovery import Prospect, advise_quorum_recovery, assess_quorum_outlook
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -80,10 +80,11 @@ def _choose_step_in_order(
     """
     diagnosis = get_diagnosis(view, row.member.id)
     if diagnosis is None:
-        return _make_diagnose_step(row)
+        return _make_diagnose_step(row, view.hints)
     if health.level is not HealthLevel.NO_QUORUM and _is_reported_corrupt(health, row):
         message = (
-            f"Stop its etcd, disarm the CORRUPT alarm, then replace it. See {format_help_command('replace')}"
+            "Stop its etcd, disarm the CORRUPT alarm, then replace it. "
+            f"See {view.hints.format_help_command('replace')}"
         )
         return NextStep(NextStepKind.MANUAL, message, row.member.id)
     prerequisites = _list_members_to_fix_first(view, health, row, diagnosis)
@@ -95,7 +96,9 @@ def _choose_step_in_order(
         ):
             return next_step
     if diagnosis.cause is Cause.QUOTA:
-        message = f"Free space manually on the running members. See {format_help_command('maintenance')}"
+        message = (
+            f"Free space manually on the running members. See {view.hints.format_help_command('maintenance')}"
+        )
         return NextStep(NextStepKind.MANUAL, message, row.member.id)
     return (
         NextStep(NextStepKind.MANUAL, NEW_CERTIFICATE_ADVICE, row.member.id)
@@ -150,7 +153,9 @@ def _choose_own_step(
     member_id = row.member.id
     if diagnosis.is_repairable:
         goal = f"{diagnosis.step[:1].lower()}{diagnosis.step[1:]}"
-        return NextStep(NextStepKind.REPAIR, advise_repair(goal, view.read_only, diagnosis.name), member_id)
+        return NextStep(
+            NextStepKind.REPAIR, view.hints.advise_repair(goal, view.read_only, diagnosis.name), member_id
+        )
     message = f"{diagnosis.step}: {diagnosis.command}" if diagnosis.command else f"{diagnosis.step}."
     fallback_step = NextStep(
         NextStepKind.WAIT if diagnosis.cause in _TRANSIENT_CAUSES else NextStepKind.MANUAL, message, member_id
@@ -164,11 +169,12 @@ def _choose_own_step(
     if row.is_current:
         return replace(fallback_step, message=f"{message} {STOP_BEFORE_REPLACING_ADVICE}")
     if view.read_only:
-        instruction = f"See {format_help_command('replace')}"
+        instruction = f"See {view.hints.format_help_command('replace')}"
     else:
-        instruction = choose_wording(
-            f"Press {WriteKey.MARK.key} on its row, then run {WriteKey.REPLACE_MARKED}.",
-            f"Run {WriteKey.MARK.command} and {WriteKey.REPLACE_MARKED}.",
+        instruction = view.hints.choose_wording(
+            f"Press {WriteKey.MARK.key} on its row, "
+            f"then run {view.hints.format_key(WriteKey.REPLACE_MARKED)}.",
+            f"Run {WriteKey.MARK.command} and {view.hints.format_key(WriteKey.REPLACE_MARKED)}.",
         )
     return NextStep(NextStepKind.REPLACE, f"{diagnosis.step}. {instruction}", member_id)
 
@@ -191,11 +197,11 @@ def _choose_step_without_quorum(
         if diagnosis is None or not (
             diagnosis.cause is Cause.NO_QUORUM or diagnosis.advice in _REMOVAL_ADVICE
         ):
-            return _make_diagnose_step(other)
+            return _make_diagnose_step(other, view.hints)
     return NextStep(
         NextStepKind.MANUAL, "Enough members are running. Check port 2380 between them, both ways."
     )
 
 
-def _make_diagnose_step(row: MemberHealth) -> NextStep:
-    return NextStep(NextStepKind.DIAGNOSE, advise_diagnosis(row.member.label), row.member.id)
+def _make_diagnose_step(row: MemberHealth, hints: HintStyle) -> NextStep:
+    return NextStep(NextStepKind.DIAGNOSE, hints.advise_diagnosis(row.member.label), row.member.id)

@@ -307,7 +307,7 @@ def _check_leadership(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         yield make_ok_reason(f"Leadership moves away from {case.name} first.")
     else:
         successor = choose_next_leader(case.view, case.row.member.id)
-        key = WriteKey.LEADERSHIP.format_hint(case.view.read_only)
+        key = case.view.hints.format_write_key(WriteKey.LEADERSHIP, case.view.read_only)
         advice = f". Move leadership to {successor.member.label} first ({key})" if successor else ""
         yield make_warning(f"{case.name} is the leader{advice}.")
 
@@ -355,7 +355,7 @@ def _check_etcd_operator(view: ClusterView, facts: ApiFacts) -> Iterator[Weighte
     if facts.quorum_guard_off:
         yield make_blocker(
             "The quorum guard is off, so a rollout could stop a second member. "
-            f"{advise_enabling_quorum_guard(assess_cluster_health(view), view.read_only)}",
+            f"{advise_enabling_quorum_guard(view, assess_cluster_health(view))}",
             Refusal.QUORUM_AT_RISK,
         )
     silence = view.now - facts.lease_renewed if facts.lease_renewed is not None else 0.0
@@ -464,7 +464,7 @@ def _check_recent_backup(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         if unlisted
         else ""
     )
-    advice = f"Take one first ({WriteKey.BACKUP.format_hint(view.read_only)})"
+    advice = f"Take one first ({case.view.hints.format_write_key(WriteKey.BACKUP, view.read_only)})"
     if aged_backups:
         backup_age, newest = min(aged_backups, key=lambda aged: aged[0])
         description = (

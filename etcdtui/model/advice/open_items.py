@@ -99,7 +99,7 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
     if member_list is None:
         return f"Find out why {node_name} is down."
     if any(member.name == name for member in member_list.members):
-        replace_key = WriteKey.REPLACE.format_hint(view.read_only)
+        replace_key = view.hints.format_write_key(WriteKey.REPLACE, view.read_only)
         return (
             f"Bring {node_name} back, or replace its member ({replace_key}): it still counts toward quorum."
         )
@@ -140,12 +140,14 @@ def _list_operator_items(view: ClusterView, facts: ApiFacts) -> Iterator[OpenIte
     if facts.quorum_guard_off:
         yield OpenItem(
             "the quorum guard is off",
-            advise_enabling_quorum_guard(assess_cluster_health(view), view.read_only),
+            advise_enabling_quorum_guard(view, assess_cluster_health(view)),
         )
 
 
-def advise_enabling_quorum_guard(health: ClusterHealth, read_only: bool) -> str:
-    instruction = WriteKey.QUORUM_GUARD.format_instruction("turn the quorum guard on", read_only)
+def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> str:
+    instruction = view.hints.format_instruction(
+        WriteKey.QUORUM_GUARD, "turn the quorum guard on", view.read_only
+    )
     if health.expected_members:
         return (
             f"When all {health.expected_members} members are voting, "

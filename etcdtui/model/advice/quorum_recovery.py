@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 
-from etcdtui.guidance.hints import ReadKey, choose_wording, format_diagnosis_hint
+from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.guidance.write_keys import WriteKey, advise_repair, format_repair_hint
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.topology import find_external_manager
@@ -130,19 +130,20 @@ def advise_quorum_recovery(view: ClusterView, health: ClusterHealth) -> NextStep
     if manager is not None and manager.recovery_hint:
         return NextStep(NextStepKind.MANUAL, manager.recovery_hint)
     outlook = assess_quorum_outlook(view, health)
-    restore_step = WriteKey.RESTORE.format_instruction("restore", view.read_only)
+    restore_step = view.hints.format_instruction(WriteKey.RESTORE, "restore", view.read_only)
     if outlook.prospect is Prospect.LOST:
         return NextStep(NextStepKind.RESTORE, f"Too few members can come back. {restore_step}")
-    fallback = choose_wording(
+    fallback = view.hints.choose_wording(
         f"Otherwise, {restore_step[:1].lower()}{restore_step[1:]}",
-        f"Otherwise, restore from a backup: {WriteKey.RESTORE.format_hint(view.read_only)}",
+        f"Otherwise, restore from a backup: {view.hints.format_write_key(WriteKey.RESTORE, view.read_only)}",
     )
     if outlook.prospect <= Prospect.WAITING_FOR_PEERS:
         running = outlook.select_members(Prospect.WAITING_FOR_PEERS) or outlook.select_members(
             Prospect.RESPONDING
         )
-        message = choose_wording(
-            "Press Enter to diagnose each member.", f"Find the cause with {ReadKey.DIAGNOSE}."
+        message = view.hints.choose_wording(
+            "Press Enter to diagnose each member.",
+            f"Find the cause with {view.hints.format_key(ReadKey.DIAGNOSE)}.",
         )
         return NextStep(NextStepKind.DIAGNOSE, f"{message} {fallback}", running[0].member.id)
     rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]
@@ -156,14 +157,16 @@ def advise_quorum_recovery(view: ClusterView, health: ClusterHealth) -> NextStep
         )
     elif outlook.prospect is Prospect.STOPPED and len(startable) >= missing:
         kind, names = NextStepKind.REPAIR, format_choice_of_members(startable, missing)
-        message = choose_wording(
-            advise_repair("start etcd (no data loss)", view.read_only, "NODE", row=names),
-            f"Start etcd on {names}: {format_repair_hint(row_hint, view.read_only)} (no data loss).",
+        message = view.hints.choose_wording(
+            view.hints.advise_repair("start etcd (no data loss)", view.read_only, "NODE", row=names),
+            f"Start etcd on {names}: "
+            f"{view.hints.format_repair_hint(row_hint, view.read_only)} (no data loss).",
         )
     else:
         kind, message = (
             NextStepKind.DIAGNOSE,
-            f"Repair etcd on {format_choice_of_members(rows, missing)} ({format_diagnosis_hint(row_hint)}).",
+            f"Repair etcd on {format_choice_of_members(rows, missing)} "
+            f"({view.hints.format_diagnosis_hint(row_hint)}).",
         )
     return NextStep(kind, f"{message} {fallback}", rows[0].member.id)
 

@@ -7,9 +7,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
 
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.guidance.write_keys import advise_repair
 from etcdtui.model.advice.defragmentation import NOSPACE, has_only_nospace_alarm
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.quorum_recovery import (
@@ -83,8 +82,8 @@ class Alternative:
         return f"{self.title}. {self.reason}".rstrip()
 
 
-def make_recover_alternative() -> Alternative:
-    reason = f"It changes nothing else. Run: {format_cli_command('recover BACKUP -n NAMESPACE')}"
+def make_recover_alternative(hints: HintStyle) -> Alternative:
+    reason = f"It changes nothing else. Run: {hints.format_cli_command('recover BACKUP -n NAMESPACE')}"
     return Alternative("If something was deleted, recover only that", reason, AlternativeKind.RECOVER)
 
 
@@ -187,12 +186,12 @@ def _assess_need(
         _make_repair_alternative(view, health, row) for row in unhealthy if not has_only_nospace_alarm(row)
     ]
     if nospace_rows := [row for row in unhealthy if has_only_nospace_alarm(row)]:
-        instruction = advise_repair(
+        instruction = view.hints.advise_repair(
             f"clear the {NOSPACE} alarm", view.read_only, nospace_rows[0].member.label
         )
         alternatives.append(Alternative("Free space in the database", instruction))
     if any(backup_gap.comparable for backup_gap in gaps):
-        alternatives.append(make_recover_alternative())
+        alternatives.append(make_recover_alternative(view.hints))
     return RestoreNeed.NO, f"{state}. {_describe_smallest_loss(view, gaps)}", tuple(alternatives)
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final
 
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import Member
@@ -183,9 +183,8 @@ class SnapshotVerification:
     def failed_checks(self) -> tuple[Check, ...]:
         return tuple(check for check in self.checks if check.outcome is CheckOutcome.FAILED)
 
-    @property
-    def verdict(self) -> str:
-        """The result of all checks in one sentence."""
+    def format_verdict(self, hints: HintStyle) -> str:
+        """Return the result of all checks in one sentence."""
         if self.is_good and self.kind is not FileKind.SNAPSHOT:
             return (
                 f"{self.name} is a copy of etcd's database file, unchanged since its digest was added. Its "
@@ -209,7 +208,7 @@ class SnapshotVerification:
                 f"digest covers its values. {subject} can be restored, "
                 "outside OpenShift with etcdutl snapshot "
                 "restore --skip-hash-check. To plan a restore on OpenShift, run: "
-                f"{format_cli_command('restore --dry-run --backup FILE')}"
+                f"{hints.format_cli_command('restore --dry-run --backup FILE')}"
             )
         return describe_failed_verification(self.name, self.checks)
 

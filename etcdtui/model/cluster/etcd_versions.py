@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.hints import HintStyle, ReadKey
 
 _VERSION_PATTERN = re.compile(r"v?(\d{1,4})\.(\d{1,4})\.(\d{1,4})(?:[-+].*)?\Z")
 Version = tuple[int, int, int]
@@ -16,8 +16,12 @@ class KnownDefect:
     """A known defect, with its effect, what to do about it, and its issue numbers."""
 
     summary: str
-    advice: str
+    advice: str  # a template; see ``format_advice``
     issue: str = ""
+
+    def format_advice(self, hints: HintStyle) -> str:
+        """Return the advice with the keys or commands filled in."""
+        return self.advice.format(hashes=hints.format_key(ReadKey.HASHES))
 
 
 @dataclass(frozen=True, slots=True)
@@ -238,7 +242,7 @@ def find_defrag_defect(version: str) -> KnownDefect | None:
 
 
 def _make_known_defect(defect: _DefectEntry) -> KnownDefect:
-    return KnownDefect(defect.summary, defect.advice.format(hashes=ReadKey.HASHES), defect.issue)
+    return KnownDefect(defect.summary, defect.advice, defect.issue)
 
 
 def _affects_version(defect: _DefectEntry, version: str) -> bool:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import lru_cache
 
+from etcdtui.guidance.hints import DASHBOARD_HINTS, HintStyle
 from etcdtui.model.backups.grouping import group_copies_into_backups
 from etcdtui.model.backups.host_files import BackupSet, ListedFile, group_files_into_sets, parse_stamp
 from etcdtui.model.backups.listing import WRITE_IDLE_SECONDS
@@ -115,6 +116,7 @@ class ClusterView:
     checked_from: tuple[str, ...] = ()  # The hosts from which the current problem was checked.
     started: float = 0.0
     read_only: bool = False
+    hints: HintStyle = DASHBOARD_HINTS  # whether advice names keys or commands
     backups_in_progress: frozenset[tuple[str, str]] = frozenset()  # (host, stamp) pairs
     # This machine and the stores. For hosts, it holds only the backups that have a manifest.
     locations: tuple[LocationView, ...] = ()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.guidance.hints import ReadKey, choose_wording, format_key_hint
+from etcdtui.guidance.hints import HintStyle, ReadKey
 
 
 class Confidence(StrEnum):
@@ -289,14 +289,14 @@ REMEDIES: dict[Cause, Remedy] = {
 }
 
 
-def format_default_step(cause: Cause) -> str:
+def format_default_step(cause: Cause, hints: HintStyle) -> str:
     """Return the cause's default step, with the keys or commands filled in."""
     return REMEDIES[cause].step.format(
-        logs=ReadKey.LOGS,
-        hashes=ReadKey.HASHES,
-        space=ReadKey.SPACE,
-        again=choose_wording(" (r)", ""),
-        audit=format_key_hint("a in its diagnosis", "diagnose --audit"),
+        logs=hints.format_key(ReadKey.LOGS),
+        hashes=hints.format_key(ReadKey.HASHES),
+        space=hints.format_key(ReadKey.SPACE),
+        again=hints.choose_wording(" (r)", ""),
+        audit=hints.format_key_hint("a in its diagnosis", "diagnose --audit"),
     )
 
 

@@ -6,7 +6,6 @@ import shlex
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
-from etcdtui.guidance.hints import format_key_hint
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
@@ -117,7 +116,7 @@ def diagnose_member(view: ClusterView, member_id: int, probe: MemberProbeResult)
             not_listed.confidence,
             not_listed.summary,
             RecommendedAction.LEAVE,
-            format_default_step(not_listed.cause),
+            format_default_step(not_listed.cause, view.hints),
         )
     evidence = Evidence(view, health, row, probe)
     diagnosis = determine_cause(evidence)
@@ -214,12 +213,12 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
     ):
         case = ReplacementScenario.BARE_METAL
     command = _fill_in_command(evidence, remedy.command if diagnosis.command is None else diagnosis.command)
-    step = diagnosis.step or format_default_step(diagnosis.cause)
+    step = diagnosis.step or format_default_step(diagnosis.cause, evidence.view.hints)
     if advice is RecommendedAction.REPLACE and evidence.health.level is HealthLevel.NO_QUORUM:
-        restore = WriteKey.RESTORE.format_hint(evidence.view.read_only)
+        restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
         step = f"It cannot be replaced without quorum. Start another member, or restore: {restore}"
         if diagnosis.cause is Cause.CRASH_LOOP:
-            logs = format_key_hint("l in its diagnosis", ":logs")
+            logs = evidence.view.hints.format_key_hint("l in its diagnosis", ":logs")
             step = f"Read its log ({logs}). If that suggests no fix, restore: {restore}"
     return DiagnosisReport(
         evidence.name,

@@ -118,7 +118,7 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     based_on_timeout = confidence is not Confidence.CERTAIN  # a busy host would look the same
     if evidence.seconds_in_state < REBOOT_GRACE_SECONDS or confidence is Confidence.UNSURE:
         first_step = "Start its machine" if is_stopped else "Check its console: it may be rebooting"
-        restore = WriteKey.RESTORE.format_hint(evidence.view.read_only)
+        restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
         fallback_step = "Replace it if it is not back in 5 minutes"
         if evidence.health.level is HealthLevel.NO_QUORUM:
             fallback_step = f"Restore if no member can be recovered: {restore}"

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from functools import lru_cache
 
 from etcdtui import text
-from etcdtui.guidance.hints import choose_wording, format_cli_command
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import format_manifest_name
 from etcdtui.model.backups.listing import is_manifest
@@ -83,7 +82,7 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
                 for backup in (latest, latest_off_cluster)
                 if backup is not None
             ),
-            WriteKey.BACKUP.format_instruction("take one and copy it off", view.read_only),
+            view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only),
         )
 
 
@@ -138,7 +137,8 @@ def check_unavailable_locations(view: ClusterView, health: ClusterHealth) -> Ite
             Severity.WARNING,
             f"Backups {_format_location_phrase(listing.location)} cannot be listed.",
             f"{text.sanitize(problem.message)} {age_note}".strip(),
-            text.sanitize(problem.hint) or choose_wording("Press r to try again.", "Run the command again."),
+            text.sanitize(problem.hint)
+            or view.hints.choose_wording("Press r to try again.", "Run the command again."),
             text.sanitize(listing.location.label),
         )
 
@@ -163,7 +163,7 @@ def check_missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[
             f"{text.format_count(len(backups), 'verified backup')}.",
             f"{_join_truncated([backup.stamp for backup in backups])}. "
             "The next backup will also be uploaded there.",
-            WriteKey.UPLOAD.format_instruction("upload them", view.read_only),
+            view.hints.format_instruction(WriteKey.UPLOAD, "upload them", view.read_only),
             text.sanitize(store),
         )
 
@@ -203,7 +203,7 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
                 f"{'its manifest' if len(mismatched) == 1 else 'their manifests'} "
                 f"{_format_location_phrase(listing.location)}.",
                 mismatches,
-                f"Verify it before you restore from it: {format_cli_command('verify STAMP')}",
+                f"Verify it before you restore from it: {view.hints.format_cli_command('verify STAMP')}",
                 label,
             )
     dirty = _find_dirty_backups(IdentityKey(view.known_backups))

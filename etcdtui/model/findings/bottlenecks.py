@@ -6,7 +6,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdtui.guidance.hints import choose_wording, format_cli_command
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.slowness import get_recent_metrics, has_slow_fsyncs
 from etcdtui.model.cluster.view import ClusterView
@@ -60,10 +59,10 @@ def check_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             for other in possible_causes
             if other.member.label in blamed_names
         ]
-        step = f"{diagnosis.step or format_default_step(diagnosis.cause)}."
+        step = f"{diagnosis.step or format_default_step(diagnosis.cause, view.hints)}."
         if diagnosis.cause in CLIENT_LOAD_CAUSES and not diagnosis.step:
-            audit_command = format_cli_command("diagnose --audit", name)
-            step = choose_wording(
+            audit_command = view.hints.format_cli_command("diagnose --audit", name)
+            step = view.hints.choose_wording(
                 f"Press Enter to diagnose {name}, then a to find the account.",
                 f"Identify the account: {audit_command}",
             )

@@ -81,7 +81,7 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
         f"{latest.stamp} on {latest.host}. A backup on a host is lost with that host.",
         advise_taking_backup(view, health)
         if is_too_old
-        else WriteKey.BACKUP.format_instruction("take one and copy it off", view.read_only),
+        else view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only),
     )
 
 
@@ -100,7 +100,7 @@ def advise_taking_backup(view: ClusterView, health: ClusterHealth) -> str:
     # An alarm blocks writes, but not snapshots
     can_back_up = any(row.is_voting for row in health.members)
     goal = "back up now" if can_back_up else "back up as soon as a member is healthy"
-    return WriteKey.BACKUP.format_instruction(goal, view.read_only)
+    return view.hints.format_instruction(WriteKey.BACKUP, goal, view.read_only)
 
 
 def check_truncated_listings(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

@@ -6,8 +6,6 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
 from etcdtui import text
-from etcdtui.guidance.hints import advise_diagnosis, choose_wording
-from etcdtui.guidance.write_keys import advise_repair
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.certificate_expiry import (
     SIGNER_CRITICAL_DAYS,
@@ -120,7 +118,7 @@ def _check_no_host_reachable(view: ClusterView) -> Finding | None:
     if is_network_down:
         step = "Check this machine's network and VPN."
     else:
-        step = problems[0].hint or choose_wording("Press Enter for details.", "")
+        step = problems[0].hint or view.hints.choose_wording("Press Enter for details.", "")
     return Finding(
         FindingCode.NO_HOST_REACHABLE,
         NO_NETWORK_KEY if is_network_down else NO_HOST_KEY,
@@ -159,7 +157,7 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
         Severity.CRITICAL if problem.fault in HOST_KEY_FAULTS else Severity.WARNING,
         f"{host.name}: not reachable {host.access_method.via_phrase} ({problem.fault}).",
         problem.message + duration_note,
-        problem.hint or choose_wording("Press Enter for details.", ""),
+        problem.hint or view.hints.choose_wording("Press Enter for details.", ""),
         host.name,
         problem.host_key,
         effect_of=(*api_keys, *(cause_keys if problem.fault in HOST_DOWN_FAULTS else ())),
@@ -168,7 +166,7 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
 
 def _advise_host_repair(view: ClusterView, members: Sequence[Member], goal: str, fallback: str) -> str:
     """Return the repair hint for the member on this host, or ``fallback`` if there is no member on it."""
-    return advise_repair(goal, view.read_only, members[0].label) if members else fallback
+    return view.hints.advise_repair(goal, view.read_only, members[0].label) if members else fallback
 
 
 def _check_disks(
@@ -356,7 +354,7 @@ def _make_expiry_finding(
         for member in members
         if any(get_secret_name(certificate, member.name) for certificate in certificates)
     ]
-    diagnose_step = advise_diagnosis(members[0].label) if members else ""
+    diagnose_step = view.hints.advise_diagnosis(members[0].label) if members else ""
     operator_step = "Check the operator: oc describe clusteroperator etcd"
     return Finding(
         FindingCode.CERTIFICATE_EXPIRED if expired else FindingCode.CERTIFICATE_EXPIRES,

@@ -39,7 +39,7 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             # Moving files off a separate mount would copy them to the system disk.
             step = f"Delete what you no longer need: {sanitize(delete_command)}"
         else:
-            step = f"Move it out: {WriteKey.LEFTOVERS.format_hint(view.read_only)}"
+            step = f"Move it out: {view.hints.format_write_key(WriteKey.LEFTOVERS, view.read_only)}"
         yield Finding(
             FindingCode.LEFTOVER_DATA,
             f"leftovers-{host.name}",

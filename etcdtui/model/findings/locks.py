@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS, Lock
@@ -49,7 +50,7 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             _summarize_lock(lock),
             f"{lock.description} The lock is on {text.join_with_and(host_names)}. "
             "While it is held, other procedures that change the cluster are refused.",
-            _advise_on_lock(lock, view.read_only),
+            _advise_on_lock(lock, view.read_only, view.hints),
         )
 
 
@@ -62,14 +63,17 @@ def _summarize_lock(lock: Lock) -> str:
     return f"Running: “{title}” by {owner}, for {text.format_duration(lock.age)}."
 
 
-def _advise_on_lock(lock: Lock, read_only: bool) -> str:
+def _advise_on_lock(lock: Lock, read_only: bool, hints: HintStyle) -> str:
     if lock.recovery_key is WriteKey.UNDO_RESTORE:
         return (
-            f"Undo it ({lock.recovery_key.format_hint(read_only)}), or restore again, "
+            f"Undo it ({hints.format_write_key(lock.recovery_key, read_only)}), or restore again, "
             "which takes over the lock."
         )
     if lock.recovery_key is not None:
-        resume, abandon = lock.recovery_key.format_hint(read_only), WriteKey.ABANDON.format_hint(read_only)
+        resume, abandon = (
+            hints.format_write_key(lock.recovery_key, read_only),
+            hints.format_write_key(WriteKey.ABANDON, read_only),
+        )
         if resume == abandon:
             return f"Continue or abandon it ({resume})."
         return f"Continue it ({resume}), or abandon it ({abandon})."

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.hints import ReadKey, advise_diagnosis, choose_wording, format_help_command
+from etcdtui.guidance.hints import HintStyle, ReadKey
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.guidance.write_keys import advise_repair
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import list_known_defects
@@ -57,7 +56,7 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             Severity.WARNING if is_mild else Severity.CRITICAL,
             summary,
             " ".join(filter(None, evidence)),
-            _format_next_step(health, row, action),
+            _format_next_step(health, row, action, view.hints),
             row.member.label,
             member_id=row.member.id,
             effect_of=("quorum",) if is_only_missing_leader(health, row) else (),
@@ -67,9 +66,11 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
         )
 
 
-def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep) -> str:
+def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep, hints: HintStyle) -> str:
     if action.kind is NextStepKind.DIAGNOSE and row.member.learner and not row.member.started:
-        diagnose_hint = choose_wording("Press Enter to diagnose it.", advise_diagnosis(row.member.label))
+        diagnose_hint = hints.choose_wording(
+            "Press Enter to diagnose it.", hints.advise_diagnosis(row.member.label)
+        )
         return f"Start it, or remove it if no node is joining. {diagnose_hint}"
     if health.level is HealthLevel.NO_QUORUM and action.member_id != row.member.id:
         return ""  # the quorum finding already gives the next step
@@ -82,7 +83,7 @@ def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep
         return action.message
     step = f"Do not reboot other nodes. {action.message}"
     if action.kind is NextStepKind.DIAGNOSE:
-        return choose_wording(f"{action.message} Do not reboot other nodes.", step)
+        return hints.choose_wording(f"{action.message} Do not reboot other nodes.", step)
     return step
 
 
@@ -130,7 +131,7 @@ def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             row for row in health.members if row.is_current and row.status and row.status.alarms
         )
         goal = "free space (compact, defragment, disarm the alarm)"
-        step = advise_repair(goal, view.read_only, alarmed_row.member.label, row="a member")
+        step = view.hints.advise_repair(goal, view.read_only, alarmed_row.member.label, row="a member")
         action = NextStep(NextStepKind.REPAIR, step, alarmed_row.member.id)
         yield Finding(
             FindingCode.ALARM_NOSPACE,
@@ -155,7 +156,8 @@ def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.CRITICAL,
             "Alarm CORRUPT: members hold different data.",
             f"{affected}Take a snapshot of every member before you repair anything.",
-            f"{ReadKey.HASHES} shows which member differs. Then: {format_help_command('replace')}",
+            f"{view.hints.format_key(ReadKey.HASHES)} shows which member differs. "
+            f"Then: {view.hints.format_help_command('replace')}",
             cause=Cause.DIVERGED,
         )
     for row in health.members:
@@ -172,7 +174,7 @@ def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"{row.member.label} reports: {text.sanitize(other_errors[0])}",
                 " ".join(map(text.sanitize, other_errors[1:])),
-                advise_diagnosis(row.member.label),
+                view.hints.advise_diagnosis(row.member.label),
                 row.member.label,
                 member_id=row.member.id,
             )
@@ -240,7 +242,7 @@ def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             Severity.ADVICE,
             f"etcd {text.sanitize(version, 20)}: {worst.summary}.",
             " ".join(evidence),
-            worst.advice,
+            worst.format_advice(view.hints),
         )
 
 

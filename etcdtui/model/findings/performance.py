@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from etcdtui import text
-from etcdtui.guidance.hints import ReadKey, advise_diagnosis, choose_wording
+from etcdtui.guidance.hints import HintStyle, ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.database_growth import estimate_growth
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, is_latency_slow
@@ -70,7 +70,7 @@ def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
                 Severity.WARNING,
                 f"{name} is slow: a local read takes {median} ms.",
                 f"That is the median; a few ms is normal.{cpu_note}",
-                advise_diagnosis(name, "Do not remove it: it still votes."),
+                view.hints.advise_diagnosis(name, "Do not remove it: it still votes."),
                 name,
                 member_id=row.member.id,
                 effect_of=(
@@ -136,7 +136,9 @@ def check_slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
     ]
     above_alert = [(row, metrics) for row, metrics in measured if has_slow_fsyncs(metrics)]
     if above_alert:
-        yield _make_slow_disk_finding(above_alert, all_are_slow=len(above_alert) == len(health.members) > 1)
+        yield _make_slow_disk_finding(
+            above_alert, view.hints, all_are_slow=len(above_alert) == len(health.members) > 1
+        )
     below_alert = [(row, metrics) for row, metrics in measured if not has_slow_fsyncs(metrics)]
     for metric in DISK_LATENCY_METRICS:
         p99_values = [
@@ -161,7 +163,7 @@ def check_slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
                 f"{title} p99 above {metric.recommended * 1000:.0f} ms: {affected}.",
                 f"{member_list} ms. etcd recommends less than {metric.recommended * 1000:.0f} ms; "
                 f"the alert fires at {metric.alert * 1000:.0f} ms.",
-                advise_diagnosis(slowest.member.label),
+                view.hints.advise_diagnosis(slowest.member.label),
                 member_id=slowest.member.id,
                 effect_of=(make_bottleneck_key(slowest.member),),
             )
@@ -172,7 +174,7 @@ def choose_disk_alert(metrics: DiskMetrics) -> Alert:
 
 
 def _make_slow_disk_finding(
-    slow_members: Sequence[tuple[MemberHealth, DiskMetrics]], *, all_are_slow: bool
+    slow_members: Sequence[tuple[MemberHealth, DiskMetrics]], hints: HintStyle, *, all_are_slow: bool
 ) -> Finding:
     """Return a single finding for all these members. Enter on it diagnoses the slowest."""
     row, metrics = max(slow_members, key=lambda entry: max(entry[1].fsync.tail, entry[1].commit.tail))
@@ -190,7 +192,7 @@ def _make_slow_disk_finding(
         evidence = (
             f"{_describe_disk_latency(slow_members[0][1])}. {window_note} Do not back up from this member."
         )
-        step = advise_diagnosis(name, "Do not remove it: it still votes.")
+        step = hints.advise_diagnosis(name, "Do not remove it: it still votes.")
     else:
         names = text.join_with_and([entry.member.label for entry, _ in slow_members])
         symptom = "Slow disks" if disk_is_cause else "Slow fsyncs"
@@ -200,7 +202,9 @@ def _make_slow_disk_finding(
         )
         storage_hint = " Check the storage that they share." if all_are_slow else ""
         evidence = f"{per_member}. {window_note}{storage_hint}"
-        step = advise_diagnosis(name, f"{choose_wording('It', name)} is the slowest. Do not remove members.")
+        step = hints.advise_diagnosis(
+            name, f"{hints.choose_wording('It', name)} is the slowest. Do not remove members."
+        )
     return Finding(
         FindingCode.DISK_SLOW,
         SLOW_DISK_KEY,
@@ -263,8 +267,8 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                 f"({text.format_size(size)} of {text.format_size(quota)}).",
                 f"{text.format_size(in_use)} of it is in use. At the quota, "
                 "etcd rejects writes (alarm NOSPACE).",
-                f"{ReadKey.SPACE} shows what fills it. Free unused pages: "
-                f"{WriteKey.DEFRAGMENTATION.format_hint(view.read_only)}",
+                f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. Free unused pages: "
+                f"{view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}",
                 name,
                 effect_of=("alarm-nospace",),
                 alert=Alert.QUOTA,
@@ -280,7 +284,7 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                 f"{name}: {text.format_size(size - in_use)} of the {text.format_size(size)} "
                 "database is free pages.",
                 "Compaction freed them, but the file does not shrink by itself.",
-                f"{step}: {WriteKey.DEFRAGMENTATION.format_hint(view.read_only)}",
+                f"{step}: {view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}",
                 name,
                 alert=Alert.FRAGMENTATION,
             )
@@ -318,7 +322,7 @@ def check_database_growth(view: ClusterView, health: ClusterHealth) -> Iterator[
         Severity.WARNING,
         f"The database is growing {pace}.",
         f"{text.format_size(largest)} of {text.format_size(quota)} used. The forecast is based on {basis}.",
-        f"{ReadKey.SPACE} shows what fills it. At the quota, etcd rejects writes.",
+        f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. At the quota, etcd rejects writes.",
         effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
         alert=Alert.GROWTH,
     )

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.hints import advise_diagnosis, choose_wording
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.departures import find_departures
 from etcdtui.model.advice.open_items import advise_enabling_quorum_guard
@@ -74,7 +73,7 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 Severity.WARNING,
                 f"Operator {name} is {'degraded' if operator.degraded else 'not available'}.",
                 text.sanitize(operator.message),
-                f"{choose_wording('Press Enter for details, or run', 'More')}: "
+                f"{view.hints.choose_wording('Press Enter for details, or run', 'More')}: "
                 f"oc describe clusteroperator {name}",
                 operator.name,
                 effect_of=_list_degraded_operator_causes(facts, health, operator.name),
@@ -98,7 +97,7 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
             "The etcd quorum guard is off. A rollout can break quorum.",
             "It is turned off in the etcd operator's unsupportedConfigOverrides. This is expected while a "
             "member is being replaced.",
-            advise_enabling_quorum_guard(health, view.read_only),
+            advise_enabling_quorum_guard(view, health),
         )
     if facts.member_report and health.source == "etcd":
         yield from _check_operator_report(view, health, facts.member_report)
@@ -177,7 +176,8 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             "The member list does not match the control plane nodes.",
             " ".join(details),
-            f"Normal while a member is being replaced.{choose_wording(' Press Enter for details.', '')}",
+            "Normal while a member is being replaced."
+            f"{view.hints.choose_wording(' Press Enter for details.', '')}",
             effect_of=("voters",) if not without_node else (),
         )
     for node in facts.nodes:
@@ -189,7 +189,9 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Node {text.sanitize(node.name)} is not Ready.",
                 text.sanitize(node.reason),
-                advise_diagnosis(member.label) if member else choose_wording("Press Enter to see why.", ""),
+                view.hints.advise_diagnosis(member.label)
+                if member
+                else view.hints.choose_wording("Press Enter to see why.", ""),
                 node.name,
                 member_id=member.id if member else None,
                 effect_of=(make_failed_member_key(member),) if member else ("voters",),
@@ -224,7 +226,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"Pod {text.sanitize(pod.name)}: {text.sanitize(pod.waiting)}, "
                 f"{text.format_count(pod.restarts, 'restart')}.",
                 f"{pod.ready} of {pod.containers} containers ready.",
-                advise_diagnosis(member.label) if member else "",
+                view.hints.advise_diagnosis(member.label) if member else "",
                 pod.node,
                 member_id=member.id if member else None,
                 effect_of=(make_failed_member_key(member),) if member else (),
@@ -243,7 +245,7 @@ def _describe_api_refusal(problem: Problem) -> str:
 def _advise_working_without_api(view: ClusterView) -> str:
     has_ssh = any(host.access_method is AccessMethod.SSH for host in view.hosts)
     ssh_note = "Everything that uses SSH still works." if has_ssh else ""
-    return f"{choose_wording('Press Enter for details.', '')} {ssh_note}".strip()
+    return f"{view.hints.choose_wording('Press Enter for details.', '')} {ssh_note}".strip()
 
 
 def _advise_ssh_fallback(view: ClusterView) -> str:
@@ -267,7 +269,8 @@ def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iter
             Severity.WARNING,
             f"{text.format_count(facts.pending_csrs, 'certificate request')} pending.",
             "A node joins when its CSRs are approved: first the client, then the serving certificate.",
-            f"Review and approve them: {WriteKey.CERTIFICATE_REQUESTS.format_hint(view.read_only)}",
+            "Review and approve them: "
+            f"{view.hints.format_write_key(WriteKey.CERTIFICATE_REQUESTS, view.read_only)}",
         )
 
 

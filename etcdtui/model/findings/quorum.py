@@ -89,7 +89,13 @@ def _make_missing_members_finding(view: ClusterView, health: ClusterHealth) -> F
         "voters",
         Severity.WARNING,
         f"{member_count} for {health.expected_members} control plane nodes: {tolerance_note}.",
-        " ".join((health.summary, *further_advice, f"Before any reboot: {ReadKey.MAINTENANCE}.")),
+        " ".join(
+            (
+                health.summary,
+                *further_advice,
+                f"Before any reboot: {view.hints.format_key(ReadKey.MAINTENANCE)}.",
+            )
+        ),
         step,
     )
 
@@ -126,7 +132,7 @@ def _advise_adding_members_from_api(
         text.join_with_and([text.sanitize(node.name) for node in nodes_without_member]) or "the other nodes"
     )
     replaced_hint = "If another host has taken a node's place, delete that node."
-    approve = WriteKey.CERTIFICATE_REQUESTS.format_hint(view.read_only)
+    approve = view.hints.format_write_key(WriteKey.CERTIFICATE_REQUESTS, view.read_only)
     if down_nodes := [node.name for node in nodes_without_member if not node.ready]:
         down_names = text.join_with_and(list(map(text.sanitize, down_nodes)))
         rebuild_hint = f"Then rebuild {down_names} with empty disks, and approve the CSRs ({approve})."

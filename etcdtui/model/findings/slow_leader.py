@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.guidance.hints import advise_diagnosis, choose_wording
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.guidance.write_keys import advise_repair
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import SLOW_CAUSES
@@ -29,7 +27,9 @@ def offer_leadership_transfer(view: ClusterView, health: ClusterHealth, finding:
     report = get_diagnosis(view, leader.member.id)
     if find_faster_leader(view, leader) is None or (report is not None and report.next_leader_id is None):
         return finding
-    step = advise_repair("transfer leadership", view.read_only, leader.member.label)
+    step = view.hints.advise_repair("transfer leadership", view.read_only, leader.member.label)
     action = NextStep(NextStepKind.REPAIR, step, leader.member.id)
-    diagnose_hint = choose_wording(" Press Enter to diagnose.", f". {advise_diagnosis(leader.member.label)}")
+    diagnose_hint = view.hints.choose_wording(
+        " Press Enter to diagnose.", f". {view.hints.advise_diagnosis(leader.member.label)}"
+    )
     return replace(finding, next_step=step if view.read_only else f"{step}{diagnose_hint}", action=action)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.hints import advise_diagnosis, choose_wording, format_diagnosis_hint, format_key_hint
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.latency import RTT_ALERT_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
@@ -56,7 +56,7 @@ def check_leader_changes(view: ClusterView, health: ClusterHealth) -> Iterator[F
             f"{changes} leader changes within the last {text.format_duration(seconds)}.",
             "Writes are delayed during each election. Unless leadership was moved on purpose, the leader's "
             "heartbeats arrived late because of a slow disk, too little CPU, or the network.",
-            _advise_profiling(),
+            _advise_profiling(view.hints),
             effect_of=("quorum",),
             alert=Alert.LEADER_CHANGES,
         )
@@ -109,7 +109,7 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         f"a round trip takes {text.format_milliseconds(worst_seconds)} ms.",
         f"Medians: {link_list}. The limit is {RTT_ALERT_SECONDS * 1000:.0f} ms. "
         "The cause is the network, or too little CPU at either end.",
-        advise_diagnosis(row.member.label),
+        view.hints.advise_diagnosis(row.member.label),
         row.member.label,
         member_id=row.member.id,
         effect_of=(
@@ -146,7 +146,7 @@ def check_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
                 f"{row.member.label}: slow client {kind}, p99 {timing.tail:.1f} s.",
                 f"Measured over {text.format_number(timing.count)} {kind}; the limit is {threshold:.0f} s. "
                 "The cause is a slow disk, too little CPU, the network, or large requests.",
-                advise_diagnosis(row.member.label),
+                view.hints.advise_diagnosis(row.member.label),
                 row.member.label,
                 member_id=row.member.id,
                 effect_of=_list_cause_keys(health),
@@ -190,7 +190,7 @@ def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[
             f"{row.member.label}: {calls.failed / calls.count:.0%} of {method} requests are failing.",
             f"{text.format_number(calls.failed)} of {text.format_number(calls.count)} in the last "
             f"{text.format_duration(window)}.",
-            f"Read the errors in its log ({format_key_hint('press l on the member', ':logs')}).",
+            f"Read the errors in its log ({view.hints.format_key_hint('press l on the member', ':logs')}).",
             row.member.label,
             effect_of=("alarm-nospace", "alarm-corrupt", *_list_cause_keys(health)),
             alert=Alert.REQUESTS_FAIL,
@@ -210,7 +210,7 @@ def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[
             f"{text.format_duration(window)}.",
             "These writes were not committed. The cause is a missing leader, a slow disk, too little CPU, "
             "or the network.",
-            _advise_profiling(),
+            _advise_profiling(view.hints),
             row.member.label,
             effect_of=(*_list_cause_keys(health), "requests-fail"),
             alert=Alert.PROPOSALS_FAIL,
@@ -248,8 +248,8 @@ RULES: tuple[Rule, ...] = (
 )
 
 
-def _advise_profiling() -> str:
-    return choose_wording(
+def _advise_profiling(hints: HintStyle) -> str:
+    return hints.choose_wording(
         "Press Enter on a member to measure disks, CPUs, network and clients.",
-        f"Measure disks, CPUs, network and clients: {format_diagnosis_hint('a member')}",
+        f"Measure disks, CPUs, network and clients: {hints.format_diagnosis_hint('a member')}",
     )

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import (
     BLOCK_BYTES,
@@ -47,7 +48,9 @@ def adopt_backup(path: str, view: ClusterView, backups_directory: Path) -> tuple
         snapshot, resources = _find_backup_files(source)
         verification = verify_snapshot(snapshot)
         if not (verification.is_good or verification.lacks_only_digest):
-            raise NotAllowed(verification.verdict, "Use another backup.", code=Refusal.BAD_BACKUP)
+            raise NotAllowed(
+                verification.format_verdict(get_hint_style()), "Use another backup.", code=Refusal.BAD_BACKUP
+            )
         mtime_stamp = time.strftime("%Y-%m-%d_%H%M%S", time.localtime(snapshot.stat().st_mtime))
         stamp = parse_stamp(snapshot.name) or mtime_stamp
         # Files that were not written together may not match. The suffix makes a restore ask for confirmation.

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.node_maintenance import check_take_down_any
@@ -336,7 +337,7 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
     They copy it to this machine, verify it, upload it, and write the manifests.
     """
     host, resolve_paths = decision.host, download.resolve_backup_paths(decision)
-    cancel_note = f"Copied data is kept, and {WriteKey.RESUME} continues from there."
+    cancel_note = f"Copied data is kept, and {format_key(WriteKey.RESUME)} continues from there."
     upload_steps = (
         Step(
             key=f"store {name}",

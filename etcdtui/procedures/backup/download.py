@@ -12,6 +12,7 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import lock_directory, translate_os_errors, write_file_atomically
 from etcdtui.model.backups.host_files import BackupSet
@@ -181,7 +182,7 @@ def _verify_and_write_manifest(
             f"{verification.name} is intact, but {manifests.REHEARSAL_FAILED_MESSAGE}",
             code=Refusal.BAD_BACKUP,
         )
-    messages = [verification.verdict, downloaded.resources_verification.verdict]
+    messages = [verification.format_verdict(get_hint_style()), downloaded.resources_verification.verdict]
     warnings: list[str] = []
     if live_revisions := [
         endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value is not None

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import format_manifest_name
@@ -165,7 +165,7 @@ def _describe_copy_problem(copy: BackupCopy) -> str:
 def build(
     procedure_id: str, cluster: str, decision: FetchDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    cancel_note = f"Downloaded data is kept, and {WriteKey.RESUME} continues from there."
+    cancel_note = f"Downloaded data is kept, and {format_key(WriteKey.RESUME)} continues from there."
     steps = (
         Step(
             key="fetch",

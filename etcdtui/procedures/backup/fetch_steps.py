@@ -12,6 +12,7 @@ from pathlib import Path
 
 from etcdtui import __version__
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import (
     PART_SUFFIX,
@@ -248,7 +249,8 @@ def _verify_and_write_manifest(
         return CheckResult(False, message, code=Refusal.OTHER_CLUSTER)
     warning = "" if identity.is_foreign is False else identity.evidence
     return pass_with_warnings(
-        f"{verification.verdict} {downloaded.resources_verification.verdict} Both are in {directory}.",
+        f"{verification.format_verdict(get_hint_style())} "
+        f"{downloaded.resources_verification.verdict} Both are in {directory}.",
         warning,
     )
 

@@ -13,7 +13,7 @@ from typing import Final
 
 from etcdtui import __version__
 from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
-from etcdtui.guidance.hints import choose_wording, format_cli_command
+from etcdtui.guidance.current_hints import choose_wording, format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import lock_file, translate_os_errors, write_file_atomically
@@ -222,7 +222,8 @@ def load_manifest_with_bytes(directory: Path) -> tuple[Path, Manifest, bytes]:
     if len(files) != 1:
         raise NotAllowed(
             f"{directory} has {'more than one' if files else 'no'} manifest, so its backup is not verified.",
-            f"Resume the run that copied it ({WriteKey.RESUME}), or copy it from the cluster again.",
+            f"Resume the run that copied it ({format_key(WriteKey.RESUME)}), "
+            "or copy it from the cluster again.",
             code=Refusal.BAD_BACKUP,
         )
     with translate_os_errors(f"{files[0]} cannot be read"):

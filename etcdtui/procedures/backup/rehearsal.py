@@ -19,6 +19,7 @@ from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.samples import Sample, parse_sample, read_samples
 from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.manifest import BadManifest, Manifest
 from etcdtui.model.backups.manifest_check import correct_cluster_identity
 from etcdtui.model.backups.verification import (
@@ -113,7 +114,7 @@ def _run_rehearsal(
         return RehearsalResult(
             snapshot,
             CheckOutcome.FAILED,
-            f"It was not restored: {verification.verdict}",
+            f"It was not restored: {verification.format_verdict(get_hint_style())}",
             verification=verification,
         )
     mismatch = _describe_manifest_mismatch(snapshot, verification)

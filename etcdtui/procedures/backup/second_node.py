@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final
 
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import lock_directory
 from etcdtui.model.backups.manifest import RecordedCopy
@@ -67,7 +68,7 @@ def make_second_node_steps(decision: BackupDecision, resolve_paths: BackupPathsR
         action=LocalWork(_copy_to_second_node(decision, resolve_paths)),
         host=host,
         skip_if=_check_no_debug_pod(host) if decision.second_pod else None,
-        cancel_note=f"Copied data is kept on {host}, and {WriteKey.RESUME} continues from there.",
+        cancel_note=f"Copied data is kept on {host}, and {format_key(WriteKey.RESUME)} continues from there.",
         phase=phase,
         changes=(StepChange("a copy of the backup is in its backup directory", host=host),),
     )

@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import partial
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.quorum import CheckResult
@@ -372,7 +373,8 @@ class _StepSequence:
     def _stop_before(self, step: Step) -> EndRun:
         if self._session.history.has_side_effects:
             return EndRun(
-                Ending.STOPPED, f"Stopped before “{step.title}”. {WriteKey.RESUME} continues from there."
+                Ending.STOPPED,
+                f"Stopped before “{step.title}”. {format_key(WriteKey.RESUME)} continues from there.",
             )
         self._session.set_step_state(step, StepState.CANCELLED, "Stopped before it ran.")
         return EndRun(Ending.CANCELLED, f"Stopped before “{step.title}”. Nothing has run.")
@@ -397,13 +399,13 @@ class _StepSequence:
             raise EndRun(
                 Ending.STOPPED,
                 f"The command on {step.host} had succeeded before it could be stopped. "
-                f"{WriteKey.RESUME} checks what it did.",
+                f"{format_key(WriteKey.RESUME)} checks what it did.",
             )
         leftovers = self._checker.describe_state_after_cancel(step)
         message = f"Stopped: the command on {step.host} was terminated. {leftovers}".strip()
         self._session.set_step_state(step, StepState.CANCELLED, message)
         if any(change.needs_undo for change in self._procedure.list_changes(self._session.history)):
-            raise EndRun(Ending.STOPPED, f"{message} {WriteKey.RESUME} offers to run it again.")
+            raise EndRun(Ending.STOPPED, f"{message} {format_key(WriteKey.RESUME)} offers to run it again.")
         raise EndRun(Ending.CANCELLED, message)
 
     def _make_cancelled_result(self) -> Finished:
@@ -417,7 +419,8 @@ class _StepSequence:
         if self._busy_host:
             return Finished(
                 Ending.STOPPED,
-                f"The command on {self._busy_host} is still running. {WriteKey.RESUME} shows how it ends.",
+                f"The command on {self._busy_host} is still running. "
+                f"{format_key(WriteKey.RESUME)} shows how it ends.",
             )
         return Finished(Ending.STOPPED, f"Left the run. {self._describe_position()}".strip())
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.guidance.hints import choose_wording, format_cli_command
+from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.model.backups.origin import Origin
 from etcdtui.model.membership.members import MemberList
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalError, RunRecord

@@ -16,7 +16,7 @@ import msgspec
 
 from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.errors import EtcdTuiError
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
 

@@ -25,7 +25,7 @@ from etcdtui import __version__
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import NotAllowed
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.journal.reader import (
     JournalEntry,

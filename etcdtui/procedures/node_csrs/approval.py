@@ -12,6 +12,7 @@ from functools import partial
 
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import Cancelled, Conflict, EtcdTuiError, NotFound
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import csrs
@@ -182,7 +183,7 @@ class CsrApprover:
         must_run_again = until is None and state.approved_client_certificate and not state.has_more
         next_step = (
             "Each node will request its serving certificate in a minute or two. "
-            f"Approve that too: {WriteKey.CERTIFICATE_REQUESTS}"
+            f"Approve that too: {format_key(WriteKey.CERTIFICATE_REQUESTS)}"
         )
         return CheckResult(True, message, {NEXT_STEPS_FACT: [next_step]} if must_run_again else {})
 

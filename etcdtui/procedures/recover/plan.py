@@ -9,7 +9,13 @@ from pathlib import Path
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
-from etcdtui.guidance.hints import ReadKey, choose_wording, format_cli_command, format_key_hint
+from etcdtui.guidance.current_hints import (
+    choose_wording,
+    format_cli_command,
+    format_key,
+    format_key_hint,
+)
+from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.contents import ObjectName, parse_object_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE
@@ -219,7 +225,7 @@ def decide_recovery(
     raise NothingToDo(
         f"Nothing that you selected from {source.stamp} is missing in the cluster. {counts}",
         "Existing objects are never overwritten. If something is missing, use an older backup: "
-        f"{ReadKey.BACKUPS}",
+        f"{format_key(ReadKey.BACKUPS)}",
     )
 
 

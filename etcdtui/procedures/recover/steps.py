@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from etcdtui.errors import Cancelled
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, compute_sha256
 from etcdtui.model.backups.contents import parse_object_name

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.recover.decision import Disposition, DispositionReason, RecoverDecision, RecoveryItem
 from etcdtui.text import format_number, sanitize

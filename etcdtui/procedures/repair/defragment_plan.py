@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.guidance.write_keys import advise_repair
 from etcdtui.model.advice.defragmentation import (
     MIN_GAIN_BYTES,
     NOSPACE,
@@ -82,7 +82,7 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
     if full_member := next(filter(has_only_nospace_alarm, databases), None):
         raise NotAllowed(
             f"Defragmenting alone does not clear the {NOSPACE} alarm.",
-            advise_repair("clear the alarm", False, full_member.member.label),
+            get_hint_style().advise_repair("clear the alarm", False, full_member.member.label),
             code=Refusal.ALARM,
         )
     sizes = ", ".join(
@@ -101,7 +101,7 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
     if not verdict.allowed:
         raise NotAllowed(verdict.reason, code=verdict.code)
     risks = list_restart_risks(view)
-    if defect := " ".join(describe_known_defects(health)):
+    if defect := " ".join(describe_known_defects(health, view.hints)):
         backup_check = check_fresh_backup(cluster)
         if not backup_check.allowed:
             raise NotAllowed(defect, backup_check.reason, code=backup_check.code)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from etcdtui.guidance.hints import format_diagnosis_hint
+from etcdtui.guidance.current_hints import format_diagnosis_hint
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.procedures.engine.procedure import ClusterAccess, Goal, Step

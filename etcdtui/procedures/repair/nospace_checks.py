@@ -6,7 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from etcdtui.etcd import stderr_causes
-from etcdtui.guidance.hints import ReadKey, format_key_hint
+from etcdtui.guidance.current_hints import format_key, format_key_hint
+from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.defragmentation import NOSPACE, get_database_size
@@ -45,7 +46,7 @@ def check_only_nospace_raised(context: StepContext) -> CheckResult:
             False,
             f"Raised: {join_with_and(sorted(raised))}. etcd clears all alarms at once, "
             "so compare the data first: "
-            f"{ReadKey.HASHES}",
+            f"{format_key(ReadKey.HASHES)}",
             code=Refusal.ALARM,
         )
     return CheckResult(
@@ -89,7 +90,8 @@ def check_below_quota(context: StepContext) -> CheckResult:
         False,
         f"Not enough space was freed: {full_members}. Delete objects that you do not need, such as events: "
         f"{delete_command}. "
-        f"{ReadKey.SPACE} shows what is largest. Then repair again ({format_key_hint('F', 'fix NODE')}), "
+        f"{format_key(ReadKey.SPACE)} shows what is largest. "
+        f"Then repair again ({format_key_hint('F', 'fix NODE')}), "
         "because "
         "only a new compaction frees the deleted keys.",
         code=Refusal.DATABASE_FULL,
@@ -109,7 +111,11 @@ def make_near_quota_gate(context: StepContext) -> Gate:
         prompt="Disarm the alarm? Little space is left, so it may soon return.",
         facts=(
             ("Database", nearly_full_members),
-            ("Then", f"delete unneeded objects ({ReadKey.SPACE}), and {WriteKey.DEFRAGMENTATION}"),
+            (
+                "Then",
+                f"delete unneeded objects ({format_key(ReadKey.SPACE)}), "
+                f"and {format_key(WriteKey.DEFRAGMENTATION)}",
+            ),
         ),
         action="Disarm",
     )

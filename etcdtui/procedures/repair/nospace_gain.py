@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import Cancelled, EtcdTuiError
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.local_files import ProgressMeter
 from etcdtui.model.advice.defragmentation import get_database_size
@@ -82,7 +83,7 @@ def predict_gain(
                 ((GAIN_LABEL, f"at least {format_size(reclaimable_bytes)}; not measured yet"),),
                 postponed=True,
             )
-        gain = f"at least {format_size(reclaimable_bytes)}; {ReadKey.SPACE} measures it"
+        gain = f"at least {format_size(reclaimable_bytes)}; {format_key(ReadKey.SPACE)} measures it"
         return GainPrediction(((GAIN_LABEL, gain),), f"The history was not measured: {error.message}")
     return GainPrediction(_format_gain_rows(space, members))
 
@@ -148,7 +149,7 @@ def _format_gain_rows(space: SpaceUsage, members: Sequence[MemberHealth]) -> Lab
                 (
                     "Also",
                     f"{join_with_and([sanitize(deletion.group.name) for deletion in others])}: "
-                    f"see {ReadKey.SPACE}",
+                    f"see {format_key(ReadKey.SPACE)}",
                 )
             )
     return tuple(facts)

@@ -20,7 +20,8 @@ from etcdtui.etcd.commands import (
     make_get_at_revision_command,
     make_put_command,
 )
-from etcdtui.guidance.hints import ReadKey, format_help_command
+from etcdtui.guidance.current_hints import format_help_command, format_key
+from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.defragmentation import NOSPACE, check_defragmentation, describe_known_defects
 from etcdtui.model.advice.risks import list_restart_risks, make_version_defect_risk
@@ -113,7 +114,7 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
     if alarms != {NOSPACE}:
         raise NotAllowed(
             f"{join_with_and(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
-            f"Compare the members' data ({ReadKey.HASHES}), then clear the CORRUPT alarm first: "
+            f"Compare the members' data ({format_key(ReadKey.HASHES)}), then clear the CORRUPT alarm first: "
             f"{format_help_command('replace')}",
             code=Refusal.ALARM,
         )
@@ -189,7 +190,7 @@ def _decide_commands(
         disarm=make_alarm_disarm_command(access, urls),
         put=make_put_command(access, TEST_KEY, "written after the alarm NOSPACE", urls),
         delete=make_delete_command(access, TEST_KEY, urls),
-        defect=" ".join(describe_known_defects(assess_cluster_health(view))),
+        defect=" ".join(describe_known_defects(assess_cluster_health(view), view.hints)),
         locks=bool(_find_ssh_hosts(view)),
     )
 

@@ -10,7 +10,12 @@ from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import stderr_causes
-from etcdtui.guidance.hints import choose_wording, format_cli_command, format_diagnosis_hint
+from etcdtui.guidance.current_hints import (
+    choose_wording,
+    format_cli_command,
+    format_diagnosis_hint,
+    format_key,
+)
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import MAX_VIEW_AGE_SECONDS, assess_member_removal
@@ -128,8 +133,11 @@ def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) 
 
 
 def advise_abandoning() -> str:
-    quorum_guard_key = WriteKey.QUORUM_GUARD
-    return f"Stop, abandon this run ({WriteKey.ABANDON}), and turn the quorum guard on ({quorum_guard_key})."
+    quorum_guard_key = format_key(WriteKey.QUORUM_GUARD)
+    return (
+        f"Stop, abandon this run ({format_key(WriteKey.ABANDON)}), "
+        f"and turn the quorum guard on ({quorum_guard_key})."
+    )
 
 
 def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
@@ -356,7 +364,8 @@ def check_host_reachable(context: StepContext, host: str) -> CheckResult:
         return CheckResult(
             False,
             f"This step runs on {host}, which does not answer: {exc.message} Nothing was done. Try again "
-            f"when it is back. To use another host, stop, abandon this run ({WriteKey.ABANDON}) and "
+            "when it is back. "
+            f"To use another host, stop, abandon this run ({format_key(WriteKey.ABANDON)}) and "
             "start again.",
         )
     return CheckResult(result.ok, f"{host} answers." if result.ok else f"{host} cannot run commands.")

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from etcdtui.errors import Conflict, EtcdTuiError, NotFound
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import oc_command, operators, quorum_guard
@@ -67,8 +68,13 @@ def make_disable_guard_step(
         make_gate=confirm_unless_done(_check_guard_state(off=True), gate),
         prechecks=prechecks,
         already_done=_check_guard_state(off=True),
-        cancel_note=f"Once turned off, the quorum guard stays off; {WriteKey.QUORUM_GUARD} turns it on.",
-        changes=(StepChange("the quorum guard is turned off", f"{WriteKey.QUORUM_GUARD} turns it on again"),),
+        cancel_note="Once turned off, the quorum guard stays off; "
+        f"{format_key(WriteKey.QUORUM_GUARD)} turns it on.",
+        changes=(
+            StepChange(
+                "the quorum guard is turned off", f"{format_key(WriteKey.QUORUM_GUARD)} turns it on again"
+            ),
+        ),
         skippable=False,
     )
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import assess_cluster_health
@@ -41,14 +42,15 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
             f"{join_with_and(old_labels)} {verb} replaced by "
             f"{join_with_and(new_labels) or 'no member yet'}. {_describe_cluster_health(context)}",
             build_open_item_facts(
-                context.view(), f"Older backups have the old member list. Take a new one: {WriteKey.BACKUP}"
+                context.view(),
+                f"Older backups have the old member list. Take a new one: {format_key(WriteKey.BACKUP)}",
             ),
         )
 
     return Step(
         key="report",
         title="Report what was done",
-        explanation=f"Every command and its output is in the journal ({ReadKey.JOURNAL}).",
+        explanation=f"Every command and its output is in the journal ({format_key(ReadKey.JOURNAL)}).",
         phase=FINAL_PHASE,
         action=LocalWork(write_report),
         skippable=False,

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.history import RunHistory, build_history
@@ -51,7 +52,7 @@ def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str
         return [UNKNOWN_CHANGES_MESSAGE if changes is None else NO_CHANGES_MESSAGE]
     # While the restored cluster runs, its files must not be moved by hand.
     by_hand = run.ending is not Ending.DONE
-    undo_hint = WriteKey.UNDO_RESTORE.format_hint(read_only)
+    undo_hint = get_hint_style().format_write_key(WriteKey.UNDO_RESTORE, read_only)
     report = ["What it changed, and how to undo it:" if by_hand else "What it changed:"]
     for host, host_changes in _group_by_host(changes):
         report.append(f"  {host or 'through the API'}")
@@ -120,8 +121,8 @@ def _read_changes(run: RunRecord) -> tuple[StepChange, ...] | None:
 
 
 def advise_undoing() -> str:
-    return f"To undo it, abandon it, then {WriteKey.UNDO_RESTORE}."
+    return f"To undo it, abandon it, then {format_key(WriteKey.UNDO_RESTORE)}."
 
 
 def advise_resuming() -> str:
-    return f"Resume it to move the remaining files back ({WriteKey.RESUME})."
+    return f"Resume it to move the remaining files back ({format_key(WriteKey.RESUME)})."

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.journal.reader import RunRecord
@@ -89,6 +90,6 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
     if newest is not None and newest.started_at > restore.started_at:
         raise NotAllowed(
             f"“{sanitize(newest.title)}” ran later, and must be undone first.",
-            f"{WriteKey.UNDO_RESTORE} reverts the newest one.",
+            f"{format_key(WriteKey.UNDO_RESTORE)} reverts the newest one.",
             code=Refusal.UNFINISHED_RUN,
         )

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.restore_advice import advise_restore
@@ -79,7 +80,8 @@ def plan_quorum_restore(
     if health.level is not HealthLevel.NO_QUORUM:
         raise NotAllowed(
             f"{view.name} has quorum, so a quorum restore would not help. {health.summary}",
-            f"Replace a failed member ({WriteKey.REPLACE}). Restore a backup only to undo a deletion.",
+            f"Replace a failed member ({format_key(WriteKey.REPLACE)}). "
+            "Restore a backup only to undo a deletion.",
             code=Refusal.NOTHING_TO_DO,
         )
     candidate, reasons = _choose_recovery_host(survey, host)

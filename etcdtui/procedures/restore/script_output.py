@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.text import join_with_and, sanitize
@@ -129,4 +130,4 @@ def describe_script_exit(decision: RestoreTargets, script: str, exit_code: int, 
 
 
 def advise_undo() -> str:
-    return f"To undo it, stop here, then {WriteKey.UNDO_RESTORE}."
+    return f"To undo it, stop here, then {format_key(WriteKey.UNDO_RESTORE)}."

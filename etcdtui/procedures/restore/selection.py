@@ -10,7 +10,11 @@ from pathlib import Path
 
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.guidance.hints import choose_wording, format_cli_command, format_key_hint
+from etcdtui.guidance.current_hints import (
+    choose_wording,
+    format_cli_command,
+    format_key_hint,
+)
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.surviving_data import (
     Survivor,

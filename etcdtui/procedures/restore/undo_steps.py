@@ -12,6 +12,7 @@ from itertools import chain
 from typing import Any
 from urllib.parse import urlsplit
 
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.open_items import describe_blocked_rollout
@@ -259,7 +260,7 @@ def _check_old_data_exists(
             False,
             f"The old data of {node.host} is gone: nothing was found at {join_with_and(candidates)}. "
             "Nothing was "
-            f"stopped. Move it back there, or restore a backup: {WriteKey.RESTORE}.",
+            f"stopped. Move it back there, or restore a backup: {format_key(WriteKey.RESTORE)}.",
         )
     return CheckResult(True, "Every host still has its old data.")
 
@@ -412,7 +413,7 @@ def make_wait_for_old_cluster_step(
             context,
             f"etcd is running on {names} with its old data. {restore.cluster} is as it was before the "
             "restore, still without quorum.",
-            f"Restore quorum first: {WriteKey.RESTORE} shows how",
+            f"Restore quorum first: {format_key(WriteKey.RESTORE)} shows how",
         )
 
     explanation = (

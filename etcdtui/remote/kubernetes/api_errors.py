@@ -36,7 +36,7 @@ from etcdtui.errors import (
     Unreachable,
     WriteUnconfirmed,
 )
-from etcdtui.guidance.hints import format_help_command
+from etcdtui.guidance.current_hints import format_help_command
 from etcdtui.openshift import oc_command
 from etcdtui.remote.kubernetes.redaction import redact_object_contents
 

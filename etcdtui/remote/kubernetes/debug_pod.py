@@ -19,7 +19,7 @@ from etcdtui.errors import (
     Unreachable,
     WriteUnconfirmed,
 )
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.openshift import debug_pod, etcd_pod
 from etcdtui.openshift.api_objects import NODES_PATH, PODS_PATH, has_disk_pressure
 from etcdtui.openshift.permissions import ACCESS_REVIEWS_PATH, is_granted

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdtui.errors import AuthFailed
-from etcdtui.guidance.hints import choose_wording
+from etcdtui.guidance.current_hints import choose_wording
 from etcdtui.text import sanitize
 
 LOGIN_TIMEOUT = 20.0  # seconds

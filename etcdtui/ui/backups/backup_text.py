@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.contents import TALLY_HEADER, ContentSummary, Tally, truncate_tallies
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.manifest import Manifest
@@ -85,7 +86,7 @@ def render_checks(results: Sequence[Check]) -> list[Paragraph]:
 def render_reverification(verification: Reverification, cluster_version: ClusterVersion) -> list[Paragraph]:
     """Render the result of verifying the local copy again. ``cluster_version`` is the open cluster's."""
     symbol, role = ("✓ ", Role.GOOD) if verification.is_good else ("✗ ", Role.BAD)
-    verdicts = [verification.snapshot.verdict]
+    verdicts = [verification.snapshot.format_verdict(get_hint_style())]
     if verification.resources:
         verdicts.append(verification.resources.verdict)
     else:

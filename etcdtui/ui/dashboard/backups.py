@@ -11,6 +11,7 @@ from typing import Any, ClassVar
 from textual import on
 from textual.binding import BindingType
 
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
@@ -125,7 +126,8 @@ class BackupsPane(SortableTable[BackupRow]):
             location.is_listed for location in view.locations
         )
         no_backups_text = (
-            f"No backup found. {WriteKey.BACKUP.format_instruction('back up now', view.read_only)}"
+            "No backup found. "
+            f"{get_hint_style().format_instruction(WriteKey.BACKUP, 'back up now', view.read_only)}"
         )
         self.empty_text = no_backups_text if has_listing else "Looking for backups…"
         self.set_rows((*unavailable, *backups))

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from etcdtui import text
+from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.database_growth import estimate_growth
 from etcdtui.model.cluster.certificate_expiry import is_due_for_renewal
@@ -332,7 +333,7 @@ def _render_pod_and_host(row: MemberHealth, state: ScreenState) -> list[Paragrap
     if facts is None:
         return paragraphs
     if not facts.has_host_access:
-        key = WriteKey.BACKUP.format_hint(state.view.read_only)
+        key = get_hint_style().format_write_key(WriteKey.BACKUP, state.view.read_only)
         note = f"Only etcd's pod is visible. To see backups and jobs, take a backup ({key})."
         paragraphs.append(make_titled_row("", note))
     offset = facts.clock_offset

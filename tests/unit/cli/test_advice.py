@@ -12,8 +12,9 @@ import pytest
 
 from etcdtui.cli.main import COMMANDS, build_parser, main
 from etcdtui.cli.options import list_cluster_options
-from etcdtui.guidance.hints import ReadKey, advise_diagnosis, format_cli_command, use_hint_style
-from etcdtui.guidance.write_keys import WriteKey, advise_repair
+from etcdtui.guidance.current_hints import format_cli_command, format_key, get_hint_style, use_hint_style
+from etcdtui.guidance.hints import HintStyle, ReadKey
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.diagnosis.causes import Cause, format_default_step
 from etcdtui.ui.commands import find_command_by_name
 
@@ -115,50 +116,53 @@ def test_no_hint_is_worded_on_import() -> None:
 @pytest.mark.parametrize("key", [*ReadKey, *WriteKey])
 def test_key_becomes_a_command_that_exists(key: ReadKey | WriteKey) -> None:
     with use_hint_style(()):
-        first, second, *_ = str(key).split()
+        first, second, *_ = format_key(key).split()
     assert second in COMMANDS if first == "etcdtui" else find_command_by_name(first.removeprefix(":"))
 
 
 def test_no_usual_step_names_a_key_on_the_command_line() -> None:
-    assert format_default_step(Cause.HOST_OVERLOADED) == "Wait, then diagnose again (r). Do not restart etcd"
-    with use_hint_style(()):
-        assert [step for step in map(format_default_step, Cause) if KEY.search(step)] == []
+    assert (
+        format_default_step(Cause.HOST_OVERLOADED, HintStyle())
+        == "Wait, then diagnose again (r). Do not restart etcd"
+    )
+    steps = [format_default_step(cause, HintStyle(())) for cause in Cause]
+    assert [step for step in steps if KEY.search(step)] == []
 
 
 @pytest.mark.parametrize(
     ("advise", "dashboard", "command_line"),
     [
         (
-            lambda: advise_repair("start etcd", False, "m-1.example"),
+            lambda: get_hint_style().advise_repair("start etcd", False, "m-1.example"),
             "F on m-1.example: start etcd.",
             "Start etcd: etcdtui fix m-1.example",
         ),
         (
-            lambda: advise_repair("start etcd", True, "m2"),
+            lambda: get_hint_style().advise_repair("start etcd", True, "m2"),
             "enter on m2: how to start etcd.",
             "How to start etcd: etcdtui diagnose m2",
         ),
         (
-            lambda: advise_diagnosis("m2", "Do not remove it."),
+            lambda: get_hint_style().advise_diagnosis("m2", "Do not remove it."),
             "enter: diagnose m2. Do not remove it.",
             "Do not remove it. See why: etcdtui diagnose m2",
         ),
         (
-            lambda: advise_diagnosis("m2 (10.0.0.2)"),
+            lambda: get_hint_style().advise_diagnosis("m2 (10.0.0.2)"),
             "enter: diagnose m2 (10.0.0.2).",
             "See why: etcdtui diagnose 'm2 (10.0.0.2)'",
         ),
         (
-            lambda: WriteKey.BACKUP.format_instruction("take one", False),
+            lambda: get_hint_style().format_instruction(WriteKey.BACKUP, "take one", False),
             "b: take one.",
             "Take one: etcdtui backup",
         ),
         (
-            lambda: WriteKey.BACKUP.format_instruction("take one", True),
+            lambda: get_hint_style().format_instruction(WriteKey.BACKUP, "take one", True),
             ":help backup: how to take one.",
             "How to take one: etcdtui help backup",
         ),
-        (lambda: str(WriteKey.ABANDON), ":resume", ":resume in the dashboard"),
+        (lambda: format_key(WriteKey.ABANDON), ":resume", ":resume in the dashboard"),
     ],
 )
 def test_advice_keeps_its_meaning_and_its_node(advise, dashboard: str, command_line: str) -> None:
@@ -180,10 +184,10 @@ def test_advice_keeps_its_meaning_and_its_node(advise, dashboard: str, command_l
 @pytest.mark.parametrize(
     "advise",
     [
-        lambda: advise_repair("start etcd", False, "m2"),
-        lambda: advise_diagnosis("m2"),
-        lambda: WriteKey.BACKUP.format_instruction("take one", False),
-        lambda: f"Read it: {ReadKey.JOURNAL}",
+        lambda: get_hint_style().advise_repair("start etcd", False, "m2"),
+        lambda: get_hint_style().advise_diagnosis("m2"),
+        lambda: get_hint_style().format_instruction(WriteKey.BACKUP, "take one", False),
+        lambda: f"Read it: {format_key(ReadKey.JOURNAL)}",
         lambda: f"Continue it: {format_cli_command('resume', 'run-1')}",
     ],
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.api_objects import NODES_PATH
@@ -47,7 +48,7 @@ def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
             usual_seconds=60.0,
             alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a {ETCD_POD_FILTER}, "
             "sudo crictl logs ID). "
-            f"To undo the restore, stop here, then {WriteKey.UNDO_RESTORE}.",
+            f"To undo the restore, stop here, then {format_key(WriteKey.UNDO_RESTORE)}.",
         ),
         estimate=60.0,
         skippable=False,

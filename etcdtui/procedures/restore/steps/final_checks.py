@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdtui.etcd.commands import ClientAccess
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.advice.open_items import (
@@ -338,16 +339,18 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
     hosts = join_with_and([missing_node.host for missing_node in missing_hosts])
     pronoun, order_text = ("it", "") if len(missing_hosts) == 1 else ("them", ", one at a time")
     approve_hint = (
-        WriteKey.CERTIFICATE_REQUESTS if decision.api else WriteKey.CERTIFICATE_REQUESTS.manual_command
+        format_key(WriteKey.CERTIFICATE_REQUESTS)
+        if decision.api
+        else WriteKey.CERTIFICATE_REQUESTS.manual_command
     )
     steps += [
         f"Rebuild {hosts} with empty disks{order_text}. Keep {pronoun} off until then.",
         f"Approve the certificate requests, twice for each node: {approve_hint}",
     ]
     if decision.turns_guard_off:
-        guard_hint = WriteKey.QUORUM_GUARD if decision.api else GUARD_ON_COMMAND
+        guard_hint = format_key(WriteKey.QUORUM_GUARD) if decision.api else GUARD_ON_COMMAND
         steps.append(f"When all members vote, turn the quorum guard on: {guard_hint}")
-    return [*steps, f"Take a backup: {WriteKey.BACKUP}"]
+    return [*steps, f"Take a backup: {format_key(WriteKey.BACKUP)}"]
 
 
 def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.quorum import CheckResult
@@ -74,7 +75,7 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
             f"Continue {decision.cluster} with only the data on {host}? Lost: {decision.lost.rstrip('.')}.",
             facts=(
                 ("Data", f"revision {format_number(decision.revision)}"),
-                ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
+                ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
             ),
             command=shlex.join((*recovery.layout.sudo, decision.script_path)),
             action="Restore",

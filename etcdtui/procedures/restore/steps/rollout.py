@@ -9,6 +9,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health, describe_member_state
@@ -123,7 +124,7 @@ def _make_guard_off_step(decision: RestoreTargets) -> Step:
         changes=(
             StepChange(
                 "the quorum guard was turned off",
-                f"{WriteKey.QUORUM_GUARD} turns it on again, as does a later start",
+                f"{format_key(WriteKey.QUORUM_GUARD)} turns it on again, as does a later start",
             ),
         ),
     )

@@ -10,6 +10,7 @@ from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
 from etcdtui.etcd.snapshot.resources_archive import verify_resources
 from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import TransferProgress
@@ -202,7 +203,7 @@ def _make_restore_gate(decision: RestoreDecision, lost: str, now: float | None =
         f"Restore {decision.cluster_label} to {backup.when}? You will lose {lost.rstrip('.')}.",
         facts=(
             ("Backup", f"{backup.stamp}, {backup_age}verified, revision {format_number(backup.revision)}"),
-            ("Undo", f"{WriteKey.UNDO_RESTORE}, as long as the copied data is kept"),
+            ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
         ),
         command=shlex.join(build_restore_command(decision)),
         action="Restore",
@@ -248,7 +249,9 @@ def _verify_backup_again(context: StepContext, report: Reporter, decision: Resto
     for check in (*snapshot_result.checks, *resources_result.checks):
         report.log(f"{check.name}: {check.message}")
     if not snapshot_result.is_good:
-        return CheckResult(False, f"{snapshot_result.verdict} It will not be restored.")
+        return CheckResult(
+            False, f"{snapshot_result.format_verdict(get_hint_style())} It will not be restored."
+        )
     if not resources_result.is_good:
         return CheckResult(False, f"{resources_result.verdict} It will not be restored.")
     expected_checksums = (backup.snapshot.sha256, backup.resources.sha256)
@@ -260,7 +263,7 @@ def _verify_backup_again(context: StepContext, report: Reporter, decision: Resto
             directory / backup.snapshot.name, snapshot_result
         )  # so that no other plan uses it
         return CheckResult(False, f"{backup.snapshot.name} will not be restored. {origin.evidence}")
-    return CheckResult(True, f"{snapshot_result.verdict} {resources_result.verdict}")
+    return CheckResult(True, f"{snapshot_result.format_verdict(get_hint_style())} {resources_result.verdict}")
 
 
 @deferred_work
@@ -356,7 +359,7 @@ def check_safety_copy(context: StepContext, decision: RestoreTargets) -> CheckRe
             False,
             f"{recovery.member_directory} on {host} already holds the restored data, "
             "so the script will not run again. "
-            f"Stop here, then {WriteKey.UNDO_RESTORE} restores the old data.",
+            f"Stop here, then {format_key(WriteKey.UNDO_RESTORE)} restores the old data.",
         )
     if state.has_earlier_old_data and (state.has_data or not state.has_safety_copy):
         # The script would delete it, and an undo would mistake it for the data from before this restore.
@@ -411,4 +414,4 @@ def check_script_completed(context: StepContext, decision: RestoreTargets, scrip
 
 
 def advise_new_plan() -> str:
-    return f"Stop here, then {WriteKey.UNDO_RESTORE}, and plan again."
+    return f"Stop here, then {format_key(WriteKey.UNDO_RESTORE)}, and plan again."

@@ -7,6 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.history import StepHistory
@@ -32,7 +33,7 @@ def list_script_changes(decision: RestoreTargets) -> tuple[StepChange, ...]:
         description = (
             f"etcd keeps using the old data; a copy from before the restore is in {decision.previous_data}"
         )
-        undo = f"only {WriteKey.UNDO_RESTORE} can move the copy back"
+        undo = f"only {format_key(WriteKey.UNDO_RESTORE)} can move the copy back"
         recovery = decision.recovery
         locations = (decision.previous_data,)
         return (
@@ -93,7 +94,7 @@ def _make_still_running_change(decision: RestoreTargets, script_label: str) -> S
         )
     return StepChange(
         description,
-        f"first resume this restore ({WriteKey.RESUME}) and let the script finish",
+        f"first resume this restore ({format_key(WriteKey.RESUME)}) and let the script finish",
         decision.recovery.host,
     )
 
@@ -115,4 +116,4 @@ def _iter_moves_from_progress(
 
 
 def describe_script_cancellation() -> str:
-    return f"The script stops halfway. To undo what it did: {WriteKey.UNDO_RESTORE}."
+    return f"The script stops halfway. To undo what it did: {format_key(WriteKey.UNDO_RESTORE)}."

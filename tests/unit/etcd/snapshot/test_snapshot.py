@@ -18,6 +18,7 @@ from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.diff import compare_snapshots
 from etcdtui.etcd.snapshot.revisions import REVISION_BYTES
 from etcdtui.etcd.snapshot.verify import _check_cluster, verify_snapshot
+from etcdtui.guidance.hints import DASHBOARD_HINTS
 from etcdtui.model.backups.verification import (
     CheckOutcome,
     SnapshotAlarm,
@@ -62,12 +63,14 @@ def test_a_real_snapshot_is_good(path: Path, version: str) -> None:
     assert [member.name for member in facts.members] == ["m1"]
     assert facts.cluster_version == f"{version[:3]}.0"
     assert facts.voters == ((facts.members[0].id,) if version > "3.5" else ())
-    assert "is good" in proof.verdict and "74 live keys" in proof.verdict
+    assert "is good" in proof.format_verdict(DASHBOARD_HINTS) and "74 live keys" in proof.format_verdict(
+        DASHBOARD_HINTS
+    )
 
 
 def test_after_a_raised_revision_its_mark_is_no_key_and_no_damage(tmp_path: Path) -> None:
     proof = verify_snapshot(written(tmp_path, RAISED), etcd_hash=True)
-    assert proof.is_good, proof.verdict
+    assert proof.is_good, proof.format_verdict(DASHBOARD_HINTS)
     facts = proof.facts
     # Revision, entries and hash are what etcdutl 3.5.16 prints; `etcdctl get` finds four keys.
     assert facts is not None and facts.etcd_hash == RAISED_HASH
@@ -76,7 +79,7 @@ def test_after_a_raised_revision_its_mark_is_no_key_and_no_damage(tmp_path: Path
     said = dict(facts.descriptions)
     assert "a restore has bumped the revision" in said["history"]
     assert said["keys"] == "4 live (as etcdctl 3.6 and newer counts), 13 entries (up to 3.5)"
-    assert "4 live keys" in proof.verdict
+    assert "4 live keys" in proof.format_verdict(DASHBOARD_HINTS)
 
 
 def test_an_empty_entry_is_the_mark_of_a_raise_only_where_it_can_be(tmp_path: Path) -> None:
@@ -194,7 +197,7 @@ def test_no_damaged_file_is_called_good(seed: int, good: bytes, times: int) -> N
         assert proof.is_good == (bad == good)
         if bad != good:
             assert proof.failed_checks and all(check.message.endswith(".") for check in proof.failed_checks)
-            assert "NOT good" in proof.verdict
+            assert "NOT good" in proof.format_verdict(DASHBOARD_HINTS)
 
 
 @given(seed=st.integers(0, 1 << 48), good=st.sampled_from(FILES), times=st.integers(1, 3))
@@ -206,7 +209,9 @@ def test_with_a_fitting_digest_nothing_but_our_errors_come_out(seed: int, good: 
     with tempfile.TemporaryDirectory() as folder:
         path, other = written(Path(folder), resealed(bad)), written(Path(folder), good, "good.db")
         proof = verify_snapshot(path, etcd_hash=True)
-        assert proof.verdict and {"length", "digest"} <= {check.name for check in proof.checks}
+        assert proof.format_verdict(DASHBOARD_HINTS) and {"length", "digest"} <= {
+            check.name for check in proof.checks
+        }
         try:
             if proof.facts is None or proof.facts.etcd_hash is None:  # its structure is broken
                 assert not proof.is_good
@@ -267,7 +272,7 @@ def test_behind() -> None:
 
 def test_nothing_checked_is_nothing_proven() -> None:
     proof = SnapshotVerification("x.db", 0, "", ())
-    assert not proof.is_good and proof.verdict == "x.db is not verified."
+    assert not proof.is_good and proof.format_verdict(DASHBOARD_HINTS) == "x.db is not verified."
 
 
 def test_hash_of_a_damaged_file(path: Path, version: str) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from etcdtui.guidance.hints import use_hint_style
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
@@ -78,8 +78,7 @@ def test_one_member_down_warns_that_no_more_may_fail() -> None:
     assert assess_cluster_health(view).level is HealthLevel.DEGRADED
     assert "One more failure will lose quorum." in one(view, "member-a3").evidence
     assert "Do not reboot other nodes" in one(view, "member-a3").next_step
-    with use_hint_style(()):
-        step = one(view, "member-a3").next_step
+    step = one(replace(view, hints=HintStyle(())), "member-a3").next_step
     assert step == "Do not reboot other nodes. To see why, run: etcdtui diagnose masternode3"
 
 
@@ -197,8 +196,9 @@ def test_slow_disks_of_several_members_are_one_finding() -> None:
         "Press Enter to diagnose masternode2. It is the"
     )
     assert "masternode3: WAL fsync p99 600 ms" in told.evidence and "storage that they share" in told.evidence
-    with use_hint_style(()):
-        assert one(view, "slow-disk").next_step.startswith("masternode2 is the slowest.")
+    assert one(replace(view, hints=HintStyle(())), "slow-disk").next_step.startswith(
+        "masternode2 is the slowest."
+    )
 
 
 def test_a_slow_member_is_no_effect_of_anothers_slow_disk() -> None:
