@@ -76,12 +76,7 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
             if len(failures) == part_count - 1 and isinstance(exc, Unreachable | TlsFailed | AuthFailed):
                 raise  # the other parts would only run into the same timeout
             failures.append(exc)
-            reason = (
-                "not readable with this login" if isinstance(exc, Forbidden) else sanitize(exc.message, 200)
-            )
-            if isinstance(exc, Forbidden) and exc.permission:
-                reason += f", which lacks the permission “{sanitize(exc.permission)}”"
-            missing.append(f"{label}: {reason.rstrip('.')}.")
+            missing.append(f"{label}: {_describe_read_error(exc)}.")
             return None
 
     etcd = read_part("The etcd operator's conditions", lambda: dict_at(get(ETCD_PATH))) or {}
@@ -112,7 +107,7 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
         raise failures[0]
     latest = count_at(etcd, "status", "latestAvailableRevision")
     behind, installing = _parse_node_statuses(etcd, latest)
-    endpoints = _get_optional(get, operator_activity.build_endpoints_path(latest)) if latest else {}
+    voters, voters_error = _read_revision_voters(get, latest) if latest else (None, "")
     return ApiFacts(
         version=version,
         cluster_id=cluster_id,
@@ -128,7 +123,8 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
         quorum_guard_off=quorum_guard.is_disabled(etcd),
         nodes_behind=behind,
         installing_node=installing,
-        revision_voters=operator_activity.parse_voters(endpoints),
+        revision_voters=voters,
+        revision_voters_error=voters_error,
         lease_renewed=operator_activity.parse_lease_renewal_time(
             _get_optional(get, operator_activity.LEASE_PATH)
         )
@@ -138,6 +134,28 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
         topology=parse_topology(_get_optional(get, INFRASTRUCTURE_PATH)),
         unreadable_parts=tuple(missing),
     )
+
+
+def _describe_read_error(error: EtcdTuiError) -> str:
+    """Return why a request failed, without a full stop."""
+    if not isinstance(error, Forbidden):
+        return sanitize(error.message, 200).rstrip(".")
+    permission = f", which lacks the permission “{sanitize(error.permission)}”" if error.permission else ""
+    return f"not readable with this login{permission}"
+
+
+def _read_revision_voters(get: Get, revision: int) -> tuple[frozenset[int] | None, str]:
+    """Return the voters of a revision, and why they could not be read.
+
+    A missing ConfigMap is not an error, because older releases do not have one.
+    """
+    try:
+        endpoints = dict_at(get(operator_activity.build_endpoints_path(revision)))
+    except NotFound:
+        return None, ""
+    except EtcdTuiError as exc:
+        return None, f"ConfigMap etcd-endpoints-{revision}: {_describe_read_error(exc)}"
+    return operator_activity.parse_voters(endpoints), ""
 
 
 def _add_machines(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) -> tuple[NodeFacts, ...]:

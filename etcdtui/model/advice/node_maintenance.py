@@ -399,6 +399,11 @@ def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReas
         yield make_warning(f"Other operators are rolling out: {join_with_and(other_operators[:4])}.")
     if not blocking and is_revision_pending(view, facts.revision_voters):
         yield make_blocker("An etcd rollout is pending. Wait until it has finished.", Refusal.ROLLOUT_RUNNING)
+    elif not blocking and facts.revision_voters_error:
+        yield make_blocker(
+            f"It is unknown whether an etcd rollout is pending ({facts.revision_voters_error}).",
+            Refusal.NO_API,
+        )
     elif not blocking and not missing:
         yield make_ok_reason("No rollout is running.")
 

@@ -274,6 +274,8 @@ class ApiFacts:
     nodes_behind: tuple[str, ...] = ()  # not yet at the etcd operator's latest revision
     installing_node: str = ""  # the node that the etcd operator is updating
     revision_voters: frozenset[int] | None = None  # member IDs in that revision; None if unknown
+    # Why they could not be read. Empty if they were read, or if the cluster does not record them.
+    revision_voters_error: str = ""
     # When the etcd operator last renewed its lease, in epoch seconds by its own clock.
     lease_renewed: float | None = None
     replicas: int = 0  # expected number of control plane nodes; 0 if unknown

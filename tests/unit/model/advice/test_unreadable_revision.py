@@ -1,0 +1,90 @@
+"""The maintenance check when the voters of the etcd operator's latest revision cannot be read."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from etcdtui.errors import EtcdTuiError, Forbidden, NotFound, TimedOut
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down
+from etcdtui.model.advice.reasons import Weight
+from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.api_objects import ETCD_PATH, collect_api_facts
+from etcdtui.openshift.operator_activity import build_endpoints_path
+from tests.support.clusters.maintenance import good, operators
+from tests.views import api
+
+REVISION = 7
+FOLLOWER_ID = 0xA2
+NO_ROLLOUT = "No rollout is running."
+
+
+def check_maintenance(config_map: dict[str, Any] | EtcdTuiError, *progressing: str) -> MaintenanceVerdict:
+    """Check a healthy cluster whose API answers the request for the ConfigMap with ``config_map``."""
+
+    def get(path: str) -> dict[str, Any]:
+        if path == ETCD_PATH:
+            return {"status": {"latestAvailableRevision": REVISION}}
+        if path != build_endpoints_path(REVISION):
+            return {}
+        if isinstance(config_map, EtcdTuiError):
+            raise config_map
+        return config_map
+
+    facts = collect_api_facts(lambda *_: (), get)
+    reading = api(
+        operators=operators(*progressing),
+        revision_voters=facts.revision_voters,
+        revision_voters_error=facts.revision_voters_error,
+    )
+    return check_take_down(good(api=reading), FOLLOWER_ID)
+
+
+@pytest.mark.parametrize(
+    ("error", "cause"),
+    [
+        (Forbidden("Forbidden.", permission="get configmaps"), "lacks the permission “get configmaps”"),
+        (TimedOut("The API did not respond."), "The API did not respond"),
+        (EtcdTuiError(""), "etcd-endpoints-7"),
+    ],
+)
+def test_unreadable_config_map_blocks_maintenance_as_unknown(error: EtcdTuiError, cause: str) -> None:
+    verdict = check_maintenance(error)
+    (blocker,) = (reason for reason in verdict.reasons if reason.weight is Weight.BLOCKER)
+    assert not verdict.allowed
+    assert blocker.code is Refusal.NO_API
+    assert "unknown whether an etcd rollout is pending" in blocker.message
+    assert cause in blocker.message
+    assert NO_ROLLOUT not in [reason.message for reason in verdict.reasons]
+
+
+@pytest.mark.parametrize(
+    "config_map",
+    [
+        pytest.param(NotFound("Not found."), id="no ConfigMap"),
+        pytest.param({"data": {"MTkyLjE2OC41MC4x": "192.168.50.1"}}, id="older release without member IDs"),
+        pytest.param({"data": {"a1": "", "a2": "", "a3": ""}}, id="same voters"),
+    ],
+)
+def test_absent_or_settled_config_map_allows_maintenance(config_map: dict[str, Any] | EtcdTuiError) -> None:
+    verdict = check_maintenance(config_map)
+    assert verdict.allowed
+    assert NO_ROLLOUT in [reason.message for reason in verdict.reasons]
+
+
+def test_changed_voters_block_maintenance_as_a_pending_rollout() -> None:
+    verdict = check_maintenance({"data": {"a1": "", "a2": ""}})
+    assert verdict.get_messages(Weight.BLOCKER) == (
+        "An etcd rollout is pending. Wait until it has finished.",
+    )
+
+
+def test_running_rollout_is_reported_instead_of_the_unreadable_config_map() -> None:
+    (message,) = check_maintenance(Forbidden("Forbidden."), "etcd").get_messages(Weight.BLOCKER)
+    assert "is rolling out" in message
+
+
+def test_cluster_without_an_api_still_allows_maintenance() -> None:
+    assert check_take_down(good(api=Reading(), api_configured=False), FOLLOWER_ID).allowed
