@@ -16,11 +16,11 @@ trusts() {
 ours() {
   set -- $(LC_ALL=C ls -ldn "$d" 2>/dev/null)
   case $1 in
-    '') if [ ! -e "$d" ] && [ ! -L "$d" ]; then d=/dev/null/missing; return 0; fi; why='it cannot be looked at';;
+    '') if [ ! -e "$d" ] && [ ! -L "$d" ]; then d=/dev/null/missing; return 0; fi; why='it cannot be inspected';;
     l*) why='it is a symbolic link';;
     d????-??-*) if trusts "$3"; then return 0; fi; why="it belongs to user $3";;
     d*) why='others may write into it';;
-    *) why='it is no folder';;
+    *) why='it is not a directory';;
   esac
   echo "$why" >&2
   exit 77; }

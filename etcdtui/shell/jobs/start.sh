@@ -8,7 +8,7 @@ d=$1; id=$2; by=$3; shift 3
 way=
 for w in setsid perl python3; do if command -v $w >/dev/null 2>&1; then way=$w; break; fi; done
 # Without its own session a job could not be identified, nor cancelled with all its processes.
-if [ -z "$way" ]; then echo 'neither setsid nor perl nor python3 is there to detach a job' >&2; exit 1; fi
+if [ -z "$way" ]; then echo 'cannot detach a job without setsid, perl or python3' >&2; exit 1; fi
 case $d in ?*/*) (umask 077; mkdir -p "${d%/*}") || exit 1;; esac
 said=$(mkdir -m 700 "$d" 2>&1)
 ours
@@ -19,7 +19,7 @@ if command -v flock >/dev/null 2>&1; then flock 8; fi
 [ -d "$d/$id" ] || for j in "$d"/*; do
   [ -f "$j/argv" ] && [ ! -e "$j/rc" ] && printf '%s\0' "$@" | cmp -s - "$j/argv" || continue
   state
-  if [ "$state" = running ]; then echo "the same command runs as ${j##*/}; wait for its end" >&2; exit 1; fi
+  if [ "$state" = running ]; then echo "the same command is already running as ${j##*/}; wait for it to finish" >&2; exit 1; fi
 done
 j=$d/$id
 if ! mkdir -m 700 "$j" 2>/dev/null; then

@@ -7,7 +7,7 @@ umask 077
 to=$1 part=${1%/*}/.${1##*/}.etcdtui-part; shift
 if [ -e "$to" ]; then
   [ -e "$part" ] || exit 0
-  echo "$to is there, and $part too, which was never whole: look which of them is the right one" >&2
+  echo "both $to and the incomplete copy $part exist: check which of them is correct" >&2
   exit 1
 fi
 rm -rf -- "$part" || exit 1
@@ -23,9 +23,9 @@ for from; do
   fi
   echo "copying $from to $to"
   cp -a --reflink=auto -- "$from" "$part" && sync && mv -n -T -- "$part" "$to" || exit 1
-  if [ -e "$part" ]; then echo "$to came meanwhile: nothing is written over it" >&2; exit 1; fi
+  if [ -e "$part" ]; then echo "$to appeared during the copy and was not overwritten" >&2; exit 1; fi
   [ -e "$from.put-back" ] || mv -n -T -- "$from" "$from.put-back"
   exit 0
 done
-echo "nothing to be put back to $to: none of $* is there" >&2
+echo "nothing to move back to $to: none of these exists: $*" >&2
 exit 1

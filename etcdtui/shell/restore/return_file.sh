@@ -7,7 +7,7 @@ for from; do
   [ -e "$from" ] || continue
   [ ! -e "$to" ] || mv -n -T -- "$to" "$newer"
   mv -n -T -- "$from" "$to"
-  if [ -e "$from" ]; then echo "$from stays: $to is there, and cannot be moved to $newer" >&2; exit 1; fi
+  if [ -e "$from" ]; then echo "$from was not moved: $to exists and cannot be moved to $newer" >&2; exit 1; fi
   exit 0
 done
 exit 0

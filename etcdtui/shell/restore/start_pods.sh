@@ -6,7 +6,7 @@
 from=$1 to=$2; shift 2
 for pod; do
   [ -e "$to/$pod" ] || [ ! -e "$from/$pod" ] || {
-    echo "putting $pod into $to"
+    echo "copying $pod to $to"
     part=$to/.$pod.etcdtui-part
     cp -p -- "$from/$pod" "$part" && mv -n -T -- "$part" "$to/$pod" && rm -f -- "$part" || exit 1
   }
