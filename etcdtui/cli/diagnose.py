@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import load_cluster_config, make_cluster
+from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
     ETCD_CONNECT_TIMEOUT,
@@ -19,7 +19,7 @@ from etcdtui.cli.session import (
     list_members,
     wait_for_sources,
 )
-from etcdtui.guidance.hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.terminal_output import wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
@@ -71,7 +71,9 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
         if not explained_ids or not all(
             row.is_healthy or row.member.id in explained_ids for row in build_member_rows(view)
         ):
-            view = diagnose_members(cluster, extra_ids=[member.id for member in members])
+            view = diagnose_members(
+                cluster, extra_ids=[member.id for member in members], on_error=print_probe_error
+            )
     finally:
         cluster.close()
     empty_probe = MemberProbeResult(started_at=view.profile.at if view.profile else view.now, duration=0.0)
@@ -134,7 +136,7 @@ def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
     if row is None or not diagnosis.has_problem:
         return ""
     if diagnosis.cause in CLIENT_LOAD_CAUSES and view.audit is None:
-        return format_default_step(diagnosis.cause)
+        return format_default_step(diagnosis.cause, get_hint_style())
     next_step = choose_next_step(view, health, row)
     if (
         next_step.kind is NextStepKind.REPAIR

@@ -9,9 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd import etcdctl_output, stderr_causes
-from etcdtui.etcd.commands import make_member_list_command
-from etcdtui.guidance.hints import choose_wording, format_cli_command, format_diagnosis_hint
+from etcdtui.etcd import stderr_causes
+from etcdtui.guidance.current_hints import (
+    choose_wording,
+    format_cli_command,
+    format_diagnosis_hint,
+    format_key,
+)
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import MAX_VIEW_AGE_SECONDS, assess_member_removal
@@ -38,6 +42,7 @@ from etcdtui.procedures.replace.failure_evidence import (
     weigh_evidence,
 )
 from etcdtui.procedures.states import GateKind
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 QUERY_TIMEOUT = 15.0  # seconds for one request to a host
@@ -128,8 +133,11 @@ def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) 
 
 
 def advise_abandoning() -> str:
-    quorum_guard_key = WriteKey.QUORUM_GUARD
-    return f"Stop, abandon this run ({WriteKey.ABANDON}), and turn the quorum guard on ({quorum_guard_key})."
+    quorum_guard_key = format_key(WriteKey.QUORUM_GUARD)
+    return (
+        f"Stop, abandon this run ({format_key(WriteKey.ABANDON)}), "
+        f"and turn the quorum guard on ({quorum_guard_key})."
+    )
 
 
 def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
@@ -239,17 +247,13 @@ def check_removed_everywhere(context: StepContext, decision: ReplaceDecision) ->
     if not voters:
         return CheckResult(False, "The member list is not known yet.")
     host, access = context.find_etcdctl(decision.host)
-    runner = context.runner(host)
+    etcdctl = EtcdctlClient(context.runner(host), access)
     for row in voters:
         name = row.member.label
-        result = runner.run(
-            make_member_list_command(access, [row.member.client_urls[0]]), timeout=QUERY_TIMEOUT
-        )
-        if not result.ok:
-            problem = stderr_causes.find_cause(result.stderr_text())
-            reason = problem.message if problem else stderr_causes.find_last_error_line(result.stderr_text())
-            return CheckResult(False, f"{name} did not return its member list: {reason or 'no output'}.")
-        listing = etcdctl_output.parse_member_list(result.stdout_text())
+        try:
+            listing = etcdctl.list_members(row.member.client_urls[0])
+        except EtcdctlFailed as error:
+            return CheckResult(False, f"{name} did not return its member list. {error.message}")
         if any(member.id == decision.target.id for member in listing.members):
             return CheckResult(False, f"{decision.name} is still in the member list of {name}.")
     names = join_with_and([row.member.label for row in voters])
@@ -360,7 +364,8 @@ def check_host_reachable(context: StepContext, host: str) -> CheckResult:
         return CheckResult(
             False,
             f"This step runs on {host}, which does not answer: {exc.message} Nothing was done. Try again "
-            f"when it is back. To use another host, stop, abandon this run ({WriteKey.ABANDON}) and "
+            "when it is back. "
+            f"To use another host, stop, abandon this run ({format_key(WriteKey.ABANDON)}) and "
             "start again.",
         )
     return CheckResult(result.ok, f"{host} answers." if result.ok else f"{host} cannot run commands.")
