@@ -332,7 +332,7 @@ def anothers(folder):
     [
         (a_link, "symbolic link"),
         (a_link_to_nothing, "symbolic link"),
-        (a_file, "no folder"),
+        (a_file, "not a directory"),
         (for_the_group, "others may write"),
         (for_the_world, "others may write"),
         (anothers, "belongs to user 65534"),

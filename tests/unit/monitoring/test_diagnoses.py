@@ -84,9 +84,8 @@ def test_watcher_follows_a_failure_from_its_start_to_its_end(monkeypatch: pytest
         """Poll at that time, wait for the probes to finish, and return their total number."""
         clock.monotonic = lambda: at
         watcher.poll()
-        # A thread that ends leaves threading.enumerate() while it is still alive.
-        for thread in watcher._probe_threads.values():
-            thread.join(GIVE_UP)
+        for call in watcher._probe_calls.values():
+            call.wait()
         return len(context.probed)
 
     context.released.set()

@@ -52,7 +52,7 @@ def test_etcdctl_is_run_in_the_container_of_now() -> None:
         return CommandResult(argv, 1, b"", b"")
 
     voice = SimpleNamespace(
-        host="m1", sudo=(), access=HostAccess(container="0123"), runner=SimpleNamespace(run=run)
+        host="m1", sudo=(), access=HostAccess(container="0123"), runner=SimpleNamespace(host="m1", run=run)
     )
     with pytest.raises(CommandFailed):
         query_with_etcdctl(cast(Any, voice), URL)

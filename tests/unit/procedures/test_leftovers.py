@@ -99,7 +99,7 @@ def test_nothing_is_written_over(world: FakeWorld, tmp_path: Path) -> None:
         (folder / "of").write_text(str(folder))
     made = planned(world, tmp_path)
     finished, _ = run(made, Journal(tmp_path / "journal"), go(), UserAnswer(UserChoice.STOP), context=world)
-    assert finished.ending is Ending.FAILED and "etcd-restore-1 is there already" in finished.message
+    assert finished.ending is Ending.FAILED and "etcd-restore-1 already exists" in finished.message
     assert (data / "member-restore-1/of").exists() and (data.parent / "etcd-restore-1/of").exists()
 
 

@@ -229,7 +229,8 @@ def test_failures_are_said_in_words(error: Exception) -> None:
     cluster.hosts["masternode3"].looked = error
     cluster.hosts["masternode1"].tried = error
     probe, _ = cluster.examine()
-    assert probe.own_host_problem is not None and str(error) in probe.own_host_problem.message
+    expected = str(error) if isinstance(error, EtcdTuiError) else "ValueError"
+    assert probe.own_host_problem is not None and expected in probe.own_host_problem.message
     assert [host for host, _ in probe.skipped_hosts] == ["masternode1"]
 
 

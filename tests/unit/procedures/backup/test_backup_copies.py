@@ -493,7 +493,7 @@ def test_a_manifest_that_does_not_arrive_whole_replaces_nothing(tmp_path: Path) 
 
     path = tmp_path / f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
     path.write_text("the good one")
-    with pytest.raises(CommandFailed, match="did not arrive whole"):
+    with pytest.raises(CommandFailed, match="does not match its checksum"):
         manifests.write_to_host(LocalRunner(HOST), (), str(path), b"half of", "0" * 64)
     assert path.read_text() == "the good one"
     assert [p.name for p in tmp_path.iterdir()] == [path.name]

@@ -168,7 +168,7 @@ def test_the_manifest_is_found_where_people_put_it_and_copied_back(tmp_path: Pat
     subprocess.run(command, check=True)
     assert parse_state(looked()).has_manifest and moved.exists()
     again = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert again.returncode != 0 and "is there already" in again.stderr
+    assert again.returncode != 0 and "already exists" in again.stderr
 
 
 def test_what_chrony_says_is_read() -> None:

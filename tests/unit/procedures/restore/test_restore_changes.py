@@ -376,7 +376,7 @@ def test_what_a_way_back_has_changed_is_told_and_it_is_gone_on_with(tmp_path: Pa
         f"{advise_resuming()} On masternode3: moved to {new}. "
         f"On masternode1: {data.clause}; {manifest.clause}."
     )
-    refused = ended("data masternode1", "nothing to be put back", status=1)
+    refused = ended("data masternode1", "nothing to move back", status=1)
     assert list_changes(run_of(tmp_path / "2", *refused, procedure=back)) == ()
 
 

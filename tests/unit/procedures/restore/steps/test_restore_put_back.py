@@ -113,7 +113,7 @@ def test_nothing_is_written_over(place: Place, tmp_path: Path) -> None:
     assert run(step).returncode == 0 and (target / "snap" / "db").read_bytes() == before and kept.exists()
     Path(get_partial_copy_path(str(target))).mkdir()
     done = run(step)
-    assert done.returncode == 1 and "which was never whole" in done.stderr
+    assert done.returncode == 1 and "the incomplete copy" in done.stderr
     assert not verdict(place, step)[0]
 
 
