@@ -180,9 +180,9 @@ class Cluster:
         self._state.wait_for_polls(requested_at, timeout)
         # Right after startup, some locations may not have been listed yet.
         self.wait(are_locations_listed, deadline - time.monotonic())
-        self._state.wait_for_polls(
-            self._trigger_polls(self._backup_watchers.is_manifest_watcher), deadline - time.monotonic()
-        )
+        # The manifests are read last, because they depend on the listings.
+        requested_at = self._trigger_polls(self._backup_watchers.is_manifest_watcher)
+        self._state.wait_for_polls(requested_at, deadline - time.monotonic())
         return self.view()
 
     def wait(self, condition: Callable[[ClusterView], bool], timeout: float) -> ClusterView:
@@ -196,9 +196,8 @@ class Cluster:
         # imported late to speed up startup
         from etcdtui.monitoring.member_probe import MemberProber
 
-        return MemberProber(
-            self, self._selector.list_usable_hosts, self._clock, self.collect_profile
-        ).probe_member(member_id, on_progress)
+        prober = MemberProber(self, self._selector.list_usable_hosts, self._clock, self.collect_profile)
+        return prober.probe_member(member_id, on_progress)
 
     def collect_profile(self) -> None:
         """Take a profile and add it to the view. Blocks. Callers at about the same time share one profile."""
@@ -281,11 +280,8 @@ class Cluster:
         output = "\n".join(
             part for part in (completed.stdout_text().rstrip(), completed.stderr_text().rstrip()) if part
         )
-        return (
-            query_host.host,
-            "\n".join(format_documented_health_commands(layout)),
-            f"{output}\nexit {completed.status}",
-        )
+        typed_commands = "\n".join(format_documented_health_commands(layout))
+        return query_host.host, typed_commands, f"{output}\nexit {completed.status}"
 
     def open_contents(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]

@@ -146,7 +146,8 @@ class ClusterState:
 
     def record_round_trip(self, name: str, seconds: float) -> None:
         """Record a round trip to a host. The listener is notified only if the host was not up before."""
-        now, is_significant = self.clock(), False
+        now = self.clock()
+        is_significant = False
         with self._lock:
             self._round_trips.setdefault(name, deque(maxlen=MAX_ROUND_TRIP_SAMPLES)).append(seconds)
             if name in self._hosts:
@@ -161,6 +162,7 @@ class ClusterState:
         self.update_host(name, lambda host: replace(host, link=host.link.with_problem(problem, now)))
 
     def update_endpoint(self, url: str, update: Callable[[EndpointView], EndpointView]) -> None:
+        """Apply ``update`` to an endpoint, log any change in its problem, and record its metrics."""
         with self._lock:
             if url in self._endpoints:
                 before = self._endpoints[url]
@@ -258,16 +260,16 @@ class ClusterState:
             listing = self._locations.get(location, LocationView(location))
             # An unchanged listing keeps its tuple, whose identity is a cache key, so nothing is regrouped.
             is_unchanged = listing.copies.value == copies
-            copies_to_store = (
-                listing.copies.value if is_unchanged and listing.copies.value is not None else copies
-            )
+            if is_unchanged and listing.copies.value is not None:
+                copies = listing.copies.value
             self._locations[location] = replace(
-                listing, copies=listing.copies.with_value(copies_to_store, self.clock())
+                listing, copies=listing.copies.with_value(copies, self.clock())
             )
         if not is_unchanged:
             # Fill the cache in this thread, so that the UI does not have to.
             _ = self.view().known_backups
-        self._notify(not is_unchanged or listing.copies.problem is not None)
+        had_failed = listing.copies.problem is not None
+        self._notify(is_significant=not is_unchanged or had_failed)
 
     def record_listing_failure(self, location: Location, problem: Problem) -> None:
         with self._lock:
@@ -318,6 +320,7 @@ class ClusterState:
         """
         deadline = time.monotonic() + timeout
         with self._changed:
+            # A source that has been removed has no entry, and so counts as finished.
             while any(
                 self._last_poll_starts.get(source, since) < since for source, since in requested_at.items()
             ):

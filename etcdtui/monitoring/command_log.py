@@ -80,7 +80,8 @@ class CommandLog:
     def record_finish(self, number: int, status: int | None, error: str = "") -> None:
         """Record that a command has finished. Only the first call for a command counts."""
         with self._lock:
-            started_at, record = self._start_times.pop(number, None), self._records.get(number)
+            started_at = self._start_times.pop(number, None)
+            record = self._records.get(number)
             if started_at is not None and record is not None:
                 duration = self._monotonic() - started_at
                 record = replace(record, status=status, seconds=duration, error=error[:MAX_ERROR_CHARS])
@@ -94,7 +95,8 @@ class CommandLog:
         An unreachable host fails every second, which would otherwise push all other records out of the log.
         """
         key = record.host, record.command
-        previous = self._records.get(self._last_failures.pop(key, 0))
+        previous_number = self._last_failures.pop(key, 0)  # records are numbered from 1
+        previous = self._records.get(previous_number)
         if not record.error:
             return 1
         self._last_failures[key] = record.number
@@ -134,9 +136,8 @@ class LoggedRunner:
         except BaseException as error:
             self._log.record_finish(number, None, _describe_error(error))
             raise
-        self._log.record_finish(
-            number, completed.status, "" if completed.ok else _get_last_line(completed.stderr)
-        )
+        error_line = "" if completed.ok else _get_last_line(completed.stderr)
+        self._log.record_finish(number, completed.status, error_line)
         return completed
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:

@@ -82,10 +82,15 @@ class DiagnosisWatcher(Watcher):
         self._probe_calls: dict[int, BackgroundCall[None]] = {}
 
     def poll(self) -> None:
-        view, now = self.state.view(), time.monotonic()
-        previous, self._is_responding = self._is_responding, _find_unhealthy_members(view)
+        """Start a probe of each unhealthy member that is due for one."""
+        view = self.state.view()
+        now = time.monotonic()
+        previous = self._is_responding
+        self._is_responding = _find_unhealthy_members(view)
+        # These members have failed, recovered, or started or stopped responding since the last poll.
         for member_id, _ in previous.items() ^ self._is_responding.items():
-            self._changed_at[member_id], self._next_probe_at[member_id] = now, now + FIRST_PROBE_DELAY_SECONDS
+            self._changed_at[member_id] = now
+            self._next_probe_at[member_id] = now + FIRST_PROBE_DELAY_SECONDS
             self.state.set_probe(member_id, None)  # it explains an earlier state
         self._probe_calls = {
             probed_id: call for probed_id, call in self._probe_calls.items() if call.is_running
@@ -93,9 +98,8 @@ class DiagnosisWatcher(Watcher):
         for member_id in self._is_responding.keys() - self._probe_calls.keys():
             if now >= self._next_probe_at[member_id] and are_hosts_inspected(view):
                 # A new failure may still be changing, so the interval grows with its age.
-                self._next_probe_at[member_id] = now + min(
-                    REPROBE_INTERVAL, now - self._changed_at[member_id]
-                )
+                failure_age = now - self._changed_at[member_id]
+                self._next_probe_at[member_id] = now + min(REPROBE_INTERVAL, failure_age)
                 self._probe_calls[member_id] = BackgroundCall(
                     "probing a member", partial(self._run_probe, member_id, now)
                 )
@@ -105,7 +109,7 @@ class DiagnosisWatcher(Watcher):
 
     def _run_probe(self, member_id: int, started_at: float) -> None:
         probe = self._cluster.probe_member(member_id, lambda partial_result: None)
-        if self._changed_at[member_id] <= started_at:
+        if self._changed_at[member_id] <= started_at:  # otherwise the result is already outdated
             self.state.set_probe(member_id, probe)
 
 
@@ -121,6 +125,7 @@ class ProfileWatcher(Watcher):
         self._running = threading.Lock()
 
     def poll(self) -> None:
+        """Start a profile if the cluster looks slow and the next one is due."""
         elapsed = time.monotonic() - self._last_finished_at
         if elapsed < REPROBE_INTERVAL:
             return
@@ -139,6 +144,7 @@ class ProfileWatcher(Watcher):
         """Do nothing, because a profile records its own errors."""
 
     def _run_profile(self) -> None:
+        """Take a profile, and triple the interval until the next one if it found no bottleneck."""
         from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks  # keeps startup fast
         from etcdtui.model.diagnosis.causes import Confidence
 
@@ -149,10 +155,9 @@ class ProfileWatcher(Watcher):
             self._found_bottleneck = any(
                 diagnosis.confidence is not Confidence.UNSURE for diagnosis in diagnoses
             )
-            self._profile_interval = (
-                REPROBE_INTERVAL
-                if self._found_bottleneck
-                else min(MAX_BUSY_PROFILE_INTERVAL, 3 * self._profile_interval)
-            )
+            if self._found_bottleneck:
+                self._profile_interval = REPROBE_INTERVAL
+            else:
+                self._profile_interval = min(MAX_BUSY_PROFILE_INTERVAL, 3 * self._profile_interval)
             self._last_finished_at = time.monotonic()
             self._running.release()

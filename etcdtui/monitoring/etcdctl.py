@@ -62,21 +62,15 @@ def query_with_etcdctl(query_host: QueryHost, url: str) -> EtcdctlReading:
 
 
 def _check_endpoint_health(etcdctl: EtcdctlClient, url: str) -> tuple[float | None, Problem | None]:
+    """Run ``etcdctl endpoint health``. Return its duration in seconds if it passed, or else the problem."""
     completed = etcdctl.run_unchecked(commands.make_endpoint_health_command(etcdctl.access, [url]))
     try:
-        health = next(
-            (
-                entry
-                for entry in etcdctl_output.parse_endpoint_health(completed.stdout_text())
-                if entry.endpoint == url
-            ),
-            None,
-        )
+        entries = etcdctl_output.parse_endpoint_health(completed.stdout_text())
+        health = next((entry for entry in entries if entry.endpoint == url), None)
     except UnexpectedOutput:
         health = None
     if health is not None and health.healthy:
         return health.took, None
     reason = health.error if health and health.error else "no reason given"
-    return None, find_cause(completed.stderr_text()) or Problem(
-        Fault.NO_QUORUM_READ, f"endpoint health: {reason}."
-    )
+    known_cause = find_cause(completed.stderr_text())
+    return None, known_cause or Problem(Fault.NO_QUORUM_READ, f"endpoint health: {reason}.")

@@ -27,9 +27,10 @@ def list_gateway_ports(url: str, manifest_port: int | None) -> tuple[int, ...]:
 
     ``manifest_port`` is the HTTP-only port from the manifest on the member's own host, if that is known.
     """
-    main_port = get_client_port(url)
-    http_port = manifest_port or (SPLIT_HTTP_PORT if main_port == 2379 else main_port)
-    return tuple(dict.fromkeys((main_port, http_port)))
+    client_port = get_client_port(url)
+    default_http_port = SPLIT_HTTP_PORT if client_port == 2379 else client_port
+    http_port = manifest_port or default_http_port
+    return (client_port,) if http_port == client_port else (client_port, http_port)
 
 
 def open_gateway_pipe(
@@ -39,8 +40,9 @@ def open_gateway_pipe(
 
     Raises the errors of ``Runner.stream``.
     """
-    url_parts, access = urlsplit(url), query_host.access
-    address, port_number = url_parts.hostname or "", port or get_client_port(url)
+    access = query_host.access
+    address = urlsplit(url).hostname or ""
+    port_number = port or get_client_port(url)
     files = {"certificate": access.certificate, "key": access.key, "ca": access.ca}
     if access.openssl:
         argv = make_openssl_pipe_command(

@@ -45,7 +45,8 @@ def list_keys(
     access = query_host.access.make_client_access(query_host.sudo).with_container_lookup
     etcdctl = EtcdctlClient(query_host.runner, access)
     revision_by_key: dict[bytes, int] = {}
-    last_key, revision, total = b"", 0, 0
+    last_key = b""
+    revision = total = 0  # both are taken from the first page; --rev=0 means the current revision
     while not cancelled():
         options = (
             "--from-key",
@@ -68,6 +69,7 @@ def list_keys(
             revision_by_key[last_key] = mod_revision
         progress(len(revision_by_key), total)
         if page.get("more") is not True:
+            # The order within a transaction and the size are unknown, so both are 0.
             entries = (LiveKey(key, (key_revision, 0), 0) for key, key_revision in revision_by_key.items())
             return ListedKeys(tuple(sorted(entries, key=lambda entry: entry.revision)), revision)
         if len(revision_by_key) == previous_count:

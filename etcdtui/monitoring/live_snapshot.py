@@ -75,6 +75,7 @@ def _open_temporary_snapshot(
     cancelled: Callable[[], bool],
     fallback_hint: str,
 ) -> Iterator[Path]:
+    """Download a snapshot into an unnamed temporary file, and yield a path that is valid inside the block."""
     endpoint = view.choose_best_endpoint()
     if endpoint is None or endpoint.status.value is None:
         raise Unreachable(
@@ -106,7 +107,8 @@ def _has_gateway(query_host: QueryHost, endpoint: EndpointView) -> bool:
 
 def _check_temp_space(needed_bytes: int) -> None:
     directory = tempfile.gettempdir()
-    if (free_bytes := shutil.disk_usage(directory).free) < needed_bytes + MIN_FREE_BYTES:
+    free_bytes = shutil.disk_usage(directory).free
+    if free_bytes < needed_bytes + MIN_FREE_BYTES:
         raise NotAllowed(
             f"The snapshot temporarily needs {format_size(needed_bytes + MIN_FREE_BYTES)} in {directory}, "
             f"but only {format_size(free_bytes)} is free.",

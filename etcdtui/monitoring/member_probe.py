@@ -116,17 +116,15 @@ class _ProbeRun:
     def __init__(
         self, prober: MemberProber, view: ClusterView, member: Member, on_progress: ProbeCallback
     ) -> None:
-        self._prober, self._cluster, self._clock, self._on_progress = (
-            prober,
-            prober.cluster,
-            prober.clock,
-            on_progress,
-        )
+        self._prober = prober
+        self._cluster = prober.cluster
+        self._clock = prober.clock
+        self._on_progress = on_progress
         self._member = member
         self._own_host = view.find_member_host(member)
         self._targets = _list_targets(member)
         self._hosts = view.hosts
-        node = (self._own_host.node if self._own_host else "") or member.name
+        node = self._own_host.node if self._own_host and self._own_host.node else member.name
         # Skip an API that is down, instead of waiting for its timeout.
         api_is_responding = view.api_configured and view.api.problem is None
         self._node = node if api_is_responding and view.is_name_owner(member) else ""
@@ -138,6 +136,7 @@ class _ProbeRun:
         self._is_finished = False
 
     def run(self) -> MemberProbeResult:
+        """Run all checks in parallel until they finish, the diagnosis is final, or the probe times out."""
         started_at = time.monotonic()
         checks = self._plan_checks()
         self._probe = replace(self._probe, pending=tuple(check_name for check_name, _ in checks))
@@ -149,18 +148,19 @@ class _ProbeRun:
         with self._result_arrived:
             while self._probe.pending:
                 elapsed = time.monotonic() - started_at
-                if elapsed >= PROBE_TIMEOUT or (
-                    elapsed >= QUICK_RESULT_SECONDS and self._is_diagnosis_final()
-                ):
+                if elapsed >= PROBE_TIMEOUT:
                     break
-                self._result_arrived.wait(
-                    (QUICK_RESULT_SECONDS if elapsed < QUICK_RESULT_SECONDS else PROBE_TIMEOUT) - elapsed
-                )
+                if elapsed >= QUICK_RESULT_SECONDS and self._is_diagnosis_final():
+                    break
+                next_deadline = QUICK_RESULT_SECONDS if elapsed < QUICK_RESULT_SECONDS else PROBE_TIMEOUT
+                self._result_arrived.wait(next_deadline - elapsed)
             self._is_finished = True
-            unfinished, elapsed = self._probe.pending, time.monotonic() - started_at
+            unfinished = self._probe.pending
+            elapsed = time.monotonic() - started_at
             final = replace(self._probe, pending=(), duration=elapsed)
         if unfinished:
             timeout_problem = Problem(Fault.SILENT, f"no response within {elapsed:.0f} s")
+            # The remaining checks are named after hosts. A host counts as skipped if it delivered nothing.
             accounted_for = {
                 _OWN_HOST_CHECK,
                 _MACHINE_CHECK,
@@ -186,6 +186,9 @@ class _ProbeRun:
         )
 
     def _plan_checks(self) -> list[tuple[str, Callable[[], MemberProbeResult]]]:
+        """Return the checks to run, each with its name. Hosts that cannot try the ports are recorded as
+        skipped.
+        """
         checks: list[tuple[str, Callable[[], MemberProbeResult]]] = []
         query_hosts = {query_host.host: query_host for query_host in self._prober.list_query_hosts()}
         for host in self._hosts:
@@ -196,7 +199,7 @@ class _ProbeRun:
                 and query_host.access.openssl
                 and self._targets
             ):
-                checks.append((host.name, lambda source=query_host: self._check_ports_with_retry(source)))  # type: ignore[misc]
+                checks.append((host.name, partial(self._check_ports_with_retry, query_host)))
             elif self._targets:
                 self._probe = replace(
                     self._probe,
@@ -262,12 +265,11 @@ class _ProbeRun:
         ]
         if not timed_out or not self._merge_result(first_result):
             return first_result
-        return self._check_ports(
-            query_host,
-            CONNECTED_PORT_TIMEOUT if any(attempt.connected for attempt in timed_out) else PORT_TIMEOUT,
-        )
+        was_connected = any(attempt.connected for attempt in timed_out)
+        return self._check_ports(query_host, CONNECTED_PORT_TIMEOUT if was_connected else PORT_TIMEOUT)
 
     def _check_ports(self, query_host: QueryHost, seconds: int) -> MemberProbeResult:
+        """Try the member's ports from one host, waiting up to ``seconds`` for each."""
         argv = build_connect_script(
             self._cluster.get_read_layout(query_host.host, etcd=True),
             query_host.access,
@@ -284,6 +286,9 @@ class _ProbeRun:
         return MemberProbeResult(attempts=attempts)
 
     def _inspect_host(self, host: HostView) -> MemberProbeResult:
+        """Read the state of the member's own host. From inside the etcd pod, its containers come from the
+        API.
+        """
         layout = self._cluster.get_read_layout(host.name)
         started_at = self._clock()
         completed = self._cluster.runner(host.name).run(
@@ -306,7 +311,8 @@ class _ProbeRun:
         """Return the state of etcd's containers from the API, for a host whose container runtime is
         inaccessible.
         """
-        api, path = self._cluster.get_api_client(), f"{PODS_PATH}/{format_pod_name(host.node or host.name)}"
+        api = self._cluster.get_api_client()
+        path = f"{PODS_PATH}/{format_pod_name(host.node or host.name)}"
         logs = []
         for query in pod_containers.build_log_queries():
             try:
@@ -336,11 +342,9 @@ def _make_failed_result(check_name: str, problem: Problem) -> MemberProbeResult:
     """Return the result of a check that failed. An unreachable API is reported elsewhere."""
     if check_name == _MACHINE_CHECK:
         return MemberProbeResult()
-    return (
-        MemberProbeResult(own_host_problem=problem)
-        if check_name == _OWN_HOST_CHECK
-        else MemberProbeResult(skipped_hosts=((check_name, problem),))
-    )
+    if check_name == _OWN_HOST_CHECK:
+        return MemberProbeResult(own_host_problem=problem)
+    return MemberProbeResult(skipped_hosts=((check_name, problem),))
 
 
 def _list_targets(member: Member) -> tuple[tuple[Port, str, int], ...]:

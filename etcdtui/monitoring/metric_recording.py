@@ -37,10 +37,14 @@ def record_endpoint_metrics(
 def _extract_new_samples(
     before: EndpointView, after: EndpointView, member: str, labels: Mapping[int, str]
 ) -> Iterator[tuple[GraphMetric, str, float | None]]:
-    reads, status, metrics = after.reads, after.status.value, after.metrics.value
+    """Yield (metric, member label, value) for each reading that has changed. None means no sample."""
+    reads = after.reads
+    status = after.status.value
+    metrics = after.metrics.value
     if reads is not before.reads:
         if reads.problem is not None:
-            yield GraphMetric.READ, member, None if reads.problem.fault is Fault.NOT_QUERIED else FAILED_READ
+            was_queried = reads.problem.fault is not Fault.NOT_QUERIED
+            yield GraphMetric.READ, member, FAILED_READ if was_queried else None
         # etcdctl's time is not a latency
         elif reads.value is not None and after.transport is EndpointTransport.PIPE:
             yield GraphMetric.READ, member, reads.value.linearizable

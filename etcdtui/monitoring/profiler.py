@@ -74,9 +74,9 @@ def take_profile(
     own_hosts = {
         row.member.id: pipe_hosts[row.host.name] for row in rows if row.host and row.host.name in pipe_hosts
     }
-    query_host_by_member = {
-        row.member.id: own_hosts.get(row.member.id) or next(iter(pipe_hosts.values()), None) for row in rows
-    }
+    # Each member is queried from its own host if possible, and otherwise from any other.
+    any_pipe_host = next(iter(pipe_hosts.values()), None)
+    query_host_by_member = {row.member.id: own_hosts.get(row.member.id, any_pipe_host) for row in rows}
     metrics_calls = [
         _start_part(partial(_measure_member, query_host_by_member[row.member.id], row)) for row in rows
     ]
@@ -93,11 +93,11 @@ def take_profile(
     all_metrics = [call.wait() for call in metrics_calls]
     loads = [call.wait() for call in load_calls]
     round_trips = {member_ids: call.wait() for member_ids, call in round_trip_calls.items()}
-    pings = {
-        row.member.id: metrics.value[1]
-        for row, metrics in zip(rows, all_metrics, strict=True)
-        if row.member.id in own_hosts and isinstance(metrics, Value)
-    }
+    pings: dict[int, tuple[float, ...]] = {}  # only for members that were pinged from their own host
+    for row, outcome in zip(rows, all_metrics, strict=True):
+        if row.member.id in own_hosts and isinstance(outcome, Value):
+            _, member_pings = outcome.value
+            pings[row.member.id] = member_pings
     members = [
         _build_member_profile(row, metrics, load, pings.get(row.member.id, ()))
         for row, metrics, load in zip(rows, all_metrics, loads, strict=True)
@@ -117,10 +117,10 @@ def take_profile(
     ]
     writes = early_sample.value if isinstance(early_sample, Value) else None
     if busy_rows and writes is None:
-        late_sample = BackgroundCall(
-            "sampling the writes",
-            partial(_watch_and_sample_writes, query_host_by_member[busy_rows[0].member.id], busy_rows[0]),
-        ).wait()
+        # The metrics show heavy writes that the early sample missed, so sample them now.
+        busy_row = busy_rows[0]
+        sample_late = partial(_watch_and_sample_writes, query_host_by_member[busy_row.member.id], busy_row)
+        late_sample = BackgroundCall("sampling the writes", sample_late).wait()
         writes = late_sample.value if isinstance(late_sample, Value) else None
     return Profile(clock(), tuple(members), tuple(links), writes)
 
@@ -156,7 +156,8 @@ def _build_member_profile(
     load: Outcome[_LoadAndSlowRanges],
     pings: Sequence[float],
 ) -> MemberProfile:
-    response_delay = sum(pings) / len(pings) - min(pings) if pings else None
+    """Combine a member's measurements into its profile. A missing part is recorded as the problem."""
+    response_delay = sum(pings) / len(pings) - min(pings) if pings else None  # the mean minus the fastest
     member_profile = MemberProfile(row.member.id, response_delay=response_delay)
     if isinstance(load, Value):
         host, ranges = load.value
@@ -164,7 +165,8 @@ def _build_member_profile(
     else:
         member_profile = replace(member_profile, problem=_explain_missing_part(load))
     if isinstance(metrics, Value):
-        return replace(member_profile, metrics=metrics.value[0])
+        disk_metrics, _ = metrics.value
+        return replace(member_profile, metrics=disk_metrics)
     return replace(member_profile, problem=_explain_missing_part(metrics))
 
 
@@ -190,8 +192,10 @@ def _scrape_metrics(pipe: GatewayPipe) -> Scrape:
 
 
 def _measure_member(query_host: QueryHost | None, row: MemberHealth) -> _MetricsAndPings:
+    """Scrape the member's metrics at both ends of the sample window, and ping it in between."""
     with contextlib.closing(_open_member_pipe(query_host, row)) as pipe:
-        first_scrape, pings = _scrape_metrics(pipe), []
+        first_scrape = _scrape_metrics(pipe)
+        pings = []
         while time.monotonic() - first_scrape.taken_at < SAMPLE_WINDOW_SECONDS:
             pings.append(_time_request(pipe, gateway_api.make_ping_request()))
             time.sleep(PING_INTERVAL)
@@ -207,6 +211,7 @@ def _measure_peer_round_trip(query_host: QueryHost, row: MemberHealth) -> float:
     with contextlib.closing(open_gateway_pipe(query_host, url, urlsplit(url).port or 2380)) as pipe:
         _time_request(pipe, _PEER_PROBE_REQUEST)  # includes the TLS handshake
         times = [_time_request(pipe, _PEER_PROBE_REQUEST)]
+        # Stop early once one round trip is fast, or half of the sample window is used up.
         while (
             len(times) < MAX_PEER_PINGS
             and min(times) > RESPONSIVE_PROCESS_SECONDS / 2
@@ -219,23 +224,24 @@ def _measure_peer_round_trip(query_host: QueryHost, row: MemberHealth) -> float:
 def _read_host_load(
     cluster: ProbedCluster, row: MemberHealth, clock: Callable[[], float]
 ) -> _LoadAndSlowRanges:
+    """Measure the load on the member's host, and read the slow reads from etcd's log."""
     if row.host is None:
         raise Unreachable(f"The host of {row.member.label} is not known.")
-    name, layout = row.host.name, cluster.get_read_layout(row.host.name)
+    name = row.host.name
+    layout = cluster.get_read_layout(name)
     completed = cluster.runner(name).run(
         build_load_script(layout, SAMPLE_WINDOW_SECONDS, CONTAINER_RUNTIME_TIMEOUT), timeout=PROFILE_TIMEOUT
     )
     if not completed.ok:
         raise make_script_error(name, completed.status, completed.stderr_text())
     load, ranges = parse_load(completed.stdout, name)
-    if has_exec_prefix(layout.sudo):
+    if has_exec_prefix(layout.sudo):  # the script ran inside the etcd pod
         load = replace(load, other_processes=())  # a container sees only its own processes
         with contextlib.suppress(EtcdTuiError):
             path = f"{PODS_PATH}/{format_pod_name(row.host.node or name)}/log"
-            ranges = parse_slow_ranges(
-                cluster.get_api_client().get_text(path, pod_containers.build_log_queries()[0]).split("\n"),
-                clock(),
-            )
+            current_log_query = pod_containers.build_log_queries()[0]
+            log_text = cluster.get_api_client().get_text(path, current_log_query)
+            ranges = parse_slow_ranges(log_text.split("\n"), clock())
     return load, ranges
 
 
@@ -251,11 +257,9 @@ def _sample_writes_if_busy(
     }
     time.sleep(SAMPLE_WINDOW_SECONDS - WRITE_SAMPLE_SECONDS)
     for row in build_member_rows(cluster.view()):
-        new_revisions = (
-            row.status.revision - initial_revisions.get(row.member.id, row.status.revision)
-            if row.status
-            else 0
-        )
+        if row.status is None:
+            continue
+        new_revisions = row.status.revision - initial_revisions.get(row.member.id, row.status.revision)
         # Statuses arrive every second, so these two are up to two seconds apart.
         if new_revisions >= 2 * LOOP_WRITES_PER_SECOND:
             return _watch_and_sample_writes(query_host_by_member.get(row.member.id), row)
@@ -263,6 +267,8 @@ def _sample_writes_if_busy(
 
 
 def _watch_and_sample_writes(query_host: QueryHost | None, row: MemberHealth) -> WriteSample | None:
+    """Watch all keys for ``WRITE_SAMPLE_SECONDS`` and summarize the writes. Return None on any error."""
+
     def download(pipe: GatewayPipe) -> Iterator[bytes]:
         deadline = time.monotonic() + WRITE_SAMPLE_SECONDS
         with contextlib.suppress(TimedOut):

@@ -27,6 +27,7 @@ class QuorumRecheck(Watcher):
         self._observing_since = 0.0
 
     def poll(self) -> None:
+        """Switch to another query host once the current one has seen the failures for long enough."""
         view = self.state.view()
         failed_rows = _list_unconfirmed_failures(view)
         if not failed_rows:

@@ -15,13 +15,34 @@ from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.shell import load_script
 
 _READ_ONLY_SCRIPTS = (
-    *("backup/upload_state", "backup/list", "backup/manifests", "backup/send", "backup/verify"),
-    *("jobs/remove", "jobs/poll", "locks/release", "locks/refresh", "locks/take"),  # etcdtui's own records
-    *("probe/access", "probe/changes", "probe/endpoint", "probe/quick", "probe/host", "probe/member"),
-    *("probe/audit", "probe/load"),
-    *("repair/disk_usage", "repair/host_state", "replace/etcd_state"),
-    *("restore/api_ready", "restore/data", "restore/host_state", "restore/leftovers", "restore/page"),
+    "backup/upload_state",
+    "backup/list",
+    "backup/manifests",
+    "backup/send",
+    "backup/verify",
+    "probe/access",
+    "probe/changes",
+    "probe/endpoint",
+    "probe/quick",
+    "probe/host",
+    "probe/member",
+    "probe/audit",
+    "probe/load",
+    "repair/disk_usage",
+    "repair/host_state",
+    "replace/etcd_state",
+    "restore/api_ready",
+    "restore/data",
+    "restore/host_state",
+    "restore/leftovers",
+    "restore/page",
     "restore/report",
+    # These change only etcdtui's own records.
+    "jobs/remove",
+    "jobs/poll",
+    "locks/release",
+    "locks/refresh",
+    "locks/take",
 )
 _READ_ONLY_PROGRAMS = frozenset({"cat", "true", "test"})
 _READ_ONLY_ETCDCTL_COMMANDS = frozenset(
@@ -37,17 +58,18 @@ _READ_ONLY_ETCDCTL_COMMANDS = frozenset(
 
 def is_read_only_command(argv: Sequence[str]) -> bool:
     """Return whether the command changes neither the host nor the cluster."""
-    command = split_sudo_prefix(argv)[1]
+    _, command = split_sudo_prefix(argv)
     if not command:
         return False
-    if command[0].rpartition("/")[2] in _READ_ONLY_PROGRAMS or not _load_read_only_scripts().isdisjoint(
-        command
-    ):
+    program = command[0].rpartition("/")[2]
+    if program in _READ_ONLY_PROGRAMS:
+        return True
+    if any(argument in _load_read_only_scripts() for argument in command):  # a script's text is an argument
         return True
     if "s_client" in command:  # the permanent connection to etcd
         return True
     runs_etcdctl = any(argument.rpartition("/")[2] == "etcdctl" for argument in command)
-    return runs_etcdctl and not _READ_ONLY_ETCDCTL_COMMANDS.isdisjoint(pairwise(command))
+    return runs_etcdctl and any(pair in _READ_ONLY_ETCDCTL_COMMANDS for pair in pairwise(command))
 
 
 @cache

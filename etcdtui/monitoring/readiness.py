@@ -46,6 +46,7 @@ def has_verdict(view: ClusterView) -> bool:
         for host in view.hosts
         if host.access_method is AccessMethod.API
     )
+    # A request through the API that timed out is worth waiting for again, as long as the API itself responds.
     will_retry = view.api.problem is None and any(
         problem is not None and problem.fault is Fault.SILENT for problem in problems
     )
@@ -69,11 +70,11 @@ def has_enough_metrics(view: ClusterView) -> bool:
         if not row.is_voting or row.endpoint is None or row.endpoint.transport is not EndpointTransport.PIPE:
             continue
         metrics = row.endpoint.metrics.value
-        if row.endpoint.metrics.problem is None and (
-            metrics is None
-            or metrics.window is None
-            or (metrics.window < MIN_WINDOW_SECONDS and has_signs_of_slowness(metrics))
-        ):
+        if row.endpoint.metrics.problem is not None:
+            continue  # the scrape failed, so there is nothing to wait for
+        if metrics is None or metrics.window is None:
+            return False
+        if metrics.window < MIN_WINDOW_SECONDS and has_signs_of_slowness(metrics):
             return False
     return True
 

@@ -56,6 +56,7 @@ class SavedClusterState:
         return self._inventory
 
     def save_if_changed(self, view: ClusterView, hosts: Iterable[ConfiguredHost]) -> None:
+        """Save the inventory if anything but its time has changed. A provisional member list is ignored."""
         old = self._inventory
         member_list, listed_at = view.members.value, view.members.read_at or 0.0
         if member_list is None or member_list.is_provisional:
@@ -68,7 +69,8 @@ class SavedClusterState:
             view.openshift.cluster_id,
             self._api_cluster or old.api_cluster,
         )
-        if replace(new, at=0.0) != replace(old, at=0.0) and (new.members or new.hosts):
+        has_changed = replace(new, at=0.0) != replace(old, at=0.0)
+        if has_changed and (new.members or new.hosts):
             self._inventory = new
             save_inventory(self._path, new)
 
@@ -105,20 +107,22 @@ def _read_inventory_file(path: Path) -> Inventory:
 def save_inventory(path: Path, inventory: Inventory) -> None:
     """Save the inventory atomically. A full or read-only disk is ignored."""
     members = inventory.members
-    raw = {
-        "hosts": inventory.hosts,
-        "at": inventory.at,
-        "speaking": inventory.query_host,
-        "openshift_id": inventory.openshift_id,
-        "api_cluster": inventory.api_cluster,
-        "members": members
-        and {
+    raw_members = None
+    if members is not None:
+        raw_members = {
             "cluster_id": members.cluster_id,
             "members": [
                 [member.id, member.name, list(member.peer_urls), list(member.client_urls), member.learner]
                 for member in members.members
             ],
-        },
+        }
+    raw = {
+        "hosts": inventory.hosts,
+        "at": inventory.at,
+        "speaking": inventory.query_host,  # the key's name is kept so that existing files stay readable
+        "openshift_id": inventory.openshift_id,
+        "api_cluster": inventory.api_cluster,
+        "members": raw_members,
     }
     write_json_atomically(path, raw)
 

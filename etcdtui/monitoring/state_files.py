@@ -19,7 +19,9 @@ def make_state_file_name(cluster: str) -> str:
     that differ only in those characters.
     """
     stem = make_safe_name(cluster).lstrip(".") or "_"
-    return f"{stem if stem == cluster else qualify_name(stem, cluster)}.json"
+    if stem != cluster:
+        stem = qualify_name(stem, cluster)
+    return f"{stem}.json"
 
 
 def write_json_atomically(path: Path, data: object) -> None:

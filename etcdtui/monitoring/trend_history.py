@@ -27,32 +27,41 @@ class TrendHistory:
         self._cache: dict[str, Points] | None = None
 
     def add_sample(self, key: str, timestamp: float, value: int) -> Points:
-        """Add a sample unless the last one is less than ``interval`` seconds old. Return all samples for
-        ``key``.
+        """Add a sample unless the newest is less than ``interval`` seconds old.
+
+        Return all samples for ``key``, oldest first.
         """
         with self._lock:
             if self._cache is None:
                 self._cache = _load_history(self._path)
-            points = self._cache.get(key, ())
-            if points and 0 <= timestamp - points[-1][0] < self._interval:
-                return points
-            # Another process may have written in the meantime. Samples in the future come from a wrong clock.
+            cached_samples = self._cache.get(key, ())
+            if cached_samples and 0 <= timestamp - _get_newest_time(cached_samples) < self._interval:
+                return cached_samples
+            # Reload the file, because another process may have added samples in the meantime.
             saved = _load_history(self._path)
+            cutoff = timestamp - self._retention
+            # Drop expired samples, and samples in the future, which come from a wrong clock.
             samples = tuple(
-                point
-                for point in saved.get(key, points)
-                if timestamp - self._retention < point[0] < timestamp
+                (sampled_at, sampled_value)
+                for sampled_at, sampled_value in saved.get(key, cached_samples)
+                if cutoff < sampled_at < timestamp
             )
-            if not samples or timestamp - samples[-1][0] >= self._interval:
+            if not samples or timestamp - _get_newest_time(samples) >= self._interval:
                 samples = (*samples, (timestamp, value))
-            unexpired = {
+            # Forget the keys whose samples have all expired.
+            self._cache = {
                 other_key: other_samples
                 for other_key, other_samples in saved.items()
-                if other_samples and other_samples[-1][0] > timestamp - self._retention
+                if other_samples and _get_newest_time(other_samples) > cutoff
             }
-            self._cache = unexpired | {key: samples}
+            self._cache[key] = samples
             write_json_atomically(self._path, self._cache)
             return samples
+
+
+def _get_newest_time(samples: Points) -> float:
+    timestamp, _ = samples[-1]
+    return timestamp
 
 
 def _load_history(path: Path) -> dict[str, Points]:
@@ -60,8 +69,8 @@ def _load_history(path: Path) -> dict[str, Points]:
     try:
         data = json.loads(path.read_text(encoding="utf-8"))
         return {
-            str(key): tuple((float(timestamp), int(value)) for timestamp, value in points)
-            for key, points in data.items()
+            str(key): tuple((float(timestamp), int(value)) for timestamp, value in samples)
+            for key, samples in data.items()
         }
     except (OSError, ValueError, TypeError, AttributeError):
         return {}

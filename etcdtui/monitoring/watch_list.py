@@ -51,13 +51,12 @@ class WatchList:
         backup_watchers: BackupWatchers,
         explain_lock: Callable[[Lock], Lock],
     ) -> None:
-        self._config, self._state, self._saved_state, self._transports = (
-            config,
-            state,
-            saved_state,
-            transports,
-        )
-        self._backup_watchers, self._explain_lock = backup_watchers, explain_lock
+        self._config = config
+        self._state = state
+        self._saved_state = saved_state
+        self._transports = transports
+        self._backup_watchers = backup_watchers
+        self._explain_lock = explain_lock
         self.selector = QueryHostSelector(state, self._handle_query_host_change)
         self.registry = HostRegistry(config)
         self.unknown_keys = UnknownHostKeys()
@@ -93,6 +92,7 @@ class WatchList:
         self._names_known.wait(timeout)
 
     def _start_initial_watchers(self) -> None:
+        """Start watching the configured and the saved hosts, then the API and the stores."""
         inventory = self._saved_state.load()
         if inventory.members is not None:
             self._state.set_provisional_members(inventory.members, inventory.at)
@@ -110,8 +110,14 @@ class WatchList:
         if self._config.kubeconfig is not None:
             # Importing kubernetes slows down every thread, so wait for the first verdict.
             self._state.wait(lambda view: self._closed or is_verdict_due(view), MAX_API_START_DELAY_SECONDS)
-            login = self._config.kubeconfig or None, self._config.context
-            self.start_watchers(ApiWatcher(*login, self._state, self.handle_nodes, self.handle_api_response))
+            api_watcher = ApiWatcher(
+                self._config.kubeconfig or None,
+                self._config.context,
+                self._state,
+                self.handle_nodes,
+                self.handle_api_response,
+            )
+            self.start_watchers(api_watcher)
         self.start_watchers(*self._backup_watchers.store_watchers)
 
     def start_watchers(self, *watchers: Watcher) -> None:
@@ -125,6 +131,7 @@ class WatchList:
     # hosts
 
     def _add_host(self, host: ConfiguredHost) -> None:
+        """Register a host and start its watchers, unless it is already known."""
         with self._lock:
             if self._closed or self._transports.find(host.name):
                 return
@@ -184,8 +191,9 @@ class WatchList:
             self.persist_inventory()
 
     def _handle_host_access(self, host: ConfiguredHost, access: HostAccess) -> None:
-        """Watch the endpoints from a host's etcd.env. They correct a saved member list until a member
-        responds.
+        """Merge the host's duplicates, and watch the endpoints that its etcd.env lists.
+
+        Those endpoints correct a saved member list until a member reports the real one.
         """
         self.merge_duplicate_hosts(host, access)
         if self._state.has_live_member_list or not access.endpoints:
@@ -224,7 +232,10 @@ class WatchList:
     # members
 
     def handle_member_list(self, member_list: MemberList, has_leader: bool) -> None:
-        """Handle a member list. ``has_leader`` says whether the member that reported it has a leader."""
+        """Store a member list, and watch its endpoints and any new hosts.
+
+        ``has_leader`` says whether the member that reported it has a leader.
+        """
         previous = self._state.view().members
         known_members = previous.value
         is_previous_current = (
@@ -253,6 +264,7 @@ class WatchList:
         self.persist_inventory()
 
     def _watch_endpoints(self, urls: Sequence[str]) -> None:
+        """Start a watcher for each new endpoint in ``urls``, and stop the watchers of all unlisted ones."""
         with self._lock:
             added, removed = self._state.set_endpoints(urls)
             to_stop = [self._endpoint_watchers.pop(url) for url in removed if url in self._endpoint_watchers]

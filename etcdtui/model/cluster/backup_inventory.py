@@ -34,14 +34,12 @@ def find_unavailable_locations(view: ClusterView) -> frozenset[Location]:
         if host.link.problem or host.facts.problem or not _has_complete_listing(host)
     )
     host_locations = {Location(LocationKind.HOST, host.name) for host in unavailable_hosts}
-    return frozenset(
-        host_locations
-        | {
-            listing.location
-            for listing in view.locations
-            if not (listing.location.is_host or listing.is_listed)
-        }
-    )
+    other_locations = {
+        listing.location
+        for listing in view.locations
+        if not listing.location.is_host and not listing.is_listed
+    }
+    return frozenset(host_locations | other_locations)
 
 
 def _has_complete_listing(host: HostView) -> bool:
@@ -78,10 +76,10 @@ def find_pending_uploads(view: ClusterView, stores: Iterable[str]) -> tuple[tupl
     newest local backup. Stores that cannot be listed are skipped because their contents are unknown.
     """
     available_locations = {listing.location for listing in view.locations if listing.is_listed}
-    own_backups, all_backups = IdentityKey(_list_own_verified_backups(view)), IdentityKey(view.known_backups)
-    available_stores = [
-        store for name in stores if (store := Location(LocationKind.STORE, name)) in available_locations
-    ]
+    own_backups = IdentityKey(_list_own_verified_backups(view))
+    all_backups = IdentityKey(view.known_backups)
+    requested_stores = [Location(LocationKind.STORE, name) for name in stores]
+    available_stores = [store for store in requested_stores if store in available_locations]
     return tuple(
         (backup, store.name)
         for store in available_stores
@@ -137,42 +135,41 @@ def _find_backups_missing_from_store(
     own_backups: IdentityKey[tuple[Backup, ...]],
     all_backups: IdentityKey[tuple[Backup, ...]],
 ) -> tuple[Backup, ...]:
-    local_backups = [
-        backup
-        for backup in own_backups.value
-        if (copy := backup.find_copy(LOCAL_MACHINE)) and copy.is_verified
-    ]
-    uploaded_backups = [
-        backup
-        for backup in all_backups.value
-        if (copy := backup.find_copy(store)) and _is_fully_uploaded(copy)
-    ]
-    newest_upload_time = max(
+    """Return the verified local backups that ``store`` still needs. The lists are sorted newest first."""
+
+    def has_verified_local_copy(backup: Backup) -> bool:
+        copy = backup.find_copy(LOCAL_MACHINE)
+        return copy is not None and copy.is_verified
+
+    def is_in_store(backup: Backup) -> bool:
+        copy = backup.find_copy(store)
+        return copy is not None and _is_fully_uploaded(copy)
+
+    local_backups = [backup for backup in own_backups.value if has_verified_local_copy(backup)]
+    uploaded_backups = [backup for backup in all_backups.value if is_in_store(backup)]
+    # A dirty backup (taken with --force) does not replace a clean one, so it never counts as the newest.
+    newest_uploaded_time = max(
         (backup.taken_at or 0.0 for backup in uploaded_backups if not backup.dirty), default=0.0
     )
-    latest_local = next(
-        (backup for backup in local_backups if not backup.dirty), None
-    )  # a dirty backup does not replace a clean one
+    newest_local_backup = next((backup for backup in local_backups if not backup.dirty), None)
     return tuple(
         backup
         for backup in local_backups
-        if not ((copy := backup.find_copy(store)) and _is_fully_uploaded(copy))
-        and (backup is latest_local or (backup.taken_at or 0.0) > newest_upload_time)
+        if not is_in_store(backup)
+        and (backup is newest_local_backup or (backup.taken_at or 0.0) > newest_uploaded_time)
     )
 
 
 def find_all_pending_uploads(view: ClusterView) -> tuple[tuple[Backup, str], ...]:
     """Return the pending uploads for every monitored store."""
-    return find_pending_uploads(
-        view,
-        tuple(
-            listing.location.name for listing in view.locations if listing.location.kind is LocationKind.STORE
-        ),
+    store_names = tuple(
+        listing.location.name for listing in view.locations if listing.location.kind is LocationKind.STORE
     )
+    return find_pending_uploads(view, store_names)
 
 
 def _is_fully_uploaded(copy: BackupCopy) -> bool:
-    """Return whether all three files have been uploaded.
+    """Return whether the snapshot, the resources archive and the manifest have all been uploaded.
 
     An invalid manifest counts as uploaded, because uploading it again would change nothing.
     """

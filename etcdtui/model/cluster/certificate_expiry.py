@@ -6,9 +6,8 @@ import posixpath
 
 from etcdtui.model.cluster.platform import ApiFacts, Certificate, HostFacts
 
-CERTIFICATE_WARNING_DAYS = (
-    180  # The operator renews a member's certificate at least 7 months before it expires.
-)
+# The operator renews a member's certificate at least 7 months before it expires.
+CERTIFICATE_WARNING_DAYS = 180
 # The thresholds of OpenShift's etcdSignerCAExpiration alerts.
 SIGNER_WARNING_DAYS, SIGNER_CRITICAL_DAYS = 730, 365
 CERTIFICATE_KINDS = ("serving", "serving-metrics", "peer")  # as they appear in the secret names
@@ -22,10 +21,9 @@ def get_secret_name(certificate: Certificate, node: str) -> str:
 
 def is_due_for_renewal(certificate: Certificate, now: float) -> bool:
     """Return whether the certificate should have been renewed by now."""
-    return (
-        certificate.not_after - now
-        < (SIGNER_WARNING_DAYS if certificate.is_ca_bundle else CERTIFICATE_WARNING_DAYS) * 86400
-    )
+    warning_days = SIGNER_WARNING_DAYS if certificate.is_ca_bundle else CERTIFICATE_WARNING_DAYS
+    days_left = (certificate.not_after - now) / 86400
+    return days_left < warning_days
 
 
 def find_overdue_certificates(facts: HostFacts, now: float) -> list[Certificate]:
@@ -47,10 +45,12 @@ def find_overdue_certificates(facts: HostFacts, now: float) -> list[Certificate]
 
 def find_expiring_certificates(facts: HostFacts, node: str, now: float) -> dict[str, Certificate]:
     """Return the overdue certificates that are still valid, keyed by secret name."""
-    valid = (
-        certificate for certificate in find_overdue_certificates(facts, now) if certificate.not_after > now
-    )
-    return {secret: certificate for certificate in valid if (secret := get_secret_name(certificate, node))}
+    by_secret_name: dict[str, Certificate] = {}
+    for certificate in find_overdue_certificates(facts, now):
+        secret_name = get_secret_name(certificate, node)
+        if secret_name and certificate.not_after > now:
+            by_secret_name[secret_name] = certificate
+    return by_secret_name
 
 
 def advise_signer_rotation(api: ApiFacts | None) -> str:

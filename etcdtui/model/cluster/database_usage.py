@@ -24,8 +24,13 @@ class KeyGroup:
 
 
 def sum_groups(kind: str, groups: Sequence[KeyGroup]) -> KeyGroup:
-    live, history = sum(group.live for group in groups), sum(group.history for group in groups)
-    return KeyGroup(kind, "", sum(group.keys for group in groups), live, history)
+    return KeyGroup(
+        kind,
+        namespace="",
+        keys=sum(group.keys for group in groups),
+        live=sum(group.live for group in groups),
+        history=sum(group.history for group in groups),
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +62,7 @@ class SpaceUsage:
         for group in self.groups:
             by_kind.setdefault(group.kind, []).append(group)
         sums = (sum_groups(kind, groups) for kind, groups in by_kind.items())
-        return sorted(sums, key=lambda group: -group.live - group.history)
+        return sorted(sums, key=lambda group: group.live + group.history, reverse=True)
 
     @property
     def keys(self) -> int:
@@ -99,11 +104,12 @@ class GroupGrowth:
 def compare_groups(before: SpaceUsage, after: SpaceUsage) -> tuple[GroupGrowth, ...]:
     """Return the groups that changed, from the largest growth to the largest shrinkage."""
     previous_groups = {(group.kind, group.namespace): group for group in before.groups}
+    empty_group = KeyGroup("", "", keys=0, live=0, history=0)
     changes = []
     for group in after.groups:
-        previous = previous_groups.pop((group.kind, group.namespace), KeyGroup("", "", 0, 0, 0))
+        previous = previous_groups.pop((group.kind, group.namespace), empty_group)
         changes.append(GroupGrowth(group, group.keys - previous.keys, group.live - previous.live))
+    # The groups that are left over no longer exist.
     changes += [GroupGrowth(group, -group.keys, -group.live) for group in previous_groups.values()]
-    return tuple(
-        sorted((change for change in changes if change.keys or change.size), key=lambda change: -change.size)
-    )
+    nonzero_changes = [change for change in changes if change.keys or change.size]
+    return tuple(sorted(nonzero_changes, key=lambda change: -change.size))

@@ -30,12 +30,8 @@ class DiskForecast:
         if not self.growth.rate or self.growth.seconds < MIN_HISTORY_SECONDS:
             return None
         seconds_left = self.disk.free / self.growth.rate
-        return (
-            seconds_left
-            if seconds_left
-            < min(DISK_FULL_WARNING_SECONDS, MAX_FORECAST_TO_HISTORY_RATIO * self.growth.seconds)
-            else None
-        )
+        horizon = min(DISK_FULL_WARNING_SECONDS, MAX_FORECAST_TO_HISTORY_RATIO * self.growth.seconds)
+        return seconds_left if seconds_left < horizon else None
 
     @property
     def is_running_out(self) -> bool:
@@ -52,9 +48,8 @@ def forecast_disk_space(
     disk = disk or last_reading
     if disk is None:
         return None
-    return DiskForecast(
-        disk, _estimate_sustained_growth((*host.disk_history, (view.now, disk.total - disk.free)))
-    )
+    current_usage = (view.now, disk.total - disk.free)
+    return DiskForecast(disk, _estimate_sustained_growth((*host.disk_history, current_usage)))
 
 
 def _estimate_sustained_growth(points: tuple[tuple[float, int], ...]) -> GrowthRate:
@@ -63,7 +58,7 @@ def _estimate_sustained_growth(points: tuple[tuple[float, int], ...]) -> GrowthR
     This keeps a single large file from being mistaken for a trend.
     """
     overall = compute_growth_rate(points)
-    recent = compute_growth_rate(
-        [point for point in points if point[0] >= points[-1][0] - overall.seconds / 2]
-    )
+    latest_time, _ = points[-1]
+    halfway_time = latest_time - overall.seconds / 2
+    recent = compute_growth_rate([(time, size) for time, size in points if time >= halfway_time])
     return GrowthRate(min(overall.rate, recent.rate), overall.seconds)

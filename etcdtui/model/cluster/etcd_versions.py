@@ -40,7 +40,8 @@ class _DefectEntry:
 
 def _make_ranges_before_fixes(*fixed_versions: str) -> tuple[tuple[Version, Version], ...]:
     """Return, for each fixed version, the range from the start of its minor release up to the fix."""
-    return tuple(((fix[0], fix[1], 0), fix) for fix in map(_parse_version_literal, fixed_versions))
+    fixes = map(_parse_version_literal, fixed_versions)
+    return tuple(((major, minor, 0), (major, minor, patch)) for major, minor, patch in fixes)
 
 
 def _parse_version_literal(text: str) -> Version:
@@ -223,11 +224,16 @@ def format_min_bump_version(version: str) -> str:
 
     It is taken from the same minor release as ``version``, or else from the next one that has the option.
     """
-    return ".".join(map(str, _get_min_bump_version(parse_version(version) or (0, 0, 0))))
+    min_version = _get_min_bump_version(parse_version(version) or (0, 0, 0))
+    return ".".join(map(str, min_version))
 
 
 def _get_min_bump_version(version: Version) -> Version:
-    return _FIRST_VERSION_WITH_BUMP.get(version[:2], (3, 6, 0) if version > (3, 5, 0) else (3, 4, 27))
+    major, minor, _ = version
+    if (major, minor) in _FIRST_VERSION_WITH_BUMP:
+        return _FIRST_VERSION_WITH_BUMP[major, minor]
+    # Every release from 3.6 on has the option. Releases before 3.4 must be upgraded to get it.
+    return (3, 6, 0) if version > (3, 5, 0) else (3, 4, 27)
 
 
 def list_known_defects(version: str) -> tuple[KnownDefect, ...]:
@@ -237,8 +243,10 @@ def list_known_defects(version: str) -> tuple[KnownDefect, ...]:
 
 def find_defrag_defect(version: str) -> KnownDefect | None:
     """Return a known defect that can lose data when a member of this version is defragmented, or None."""
-    matches = (defect for defect in _DEFECTS if defect.affects_defrag and _affects_version(defect, version))
-    return next(map(_make_known_defect, matches), None)
+    for defect in _DEFECTS:
+        if defect.affects_defrag and _affects_version(defect, version):
+            return _make_known_defect(defect)
+    return None
 
 
 def _make_known_defect(defect: _DefectEntry) -> KnownDefect:

@@ -93,6 +93,7 @@ def assess_cluster_health(view: ClusterView) -> ClusterHealth:
     rows = build_member_rows(view)
     voters = [row for row in rows if not row.member.learner]
     quorum = compute_quorum([row.member for row in rows], [row.member.id for row in rows if row.is_voting])
+    # See ``ClusterHealth`` for the meaning of the age.
     age = max((row.age for row in voters if row.is_voting and row.age is not None), default=None)
     if age is None:
         age = min((row.age for row in rows if row.age is not None), default=None)
@@ -171,11 +172,13 @@ def _is_known_not_voting(view: ClusterView, row: MemberHealth) -> bool:
     if fault not in (Fault.SILENT, Fault.UNREACHABLE) or not _is_query_host_reachable(view):
         return False
     # Require a second piece of evidence: the member's host is unreachable too, the query ran on the
-    # member's own host, or two hosts got the same result.
+    # member's own host, or two hosts got the same result. With only one query host, its result must do.
     host = row.host
     if host is not None and (host.link.problem is not None or host.name == view.query_host):
         return True
-    return len(view.checked_from) >= 2 or (view.query_host_count <= 1 and view.query_host != "")
+    was_checked_from_two_hosts = len(view.checked_from) >= 2
+    has_no_other_query_host = view.query_host_count <= 1 and view.query_host != ""
+    return was_checked_from_two_hosts or has_no_other_query_host
 
 
 def _is_query_host_reachable(view: ClusterView) -> bool:
@@ -197,7 +200,7 @@ def is_host_outside_cluster(view: ClusterView, health: ClusterHealth, host: Host
     known_names = {node.name for node in facts.nodes}
     known_names |= {row.member.name for row in health.members}
     known_names |= {row.host.name for row in health.members if row.host is not None}
-    return not {host.name, host.node} & known_names
+    return host.name not in known_names and host.node not in known_names
 
 
 def describe_member_state(state: MemberState) -> str:
@@ -230,13 +233,11 @@ def _assess_from_operator_report(
     if not quorum.has_majority:
         # Without a quorum the operator cannot update its report, so this one is outdated.
         level = HealthLevel.UNKNOWN
+    elif quorum.healthy == quorum.voters:
+        node_count = _count_nodes_if_more_than_voters(view, quorum)
+        level = HealthLevel.DEGRADED if node_count else HealthLevel.HEALTHY
     else:
-        node_count = _count_nodes_if_more_than_voters(view, quorum) if quorum.healthy == quorum.voters else 0
-        level = (
-            HealthLevel.HEALTHY
-            if quorum.healthy == quorum.voters and not node_count
-            else HealthLevel.DEGRADED
-        )
+        level = HealthLevel.DEGRADED
     return ClusterHealth(level, quorum, summary, "operator", view.api.age(view.now), rows, node_count)
 
 
@@ -253,12 +254,14 @@ def advise_on_api_access(view: ClusterView) -> str:
 
 
 def _explain_unknown_health(view: ClusterView) -> str:
+    """Return a sentence that says why etcd could not be queried."""
     manager = find_external_manager(view)
     if manager is not None and manager.is_hosted:
         return f"Not in this cluster: {manager.reason}."
     link_problems = [host.link.problem for host in view.hosts if host.link.problem]
     if view.hosts and len(link_problems) == len(view.hosts):
         return f"No host is reachable {view.hosts[0].access_method.via_phrase}: {link_problems[0].message}"
+    # Without a query host, explain why a host that is reachable cannot serve as one.
     unusable_hosts = [
         host
         for host in view.hosts

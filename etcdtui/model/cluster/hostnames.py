@@ -10,4 +10,5 @@ def is_same_host(first: str, second: str) -> bool:
         return False
     first_short, _, first_domain = first.partition(".")
     second_short, _, second_domain = second.partition(".")
-    return first == second or (first_short == second_short and not (first_domain and second_domain))
+    both_have_domains = bool(first_domain and second_domain)
+    return first == second if both_have_domains else first_short == second_short

@@ -8,9 +8,8 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.text import format_duration, sanitize
 
 LOCK_REFRESH_INTERVAL = 30.0  # seconds between refreshes by the lock's owner
-LOCK_INACTIVE_SECONDS = (
-    2 * LOCK_REFRESH_INTERVAL
-)  # After this long without a refresh, the owner is considered inactive.
+# After this long without a refresh, the owner is considered inactive.
+LOCK_INACTIVE_SECONDS = 2 * LOCK_REFRESH_INTERVAL
 # After this long without a refresh, others may break the lock. A connection can be down for that long.
 LOCK_STALE_SECONDS = 300.0
 
@@ -50,7 +49,8 @@ class Lock:
         """A description of who holds the lock, for what, since when, and whether they are still active."""
         if not self.run:
             return f"An unreadable lock has been in place for {format_duration(self.age)}."
-        owner, task = sanitize(self.owner), f"“{sanitize(self.title)}” on {sanitize(self.cluster)}"
+        owner = sanitize(self.owner)
+        task = f"“{sanitize(self.title)}” on {sanitize(self.cluster)}"
         break_note = (
             f" The previous lock was broken: {sanitize(self.break_reason)}." if self.break_reason else ""
         )

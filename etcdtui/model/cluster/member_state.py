@@ -86,8 +86,10 @@ class MemberHealth:
     @property
     def quota(self) -> int | None:
         """The database quota in bytes, from the member's status or, before etcd 3.6, from its metrics."""
+        if self.status and self.status.quota:
+            return self.status.quota
         metrics = self.endpoint.metrics.value if self.endpoint else None
-        return (self.status.quota if self.status else None) or (metrics.quota if metrics else None)
+        return metrics.quota if metrics else None
 
     @property
     def role(self) -> str:
@@ -106,11 +108,12 @@ def build_member_rows(view: ClusterView) -> tuple[MemberHealth, ...]:
     rows = _backdate_failure_from_operator(
         view, [_build_member_row(view, member, leader) for member in members]
     )
+    # "~" sorts members without a name last.
     return tuple(sorted(rows, key=lambda row: (row.member.learner, row.member.name or "~", row.member.id)))
 
 
 def _backdate_failure_from_operator(view: ClusterView, rows: list[MemberHealth]) -> list[MemberHealth]:
-    """Take the start time of a failure that predates the first reading from the etcd operator.
+    """Return the rows, with the operator's start time for a failure that began before monitoring did.
 
     This applies only if exactly one member has failed, and not if the operator noticed the failure later than
     we did.
@@ -119,10 +122,13 @@ def _backdate_failure_from_operator(view: ClusterView, rows: list[MemberHealth])
     failed = [row for row in rows if not row.is_voting and not row.member.learner]
     if degraded is None or degraded.status != "True" or not degraded.changed_at or len(failed) != 1:
         return rows
-    if failed[0].since is not None and failed[0].since <= degraded.changed_at:
+    (failed_row,) = failed
+    if failed_row.since is not None and failed_row.since <= degraded.changed_at:
         return rows
-    backdated = replace(failed[0], since=degraded.changed_at, predates_monitoring=False)
-    return [backdated if row is failed[0] and row.predates_monitoring else row for row in rows]
+    if not failed_row.predates_monitoring:
+        return rows
+    backdated = replace(failed_row, since=degraded.changed_at, predates_monitoring=False)
+    return [backdated if row is failed_row else row for row in rows]
 
 
 def is_latency_slow(series: LatencySeries) -> bool:
@@ -137,16 +143,18 @@ def is_latency_slow(series: LatencySeries) -> bool:
         latency is not None and latency > SLOW_READ_SECONDS for latency in samples[-RECOVERY_SAMPLES:]
     ):
         return False
-    slow_count = fast_count = 0
+    slow_count = fast_count = 0  # slow_count is 0 outside a slow period
     for end, sample in enumerate(samples, 1):
         if sample is None or sample <= SLOW_READ_SECONDS:
             fast_count += 1
             if fast_count >= min(slow_count, RECOVERY_SAMPLES):
                 slow_count = 0
         elif slow_count:
-            slow_count, fast_count = slow_count + 1, 0
-        elif _is_mostly_slow(samples[:end][-MEDIAN_WINDOW_SAMPLES:]):
-            slow_count, fast_count = MIN_MEDIAN_SAMPLES, 0
+            slow_count += 1
+            fast_count = 0
+        elif _is_mostly_slow(samples[:end][-MEDIAN_WINDOW_SAMPLES:]):  # a slow period starts
+            slow_count = MIN_MEDIAN_SAMPLES
+            fast_count = 0
     return slow_count > 0
 
 
@@ -183,13 +191,13 @@ def _build_member_row(view: ClusterView, member: Member, leader: EndpointView | 
         problem,
         since,
         status,
-        endpoint.status.age(view.now),
-        is_current,
-        _compute_lag(endpoint, leader) if is_current else None,
-        endpoint,
-        host,
-        pod,
-        problem is not None and endpoint.status.read_at is None,
+        age=endpoint.status.age(view.now),
+        is_current=is_current,
+        lag=_compute_lag(endpoint, leader) if is_current else None,
+        endpoint=endpoint,
+        host=host,
+        pod=pod,
+        predates_monitoring=problem is not None and endpoint.status.read_at is None,
     )
 
 
@@ -201,18 +209,23 @@ def _compute_lag(endpoint: EndpointView, leader: EndpointView | None) -> int | N
     """
     if leader is None or endpoint.status.value is None or endpoint.status.read_at is None:
         return None
-    indexes = leader.raft_index_history
-    if not indexes and leader.status.value is not None:
-        indexes = ((endpoint.status.read_at, leader.status.value.raft_index),)
-    leader_indexes = [index for timestamp, index in indexes if timestamp <= endpoint.status.read_at]
-    if not leader_indexes:
-        leader_indexes = [index for _, index in indexes[:1]]
-    return max(0, leader_indexes[-1] - endpoint.status.value.raft_applied) if leader_indexes else None
+    history = leader.raft_index_history  # oldest first
+    earlier_indexes = [index for timestamp, index in history if timestamp <= endpoint.status.read_at]
+    if earlier_indexes:
+        leader_index = earlier_indexes[-1]
+    elif history:  # all samples of the leader are newer, so the oldest is the closest
+        _, leader_index = history[0]
+    elif leader.status.value is not None:
+        leader_index = leader.status.value.raft_index
+    else:
+        return None
+    return max(0, leader_index - endpoint.status.value.raft_applied)
 
 
 def _determine_state(
     view: ClusterView, member: Member, endpoint: EndpointView
 ) -> tuple[MemberState, Problem | None, float | None]:
+    """Return the member's state, its problem if it has one, and the time when that problem started."""
     status = endpoint.status.get_if_fresh(view.now, endpoint.max_age)
     if status is None:
         problem = endpoint.status.problem
@@ -238,7 +251,8 @@ def _determine_state(
     if status.own_alarms:
         return MemberState.ALARM, None, None
     # Use serializable reads, because a slow leader delays the linearizable reads of all members.
-    return (MemberState.SLOW if is_latency_slow(endpoint.serializable) else MemberState.HEALTHY), None, None
+    state = MemberState.SLOW if is_latency_slow(endpoint.serializable) else MemberState.HEALTHY
+    return state, None, None
 
 
 def _check_member_identity(view: ClusterView, member: Member, status: EndpointStatus) -> Problem | None:

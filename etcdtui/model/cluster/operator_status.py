@@ -13,8 +13,6 @@ def count_operator_discrepancy(report: OperatorMemberReport, health: ClusterHeal
     """
     healthy_voters = health.quorum.healthy
     learner_count = sum(1 for row in health.members if row.member.learner)
-    return (
-        0
-        if healthy_voters <= report.available <= healthy_voters + learner_count
-        else report.available - healthy_voters
-    )
+    if healthy_voters <= report.available <= healthy_voters + learner_count:
+        return 0
+    return report.available - healthy_voters

@@ -12,9 +12,8 @@ from etcdtui.model.backups.time_taken import MTIME_TOLERANCE_SECONDS, HostClock
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.restore_pod import RestorePod
 
-QUORUM_GUARD_OVERRIDE: Final = (
-    "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"  # turns the quorum guard off
-)
+# The override that turns the quorum guard off.
+QUORUM_GUARD_OVERRIDE: Final = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
 DISK_FULL_FRACTION: Final = 0.98  # writes may fail from this usage on
 
 
@@ -61,8 +60,9 @@ class Certificate:
         return "etcd-metric-signer" if is_metrics_certificate else "etcd-signer"
 
     def is_capped_by(self, bundle: Certificate) -> bool:
-        """Return whether ``bundle`` holds this certificate's signer and expires no later, so renewing gains
-        nothing.
+        """Return whether this certificate's lifetime is limited by its signer in ``bundle``.
+
+        That is so if the signer expires first or within a minute of it. Renewing it then gains nothing.
         """
         return (
             bundle.is_ca_bundle
@@ -94,11 +94,9 @@ class TimeSource:
     @property
     def is_unsynchronized(self) -> bool:
         """Whether the clock is running free. It then drifts, typically by a second within a day or two."""
-        return (
-            (self.seconds_since_sync or 0) > TIME_SERVER_LOST_SECONDS
-            if self.server
-            else not self.alternative_source
-        )
+        if self.server:
+            return (self.seconds_since_sync or 0) > TIME_SERVER_LOST_SECONDS
+        return not self.alternative_source
 
     @property
     def must_not_run_chrony(self) -> bool:
@@ -144,8 +142,9 @@ class HostFacts:
     restore_pod: RestorePod | None = None  # set if etcd's manifest is that of a restore pod
 
     def clock_agrees_with(self, offset: float, error: float, limit: float = MAX_CLOCK_SKEW_SECONDS) -> bool:
-        """Return whether the host's clock may agree with one that is ``offset`` seconds off, give or take
-        ``error``.
+        """Return whether the host's clock offset matches ``offset``, the offset of another clock.
+
+        The two may differ by ``limit`` plus both measurement errors. ``error`` is that of the other clock.
         """
         own_offset = self.clock_offset
         return own_offset is not None and abs(own_offset - offset) <= limit + error + self.clock_error

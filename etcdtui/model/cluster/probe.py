@@ -115,7 +115,9 @@ class ContainerInfo:
     def exit_message(self) -> str:
         """The reason why the container exited: its panic message, or else its last log line."""
         panics = [line for line in self.last_lines if line.startswith(("panic: ", "fatal error: "))]
-        return (panics or list(self.last_lines) or ["nothing"])[-1]
+        if panics:
+            return panics[-1]
+        return self.last_lines[-1] if self.last_lines else "nothing"
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,8 +163,9 @@ class HostInspection:
     def signatures(self) -> tuple[LogSignature, ...]:
         """The known log messages of all containers, highest weight first."""
         by_name: dict[str, LogSignature] = {}
-        for signature in (entry for container in self.containers for entry in container.signatures):
-            by_name.setdefault(signature.name, signature)
+        for container in self.containers:  # newest first, so the newest occurrence of a message is kept
+            for signature in container.signatures:
+                by_name.setdefault(signature.name, signature)
         return tuple(sorted(by_name.values(), key=lambda entry: -entry.weight))
 
 

@@ -22,18 +22,16 @@ def is_surplus_member(view: ClusterView, member: Member) -> bool:
     voter_names = {row.member.name for row in other_rows if row.is_voting}
     node_names = _get_node_names(view)
     other_member_count = sum(1 for row in other_rows if row.member.name != BOOTSTRAP_MEMBER_NAME)
-    if (
-        not voter_names
-        or not voter_names <= node_names
-        or not _is_control_plane_complete(view, len(node_names), other_member_count)
-    ):
+    all_voters_have_nodes = bool(voter_names) and voter_names <= node_names
+    if not all_voters_have_nodes or not _is_control_plane_complete(view, len(node_names), other_member_count):
         return False  # some nodes are unknown or missing
     if not member.started:
-        # Otherwise it may be the new member of a node that has none yet.
+        # While a node has no voting member, this may be that node's new member.
         return node_names <= voter_names
-    return node_names <= {row.member.name for row in other_rows} and (
-        member.name not in node_names or member.name in voter_names
-    )
+    every_node_has_other_member = node_names <= {row.member.name for row in other_rows}
+    # If it is named after a node, another member with that name must be voting.
+    may_belong_to_node = member.name in node_names and member.name not in voter_names
+    return every_node_has_other_member and not may_belong_to_node
 
 
 def _get_node_names(view: ClusterView) -> set[str]:

@@ -122,9 +122,8 @@ class ClusterView:
     locations: tuple[LocationView, ...] = ()
     max_backup_age: float = DEFAULT_MAX_BACKUP_AGE_SECONDS
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
-    probes: Mapping[int, MemberProbeResult] = field(
-        default_factory=dict, hash=False
-    )  # of unhealthy members, by ID
+    # The probe results of unhealthy members, by member ID.
+    probes: Mapping[int, MemberProbeResult] = field(default_factory=dict, hash=False)
     profile: Profile | None = None  # the latest profile, however old
     audit: AuditSample | None = None  # fetched only on request
     history: MetricHistory = field(default_factory=MetricHistory, hash=False, repr=False)
@@ -226,9 +225,8 @@ class ClusterView:
         """The backups on all hosts, newest first, including hosts that have stopped responding."""
         files = tuple(IdentityKey(host.facts.value.backups) for host in self.hosts if host.facts.value)
         clocks = tuple((host.name, host.facts.value.clock) for host in self.hosts if host.facts.value)
-        return _group_host_files(
-            files, self.backups_in_progress | frozenset(self._find_backups_being_written()), clocks
-        )
+        in_progress = self.backups_in_progress | frozenset(self._find_backups_being_written())
+        return _group_host_files(files, in_progress, clocks)
 
     @property
     def known_backups(self) -> tuple[Backup, ...]:
@@ -239,7 +237,8 @@ class ClusterView:
             if location.copies.value is not None
         )
         utc_offsets = {host.facts.value.utc_offset for host in self.hosts if host.facts.value}
-        clock = HostClock(utc_offsets.pop() if len(utc_offsets) == 1 else None)
+        shared_utc_offset = utc_offsets.pop() if len(utc_offsets) == 1 else None
+        clock = HostClock(shared_utc_offset)
         return _merge_backup_locations(IdentityKey(self.backups), copies_by_location, clock)
 
     def _find_backups_being_written(self) -> Iterator[tuple[str, str]]:
@@ -251,13 +250,14 @@ class ClusterView:
             facts = host.facts.value
             if facts is None:
                 continue
+            host_time = self.now + facts.clock.seconds_ahead
             for partial_file in _filter_partial_files(IdentityKey(facts.backups)):
-                if abs(self.now + facts.clock.seconds_ahead - partial_file.modified) < WRITE_IDLE_SECONDS:
+                if abs(host_time - partial_file.modified) < WRITE_IDLE_SECONDS:
                     yield partial_file.host, parse_stamp(partial_file.name)
             if facts.writing_since is None:
                 continue
             for file in facts.backups:
-                if file.modified >= facts.writing_since - 1:
+                if file.modified >= facts.writing_since - 1:  # with a second of tolerance
                     yield file.host, parse_stamp(file.name)
 
 
@@ -291,13 +291,14 @@ def _merge_backup_locations(
     ``clock`` carries the hosts' time zone if they all share one.
     """
     all_copies = [listed_copy for copies in copies_by_location for listed_copy in copies.value]
-    other_copies = [
-        listed_copy
-        if listed_copy.manifest
-        else replace(listed_copy, file_set=replace(listed_copy.file_set, clock=clock))
-        for listed_copy in all_copies
-        if not listed_copy.location.is_host and listed_copy.file_set.files
-    ]
+    other_copies = []
+    for listed_copy in all_copies:
+        if listed_copy.location.is_host or not listed_copy.file_set.files:
+            continue
+        if listed_copy.manifest:
+            other_copies.append(listed_copy)
+        else:  # without a manifest, its time stamp is read in the hosts' time zone
+            other_copies.append(replace(listed_copy, file_set=replace(listed_copy.file_set, clock=clock)))
     listed_copies = {
         _make_backup_key(listed_copy.file_set): listed_copy
         for listed_copy in all_copies

@@ -67,6 +67,7 @@ class _ProfiledMember:
 
     @property
     def responds_slowly(self) -> bool:
+        """Whether the member is slow even without the disk, or did not return its metrics at all."""
         return (
             (self.profile.response_delay or 0.0) >= SLOW_RESPONSE_SECONDS
             or is_cpu_starved(self.row)
@@ -84,9 +85,8 @@ class _ProfiledMember:
     @property
     def has_slow_fsyncs(self) -> bool:
         """Whether fsyncs are slow. With only one or two samples, only a stall counts."""
-        return self.fsync_timing.mean >= (
-            ELEVATED_FSYNC_SECONDS if self.fsync_timing.count >= 3 else FSYNC_STALL_SECONDS
-        )
+        threshold = ELEVATED_FSYNC_SECONDS if self.fsync_timing.count >= 3 else FSYNC_STALL_SECONDS
+        return self.fsync_timing.mean >= threshold
 
     def find_top_process(self, measure: Callable[[ProcessLoad], float], minimum: float) -> ProcessLoad | None:
         """Return the process with the highest ``measure``, if that is at least ``minimum``.
@@ -117,31 +117,49 @@ def find_bottlenecks(view: ClusterView) -> Mapping[int, Diagnosis]:
     ]
     diagnoses = dict(client_rules.diagnose_client_load(view, profile, rows))
     for member in members:
-        local_diagnosis = next((candidate for rule in _RULES if (candidate := rule(member))), None)
-        link_diagnosis = diagnose_slow_link(member.row, profile, rows)
-        client_diagnosis = diagnoses.get(member.row.member.id)
-        # Client load explains more than a local cause, unless the disk is very slow in its own right.
-        overriding = (
-            local_diagnosis
-            if client_diagnosis is None or member.fsync_timing.mean >= SLOW_FSYNC_SECONDS
-            else None
+        ranked = _rank_diagnoses(
+            member,
+            local_diagnosis=_find_local_cause(member),
+            link_diagnosis=diagnose_slow_link(member.row, profile, rows),
+            client_diagnosis=diagnoses.get(member.row.member.id),
         )
-        certain = [
-            candidate
-            for candidate in (overriding, link_diagnosis)
-            if candidate is not None and candidate.confidence is Confidence.CERTAIN
-        ]
-        uncertain = [
-            candidate
-            for candidate in (client_diagnosis, local_diagnosis, link_diagnosis)
-            if candidate is not None and candidate not in certain
-        ]
-        ranked = (*certain, *uncertain)
         primary = ranked[0] if ranked else _diagnose_unexplained_slow_fsyncs(member)
         if primary:
-            other_causes = (f"also: {candidate.summary}" for candidate in ranked[1:])
+            other_causes = (f"also: {secondary.summary}" for secondary in ranked[1:])
             diagnoses[member.row.member.id] = replace(primary, reasons=(*primary.reasons, *other_causes))
     return _mark_indirectly_slowed(diagnoses, rows)
+
+
+def _find_local_cause(member: _ProfiledMember) -> Diagnosis | None:
+    """Return the diagnosis of the first rule that finds a cause on the member's own host."""
+    for rule in _RULES:
+        if diagnosis := rule(member):
+            return diagnosis
+    return None
+
+
+def _rank_diagnoses(
+    member: _ProfiledMember,
+    *,
+    local_diagnosis: Diagnosis | None,
+    link_diagnosis: Diagnosis | None,
+    client_diagnosis: Diagnosis | None,
+) -> list[Diagnosis]:
+    """Return the member's diagnoses, best first. A certain local or link cause comes before the rest."""
+    # Client load explains more than a local cause, unless the disk is very slow in its own right.
+    may_lead_with_local = client_diagnosis is None or member.fsync_timing.mean >= SLOW_FSYNC_SECONDS
+    candidates = (local_diagnosis, link_diagnosis) if may_lead_with_local else (link_diagnosis,)
+    leading = [
+        diagnosis
+        for diagnosis in candidates
+        if diagnosis is not None and diagnosis.confidence is Confidence.CERTAIN
+    ]
+    remaining = [
+        diagnosis
+        for diagnosis in (client_diagnosis, local_diagnosis, link_diagnosis)
+        if diagnosis is not None and diagnosis not in leading
+    ]
+    return leading + remaining
 
 
 def _mark_indirectly_slowed(
@@ -200,6 +218,7 @@ def _make_waiting_diagnosis(slow_member: MemberHealth, summary: str, reasons: tu
 
 
 def _diagnose_maintenance(member: _ProfiledMember) -> Diagnosis | None:
+    """Detect a defragmentation or a large compaction."""
     traffic = member.profile.metrics.traffic if member.profile.metrics else None
     if traffic is not None and traffic.defragmenting:
         reasons = ("its metrics report a defragmentation",)
@@ -219,6 +238,7 @@ def _diagnose_maintenance(member: _ProfiledMember) -> Diagnosis | None:
 
 
 def _diagnose_memory_shortage(member: _ProfiledMember) -> Diagnosis | None:
+    """Detect a host so short of memory that etcd must read its pages back from disk."""
     etcd = member.host.etcd
     if (
         etcd is None
@@ -232,7 +252,7 @@ def _diagnose_memory_shortage(member: _ProfiledMember) -> Diagnosis | None:
     )
     summary = f"{member.name}'s host is short of memory"
     diagnosis = Diagnosis(Cause.SHORT_OF_MEMORY, summary, reasons, Confidence.CERTAIN)
-    top_process = member.find_top_process(lambda process: process.memory, 1)
+    top_process = member.find_top_process(lambda process: process.memory, minimum=1)
     if top_process is None:
         return diagnosis
     return _attribute_to_process(
@@ -241,7 +261,9 @@ def _diagnose_memory_shortage(member: _ProfiledMember) -> Diagnosis | None:
 
 
 def _diagnose_cpu_shortage(member: _ProfiledMember) -> Diagnosis | None:
-    etcd, summary = member.host.etcd, f"{member.name} is short of CPU"
+    """Detect a CPU shortage caused by a CPU limit, by the hypervisor or by other processes."""
+    etcd = member.host.etcd
+    summary = f"{member.name} is short of CPU"
     if not member.responds_slowly:
         return None
     delay_reason = (
@@ -256,14 +278,14 @@ def _diagnose_cpu_shortage(member: _ProfiledMember) -> Diagnosis | None:
         diagnosis = Diagnosis(Cause.SHORT_OF_CPU, summary, reasons, Confidence.CERTAIN)
         return replace(diagnosis, summary=f"{summary}: it has a CPU limit", step="Remove etcd's CPU limit")
     # Steal time delays responses, but does not explain getting none at all, as from a frozen process.
-    if member.host.steal >= HIGH_STEAL_FRACTION and (
-        member.profile.response_delay is not None or member.profile.metrics is not None
-    ):
+    has_responded = member.profile.response_delay is not None or member.profile.metrics is not None
+    if member.host.steal >= HIGH_STEAL_FRACTION and has_responded:
         summary = f"{summary}: the hypervisor takes {member.host.steal:.0%}"
         step = "Reserve CPU for this virtual machine"
         return Diagnosis(
             Cause.SHORT_OF_CPU, summary, (f"steal time {member.host.steal:.0%}", *delay_reasons), step=step
         )
+    # etcd's threads wait for a CPU a lot, and at least three times as long as they run.
     if etcd is not None and etcd.waiting >= max(HIGH_CPU_WAIT_RATIO, 3 * etcd.running):
         wait_reason = (
             f"each second, etcd's threads wait {etcd.waiting:.2f} s for a CPU "
@@ -284,14 +306,18 @@ def _diagnose_cpu_shortage(member: _ProfiledMember) -> Diagnosis | None:
 
 
 def _diagnose_slow_disk(member: _ProfiledMember) -> Diagnosis | None:
-    fsyncs, device, response_delay = member.fsync_timing, member.host.device, member.profile.response_delay
+    """Detect a slow disk, and name the device and the process that keeps it busy if they are known."""
+    fsyncs = member.fsync_timing
+    device = member.host.device
+    response_delay = member.profile.response_delay
     if response_delay is None or not member.has_slow_fsyncs:
         return None
     # A process that is short of CPU counts its own delays as disk time. The kernel's timings do not.
     confirmed_by_kernel = (
         device is not None and device.write_time >= ELEVATED_FSYNC_SECONDS / 2 and device.busy >= 0.5
     )
-    if not confirmed_by_kernel and (fsyncs.mean < 4 * response_delay or is_cpu_starved(member.row)):
+    may_be_cpu_delay = fsyncs.mean < 4 * response_delay or is_cpu_starved(member.row)
+    if may_be_cpu_delay and not confirmed_by_kernel:
         return None
     reasons = [
         f"{fsyncs.count} fsyncs took {format_milliseconds(fsyncs.mean)} ms each; "
@@ -305,9 +331,9 @@ def _diagnose_slow_disk(member: _ProfiledMember) -> Diagnosis | None:
         f"{format_milliseconds(device.write_time)} ms per write, "
         f"and is {device.busy:.0%} busy"
     )
-    saturated_by_etcd = (
-        member.host.etcd.written if member.host.etcd else device.written
-    ) >= DISK_SATURATION_BYTES_PER_SECOND
+    # If processes are not visible, all writes to the device are attributed to etcd.
+    etcd_write_rate = member.host.etcd.written if member.host.etcd else device.written
+    saturated_by_etcd = etcd_write_rate >= DISK_SATURATION_BYTES_PER_SECOND
     confidence = Confidence.CERTAIN if confirmed_by_kernel and not saturated_by_etcd else Confidence.LIKELY
     diagnosis = Diagnosis(
         Cause.SLOW_DISK,
@@ -320,14 +346,14 @@ def _diagnose_slow_disk(member: _ProfiledMember) -> Diagnosis | None:
         return replace(diagnosis, step=f"Check the file system on {device.name}: the device itself is idle")
     if member.host.etcd is None:
         return replace(diagnosis, step=f"Find what else writes to {device.name}: diagnose it over SSH")
-    # The kernel totals a process's writes across all devices, and the filesystem journal doubles etcd's
-    # writes.
+    # Estimate the other writes from the device, because the kernel totals a process's writes across all
+    # devices. etcd's writes are subtracted three times over, as the filesystem journal alone doubles them.
     other_writes = device.written - 3 * member.host.etcd.written
     top_process = None
     if other_writes >= HEAVY_WRITER_BYTES_PER_SECOND:
-        top_process = member.find_top_process(
-            lambda process: process.written, max(HEAVY_WRITER_BYTES_PER_SECOND, other_writes / 4)
-        )
+        # Blame a process only if it accounts for at least a quarter of them.
+        minimum = max(HEAVY_WRITER_BYTES_PER_SECOND, other_writes / 4)
+        top_process = member.find_top_process(lambda process: process.written, minimum)
     if top_process is not None:
         summary = (
             f"slow disk on {member.name}: {top_process.name} writes {format_size(top_process.written)}/s"

@@ -54,12 +54,14 @@ def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
         return None
     member_list, status = evidence.view.members.value, evidence.row.status
     is_other_cluster = bool(member_list and status and status.cluster_id != member_list.cluster_id)
+    # "alien" is the log signature of a cluster ID mismatch.
     runs_on_own_host = (
         evidence.host_was_inspected
         and evidence.is_container_running
         and evidence.find_signature("alien") is not None
     )
-    cause, confidence = Cause.ADDRESS_REUSED, _rate_confidence(evidence, 1)
+    cause = Cause.ADDRESS_REUSED
+    confidence = _rate_confidence(evidence)
     cluster_note = ", from another cluster" if is_other_cluster else ""
     summary = f"another etcd responds at {evidence.name}'s address{cluster_note}"
     if is_other_cluster and runs_on_own_host:
@@ -73,7 +75,8 @@ def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
 
 def _diagnose_former_member(evidence: Evidence) -> Diagnosis | None:
     """Detect a member that stayed in the member list after its host was rebuilt with a new member."""
-    member, successor = evidence.row.member, evidence.same_name_member
+    member = evidence.row.member
+    successor = evidence.same_name_member
     if evidence.is_responding or (successor is None and not evidence.host_runs_other_member):
         return None
     if not evidence.all_attempts_failed:  # not enough evidence for a removal
@@ -95,12 +98,10 @@ def _diagnose_former_member(evidence: Evidence) -> Diagnosis | None:
         at_address = "" if member.apart else f" at {member.address}"
         summary = f"{evidence.name}{at_address} is a former member: its host has another address"
         main_reason = f"the etcd on its host is a different member: {url}"
-    step = "" if evidence.health.quorum.has_majority else "Start the other members first, then remove it"
-    confidence = (
-        Confidence.CERTAIN
-        if len({attempt.host for attempt in evidence.client_attempts}) > 1
-        else Confidence.LIKELY
-    )
+    has_quorum = evidence.health.quorum.has_majority
+    step = "" if has_quorum else "Start the other members first, then remove it"
+    source_hosts = {attempt.host for attempt in evidence.client_attempts}
+    confidence = Confidence.CERTAIN if len(source_hosts) > 1 else Confidence.LIKELY
     timed_out = not evidence.all_attempts_failed_with(Fault.REFUSED, Fault.UNREACHABLE)
     return Diagnosis(
         Cause.FORMER_MEMBER,
@@ -108,7 +109,7 @@ def _diagnose_former_member(evidence: Evidence) -> Diagnosis | None:
         (main_reason, *describe_connection_errors(evidence)),
         confidence,
         step,
-        "" if step else None,
+        command=None if has_quorum else "",  # the default command removes the member, which needs quorum
         based_on_timeout=timed_out,
     )
 
@@ -160,14 +161,15 @@ def _diagnose_changed_hostname(evidence: Evidence) -> Diagnosis | None:
 def _diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     if evidence.row.member.started:
         return None
+    step = ""
+    if evidence.row.member.learner:
+        step = "Start it, or remove it if no node is joining. It does not vote"
     return Diagnosis(
         Cause.UNSTARTED,
         f"{evidence.name} was added, but never started",
         ("the member list has no name for it",),
         Confidence.CERTAIN,
-        "Start it, or remove it if no node is joining. It does not vote"
-        if evidence.row.member.learner
-        else "",
+        step,
     )
 
 
@@ -215,9 +217,8 @@ def _diagnose_invalid_certificate(evidence: Evidence) -> Diagnosis | None:
         for certificate in (facts.certificates if facts else ())
         if certificate.is_ca_bundle and certificate.signer_secret == "etcd-signer"
     ]
-    if (
-        cause is Cause.CERTIFICATE_EXPIRED and signer_expiries and max(signer_expiries) < evidence.view.now
-    ):  # a renewal would gain nothing
+    signer_has_expired = bool(signer_expiries) and max(signer_expiries) < evidence.view.now
+    if cause is Cause.CERTIFICATE_EXPIRED and signer_has_expired:  # a renewal would gain nothing
         expired_for = format_duration(evidence.view.now - max(signer_expiries))
         summary = f"the signer of {evidence.name}'s certificates expired {expired_for} ago"
         return Diagnosis(
@@ -228,6 +229,7 @@ def _diagnose_invalid_certificate(evidence: Evidence) -> Diagnosis | None:
 
 
 def _describe_certificate_error(cause: Cause, attempt: ConnectionAttempt, evidence: Evidence) -> str:
+    """Return the words that follow "NAME's certificate" in the summary, such as "is not valid yet"."""
     certificate = attempt.certificate
     assert certificate is not None
     if (
@@ -242,7 +244,8 @@ def _describe_certificate_error(cause: Cause, attempt: ConnectionAttempt, eviden
         return "is not valid yet"
     if cause is Cause.CERTIFICATE_NAME_MISMATCH:
         valid_names = join_with_and(certificate.names[:4]) or "other names"
-        return f"is for {valid_names}, not for {attempt.target.rpartition(':')[0]}"
+        address, _, _ = attempt.target.rpartition(":")
+        return f"is for {valid_names}, not for {address}"
     return f"is signed by an unknown authority: {certificate.issuer or 'no name'}"
 
 
@@ -263,12 +266,12 @@ def _diagnose_tls_failure(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_missing_leader(evidence: Evidence) -> Diagnosis | None:
+    """Diagnose a running member without a leader: the cluster has no quorum, or the member is cut off."""
     if evidence.row.state not in (MemberState.NO_LEADER, MemberState.ISOLATED):
         return None
     quorum = evidence.health.quorum
-    if evidence.health.level is HealthLevel.NO_QUORUM or not any(
-        row.is_voting for row in evidence.health.members
-    ):
+    has_voting_member = any(row.is_voting for row in evidence.health.members)
+    if evidence.health.level is HealthLevel.NO_QUORUM or not has_voting_member:
         non_voting = [
             row
             for row in evidence.health.members
@@ -297,6 +300,7 @@ def _diagnose_missing_leader(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_alarm(evidence: Evidence) -> Diagnosis | None:
+    """Diagnose a member with a CORRUPT or NOSPACE alarm."""
     if evidence.row.state is not MemberState.ALARM or evidence.row.status is None:
         return None
     alarms = evidence.row.status.own_alarms
@@ -326,6 +330,7 @@ def _diagnose_kubelet(evidence: Evidence) -> Diagnosis | None:
 
 
 def diagnose_clock_skew(evidence: Evidence) -> Diagnosis | None:
+    """Detect a host whose clock differs from this machine's, unless all other hosts agree with that host."""
     offset, error = evidence.clock_reading
     if offset is None or abs(offset) <= MAX_CLOCK_SKEW_SECONDS:
         return None
@@ -335,9 +340,8 @@ def diagnose_clock_skew(evidence: Evidence) -> Diagnosis | None:
         if host is not evidence.row.host and host.facts.value is not None
     ]
     other_offsets = [facts.clock_offset for facts in other_host_facts if facts.clock_offset is not None]
-    if other_offsets and sum(facts.clock_agrees_with(offset, error) for facts in other_host_facts) == len(
-        other_offsets
-    ):
+    agreeing_host_count = sum(facts.clock_agrees_with(offset, error) for facts in other_host_facts)
+    if other_offsets and agreeing_host_count == len(other_offsets):
         return None  # if all hosts agree, the local clock is wrong
     direction = "ahead" if offset > 0 else "behind"
     margin = f", give or take {error:.1f} s" if error else ""
@@ -352,9 +356,8 @@ def diagnose_clock_skew(evidence: Evidence) -> Diagnosis | None:
 
 def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
     is_learner = evidence.row.state is MemberState.LEARNER
-    if not evidence.row.is_current or (
-        not is_learner and (evidence.row.lag is None or evidence.row.lag <= MAX_LAG_ENTRIES)
-    ):
+    is_lagging = evidence.row.lag is not None and evidence.row.lag > MAX_LAG_ENTRIES
+    if not evidence.row.is_current or not (is_learner or is_lagging):
         return None
     lag = f"{evidence.row.lag} entries" if evidence.row.lag is not None else "an unknown number of entries"
     role = "a learner " if is_learner else ""
@@ -363,6 +366,7 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
+    """Report a healthy member, with a caveat if its host or its clock could not be read."""
     if not evidence.row.is_healthy or not evidence.row.is_current:
         return None
     successful = [attempt for attempt in evidence.client_attempts if attempt.problem is None]
@@ -385,14 +389,12 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
     )
 
 
-def _rate_confidence(evidence: Evidence, host_threshold: int) -> Confidence:
-    """Return CERTAIN if more than ``host_threshold`` hosts, or the member's own host, confirm the view."""
-    return (
-        Confidence.CERTAIN
-        if len({attempt.host for attempt in evidence.client_attempts}) > host_threshold
-        or evidence.host_was_inspected
-        else Confidence.LIKELY
-    )
+def _rate_confidence(evidence: Evidence) -> Confidence:
+    """Return CERTAIN if the member was probed from several hosts or its own host was inspected."""
+    source_hosts = {attempt.host for attempt in evidence.client_attempts}
+    if len(source_hosts) > 1 or evidence.host_was_inspected:
+        return Confidence.CERTAIN
+    return Confidence.LIKELY
 
 
 _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (

@@ -388,4 +388,6 @@ class Diagnosis:
 
 def capitalize_summary(summary: str, member_name: str) -> str:
     """Capitalize ``summary`` to start a sentence, unless it starts with "etcd" or the member's name."""
-    return summary if summary.startswith((member_name, "etcd ")) else f"{summary[:1].upper()}{summary[1:]}"
+    if summary.startswith((member_name, "etcd ")):
+        return summary
+    return f"{summary[:1].upper()}{summary[1:]}"

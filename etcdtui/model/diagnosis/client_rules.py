@@ -19,6 +19,8 @@ from etcdtui.text import format_count, format_duration, format_number, format_si
 
 FLOOD_WRITES_PER_SECOND = 100.0  # of one kind in one namespace
 AUDIT_MAX_AGE_SECONDS = 600.0
+LARGE_RESPONSE_BYTES = 1 << 20
+MIN_REPEATED_REQUESTS = 3  # fewer requests than this are not a pattern
 _PLATFORM_ACCOUNT_PATTERN = re.compile(r"system:(?!serviceaccount:)|system:serviceaccount:(openshift|kube)-")
 _WRITE_VERBS = ("create", "update", "patch", "apply", "delete")
 
@@ -31,9 +33,8 @@ def diagnose_client_load(
     Heavy reads are reported for every member that serves them, and heavy writes for the member that receives
     the most.
     """
-    audit = (
-        view.audit if view.audit is not None and view.now - view.audit.at <= AUDIT_MAX_AGE_SECONDS else None
-    )
+    has_recent_audit = view.audit is not None and view.now - view.audit.at <= AUDIT_MAX_AGE_SECONDS
+    audit = view.audit if has_recent_audit else None
     listed_members = [candidate for candidate in profile.members if candidate.member_id in rows]
     top_writer = max(
         listed_members,
@@ -56,49 +57,55 @@ def _diagnose_heavy_reads(
     audit: AuditSample | None,
     write_diagnosis: Diagnosis | None,
 ) -> Diagnosis | None:
+    """Detect clients that read heavily from the member, and name the resource if etcd's log shows it."""
     if member.metrics is None or not has_heavy_reads(member.metrics):
         return None
-    # Every API server watches every write, and receives the previous value too.
-    written = sum(candidate.metrics.traffic.received for candidate in profile.members if candidate.metrics)
-    if member.metrics.traffic.sent < 2 * len(profile.members) * written:
+    # Writes alone cause traffic to clients: every API server watches every write, and receives the previous
+    # value too.
+    write_rate = sum(other.metrics.traffic.received for other in profile.members if other.metrics)
+    expected_watch_traffic = 2 * len(profile.members) * write_rate
+    if member.metrics.traffic.sent < expected_watch_traffic:
         return None
     rate = f"{format_size(member.metrics.traffic.sent)}/s"
-    also_writes = (f"also: {write_diagnosis.summary}",) if write_diagnosis else ()
-    reasons = (f"it sends {rate} to its clients", *also_writes)
-    large_range = next((candidate for candidate in member.slow_ranges if candidate.size >= 1 << 20), None)
+    rate_reason = f"it sends {rate} to its clients"
+    write_reasons = (f"also: {write_diagnosis.summary}",) if write_diagnosis else ()
+    large_range = next((slow for slow in member.slow_ranges if slow.size >= LARGE_RESPONSE_BYTES), None)
     if large_range is None:
-        diagnosis = Diagnosis(Cause.LARGE_READS, f"clients are reading {rate} from {name}", reasons)
-        return _attribute_to_account(diagnosis, audit, ("list",), None)
+        summary = f"clients are reading {rate} from {name}"
+        diagnosis = Diagnosis(Cause.LARGE_READS, summary, (rate_reason, *write_reasons))
+        return _attribute_to_account(diagnosis, audit, ("list",), resource=None)
     log_reason = (
         f"its log: {format_count(large_range.count, 'slow read')} of {large_range.resource}, "
         f"up to {format_number(large_range.objects)} objects"
     )
     # An API server lists everything once when it starts, so a single large read means little.
-    verb, confidence = (
-        ("keeps listing", Confidence.CERTAIN) if large_range.count >= 3 else ("is listing", Confidence.UNSURE)
-    )
+    if large_range.count >= MIN_REPEATED_REQUESTS:
+        verb, confidence = "keeps listing", Confidence.CERTAIN
+    else:
+        verb, confidence = "is listing", Confidence.UNSURE
     summary = f"a client {verb} {large_range.resource} on {name}, {format_size(large_range.size)} at a time"
-    diagnosis = Diagnosis(Cause.LARGE_READS, summary, (reasons[0], log_reason, *reasons[1:]), confidence)
+    diagnosis = Diagnosis(Cause.LARGE_READS, summary, (rate_reason, log_reason, *write_reasons), confidence)
     return _attribute_to_account(diagnosis, audit, ("list",), large_range.resource)
 
 
 def _diagnose_heavy_writes(
     member: MemberProfile, profile: Profile, audit: AuditSample | None
 ) -> Diagnosis | None:
+    """Detect a client that rewrites one key in a loop, floods one resource, or writes a lot of data."""
     sample = profile.writes
     if sample is None or member.metrics is None or sample.count < LOOP_WRITES_PER_SECOND:
         return None
     # writes per second that each sampled write stands for
     scale = member.metrics.traffic.writes / sample.count
-    writes_per_second, bytes_per_second = sample.resource_writes * scale, sample.resource_bytes * scale
+    writes_per_second = sample.resource_writes * scale
+    bytes_per_second = sample.resource_bytes * scale
     is_loop = (
         sample.key_writes >= LOOP_WRITES_PER_SECOND
         and sample.key_writes * scale >= LOOP_WRITES_PER_SECOND / 2
         and writes_per_second >= LOOP_WRITES_PER_SECOND
     )
-    is_flood = (
-        writes_per_second >= FLOOD_WRITES_PER_SECOND and sample.resource.kind != "leases"
-    )  # each node renews its own
+    # Many lease writes are normal, because each node renews its own lease.
+    is_flood = writes_per_second >= FLOOD_WRITES_PER_SECOND and sample.resource.kind != "leases"
     if not (is_loop or is_flood or bytes_per_second >= HEAVY_WRITE_BYTES_PER_SECOND):
         return None
     summary = (
@@ -130,9 +137,10 @@ def _attribute_to_account(
         for requests in audit.requests
         if requests.verb in verbs and (not resource or resource.covers(requests.resource))
     ]
+    # The audit sample is sorted by time spent, so the first match is the busiest account.
     if (
         not matching
-        or matching[0].count < 3
+        or matching[0].count < MIN_REPEATED_REQUESTS
         or matching[0].seconds < sum(requests.seconds for requests in matching) / 2
     ):
         if audit.read_errors and not matching:

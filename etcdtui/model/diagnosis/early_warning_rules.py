@@ -21,11 +21,11 @@ def diagnose_upcoming_failure(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_filling_disk(evidence: Evidence) -> Diagnosis | None:
+    """Detect a data disk that is almost full or will be full soon."""
     if evidence.row.host is None:
         return None
-    forecast = forecast_disk_space(
-        evidence.view, evidence.row.host, evidence.probe.own_host.disk if evidence.probe.own_host else None
-    )
+    probed_disk = evidence.probe.own_host.disk if evidence.probe.own_host else None
+    forecast = forecast_disk_space(evidence.view, evidence.row.host, probed_disk)
     if forecast is None or not forecast.is_running_out:
         return None
     free_space = (
@@ -50,22 +50,23 @@ def _diagnose_filling_disk(evidence: Evidence) -> Diagnosis | None:
 
 def _diagnose_expiring_certificates(evidence: Evidence) -> Diagnosis | None:
     facts = evidence.row.host.facts.value if evidence.row.host else None
-    by_secret = (
-        find_expiring_certificates(facts, evidence.row.member.name, evidence.view.now) if facts else {}
-    )
+    if facts is None:
+        return None
+    by_secret = find_expiring_certificates(facts, evidence.row.member.name, evidence.view.now)
     if not by_secret:
         return None
     reasons = tuple(
         f"{secret}: {format_duration(certificate.not_after - evidence.view.now)} left"
         for secret, certificate in by_secret.items()
     )
-    earliest = next(iter(by_secret.values()))
+    earliest = next(iter(by_secret.values()))  # they are sorted by expiry
     time_left = format_duration(earliest.not_after - evidence.view.now)
     summary = f"a certificate on {evidence.name} expires in {time_left}"
     return Diagnosis(Cause.CERTIFICATE_EXPIRING, summary, reasons, Confidence.CERTAIN)
 
 
 def diagnose_drifting_clock(evidence: Evidence) -> Diagnosis | None:
+    """Detect a host whose clock has no time source."""
     source = evidence.time_source
     if source is None or not source.is_unsynchronized:
         return None
@@ -76,7 +77,6 @@ def diagnose_drifting_clock(evidence: Evidence) -> Diagnosis | None:
     summary = f"the clock on {evidence.name} is drifting: it has no time server"
     if source.must_not_run_chrony:
         reasons = ("chronyd is disabled, and PTP's phc2sys is not running",)
-        return Diagnosis(
-            Cause.NO_TIME_SERVER, summary, reasons, Confidence.CERTAIN, "Repair PTP, or enable chronyd", ""
-        )
+        step = "Repair PTP, or enable chronyd"
+        return Diagnosis(Cause.NO_TIME_SERVER, summary, reasons, Confidence.CERTAIN, step, command="")
     return Diagnosis(Cause.NO_TIME_SERVER, summary, (last_sync,), Confidence.CERTAIN)

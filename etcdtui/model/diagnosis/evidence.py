@@ -23,6 +23,7 @@ from etcdtui.text import join_with_and
 
 NETWORK_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE})
 CONNECTION_FAULTS = NETWORK_FAULTS | {Fault.REFUSED, Fault.DROPPED}
+FATAL_LOG_WEIGHT = 80  # a log message with at least this weight is fatal for the member
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +102,9 @@ class Evidence:
         """A different, running member that has this member's name and owns its host, or None."""
         owner = self.view.find_name_owner(self.row.member)
         row = self.health.find_member(owner.id) if owner is not None else None
-        return row if row is not None and row.member.id != self.row.member.id and row.is_current else None
+        if row is None or row.member.id == self.row.member.id or not row.is_current:
+            return None
+        return row
 
     @property
     def is_container_running(self) -> bool:
@@ -109,14 +112,15 @@ class Evidence:
 
     @property
     def signatures(self) -> tuple[LogSignature, ...]:
-        return (
-            self.probe.own_host.signatures if self.probe.own_host and not self.host_runs_other_member else ()
-        )
+        """The known messages in the log of the member's own etcd, highest weight first."""
+        if self.probe.own_host is None or self.host_runs_other_member:
+            return ()
+        return self.probe.own_host.signatures
 
     @property
     def fatal_signature(self) -> LogSignature | None:
         """The log message that explains why etcd exited."""
-        return next((signature for signature in self.signatures if signature.weight >= 80), None)
+        return next((entry for entry in self.signatures if entry.weight >= FATAL_LOG_WEIGHT), None)
 
     def find_signature(self, *names: str) -> LogSignature | None:
         return next((signature for signature in self.signatures if signature.name in names), None)
@@ -128,13 +132,14 @@ class Evidence:
     @property
     def unexpected_hostname(self) -> str:
         """The host name of a different machine at the member's address, or "" if there is none."""
-        own_host, host = self.probe.own_host, self.row.host
-        known_hostname = (
-            host.facts.value.hostname if host is not None and host.facts.value is not None else ""
-        )
-        return find_unexpected_hostname(
-            self.health, self.row, own_host.hostname if own_host is not None else known_hostname
-        )
+        host = self.row.host
+        if self.probe.own_host is not None:
+            hostname = self.probe.own_host.hostname
+        elif host is not None and host.facts.value is not None:
+            hostname = host.facts.value.hostname
+        else:
+            hostname = ""
+        return find_unexpected_hostname(self.health, self.row, hostname)
 
     @property
     def is_host_unreachable(self) -> bool:
@@ -144,16 +149,13 @@ class Evidence:
         link = self.row.host.link if self.row.host else None
         if link is not None and link.problem is None and (link.read_at or 0.0) >= self.probe.started_at:
             return False  # it has responded since, just too slowly for the probe
-        faults = {
-            problem.fault
-            for problem in (self.probe.own_host_problem, link.problem if link else None)
-            if problem
-        }
+        link_problem = link.problem if link else None
+        faults = {problem.fault for problem in (self.probe.own_host_problem, link_problem) if problem}
         if not self.is_accessed_via_api:
             return bool(faults & CONNECTION_FAULTS)
         if self.all_attempts_failed_with(Fault.REFUSED):
             return False  # the machine is running
-        # Any other error may be the API server's own.
+        # A fault other than the kubelet's may be the API server's own, so it counts only if the node is down.
         node_down = self.is_node_deleted or (self.node is not None and not self.node.ready)
         return Fault.KUBELET in faults or (bool(faults) and node_down)
 
@@ -182,13 +184,15 @@ class Evidence:
 
     @property
     def node(self) -> NodeFacts | None:
+        """The member's node according to a recent API response, or None."""
         facts = self.view.api.get_if_fresh(self.view.now, API_MAX_AGE_SECONDS)
-        if not self.view.is_name_owner(self.row.member):
+        if facts is None or not self.view.is_name_owner(self.row.member):
             return None
-        names = {self.row.member.name, self.row.host.node if self.row.host else ""} - {""}
-        return (
-            next((node for name in sorted(names) if (node := facts.find_node(name))), None) if facts else None
-        )
+        host_node_name = self.row.host.node if self.row.host else ""
+        for name in sorted({self.row.member.name, host_node_name}):
+            if name and (node := facts.find_node(name)):
+                return node
+        return None
 
     @property
     def is_node_deleted(self) -> bool:
@@ -204,17 +208,16 @@ class Evidence:
     @property
     def clock_reading(self) -> tuple[float | None, float]:
         """The host's clock minus the local clock, and the margin of error, both in seconds."""
-        readings = (self.probe.own_host, self.row.host.facts.value if self.row.host else None)
-        offsets = (
-            (reading.clock_offset, reading.clock_error)
-            for reading in readings
-            if reading and reading.clock_offset is not None
-        )
-        return next(offsets, (None, 0.0))
+        monitored_facts = self.row.host.facts.value if self.row.host else None
+        for reading in (self.probe.own_host, monitored_facts):
+            if reading is not None and reading.clock_offset is not None:
+                return reading.clock_offset, reading.clock_error
+        return None, 0.0
 
     @property
     def clock_offset(self) -> float | None:
-        return self.clock_reading[0]
+        offset, _ = self.clock_reading
+        return offset
 
     @property
     def time_source(self) -> TimeSource | None:

@@ -12,7 +12,7 @@ from etcdtui.model.cluster.measurements.slowness import has_slow_fsyncs, is_cpu_
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
 from etcdtui.model.cluster.probe import ConnectionAttempt
-from etcdtui.model.diagnosis.evidence import Evidence, format_source_hosts
+from etcdtui.model.diagnosis.evidence import FATAL_LOG_WEIGHT, Evidence, format_source_hosts
 from etcdtui.model.sources.problems import Fault
 from etcdtui.text import (
     format_count,
@@ -24,6 +24,7 @@ from etcdtui.text import (
 )
 
 MAX_LOG_LINES = 5
+MIN_SHOWN_LOG_WEIGHT = 15  # log messages with a lower weight are routine
 
 
 class LayerStatus(StrEnum):
@@ -68,8 +69,10 @@ def _explain_missing_host_data(evidence: Evidence, default: str) -> str:
 
 
 def _make_unchecked_result(evidence: Evidence, reason: str = "not checked") -> _LayerResult:
+    """Return the result for a layer that has no data, because the probe is still running or skipped it."""
     if not evidence.probe.is_complete:
-        return LayerStatus.NOT_CHECKED, "checking…" if evidence.probe.pending else "not checked yet", ()
+        progress = "checking…" if evidence.probe.pending else "not checked yet"
+        return LayerStatus.NOT_CHECKED, progress, ()
     details = [f"{host}: {problem.message}" for host, problem in evidence.probe.skipped_hosts]
     return LayerStatus.NOT_CHECKED, reason, details
 
@@ -89,6 +92,7 @@ def _describe_attempts(
 
 
 def _check_address(evidence: Evidence) -> _LayerResult:
+    """Check that the hosts have a network route to the member's client URL."""
     urls = evidence.row.member.client_urls
     if not urls:
         return LayerStatus.UNKNOWN, "no client URL", evidence.row.member.peer_urls
@@ -111,12 +115,9 @@ def _check_address(evidence: Evidence) -> _LayerResult:
             f"not reachable from {format_source_hosts(unreachable)}",
             _describe_attempts(unreachable, _describe_attempt_error),
         )
-    host_count = len({attempt.host for attempt in evidence.client_attempts})
-    return (
-        LayerStatus.OK,
-        f"{urls[0]}, reachable from {host_count}/{max(host_count, len(evidence.view.hosts))} hosts",
-        (),
-    )
+    reaching_count = len({attempt.host for attempt in evidence.client_attempts})
+    host_count = max(reaching_count, len(evidence.view.hosts))
+    return LayerStatus.OK, f"{urls[0]}, reachable from {reaching_count}/{host_count} hosts", ()
 
 
 def _check_tcp(evidence: Evidence) -> _LayerResult:
@@ -134,29 +135,23 @@ def _check_tcp(evidence: Evidence) -> _LayerResult:
 
 
 def _check_tls(evidence: Evidence) -> _LayerResult:
+    """Check the TLS handshakes and the certificates on the member's client and peer ports."""
     attempts = [
         attempt for attempt in (*evidence.client_attempts, *evidence.peer_attempts) if attempt.connected
     ]
     if not attempts:
-        return (
-            _make_unchecked_result(evidence)
-            if not evidence.client_attempts
-            else (LayerStatus.NOT_CHECKED, "no connection", ())
-        )
+        if evidence.client_attempts:
+            return LayerStatus.NOT_CHECKED, "no connection", ()
+        return _make_unchecked_result(evidence)
     with_certificate = [attempt for attempt in attempts if attempt.certificate is not None]
     rejected = [attempt for attempt in with_certificate if attempt.verify_code]
-    details = _describe_attempts(
-        rejected, lambda attempt: f"{attempt.port}: {attempt.verify_message}"
-    ) + _describe_attempts(
+    details = _describe_attempts(rejected, lambda attempt: f"{attempt.port}: {attempt.verify_message}")
+    details += _describe_attempts(
         with_certificate, lambda attempt: _describe_certificate(attempt, evidence.view.now)
     )
     if rejected:
-        return (
-            LayerStatus.BAD,
-            f"{join_with_and(sorted({attempt.port.value for attempt in rejected}))} certificate: "
-            f"{rejected[0].verify_message}",
-            details,
-        )
+        ports = join_with_and(sorted({attempt.port.value for attempt in rejected}))
+        return LayerStatus.BAD, f"{ports} certificate: {rejected[0].verify_message}", details
     failed_handshakes = [
         attempt for attempt in attempts if attempt.problem is not None and attempt.problem.fault is Fault.TLS
     ]
@@ -168,19 +163,14 @@ def _check_tls(evidence: Evidence) -> _LayerResult:
         )
     if not with_certificate:
         return LayerStatus.BAD, "no TLS handshake", _describe_attempts(attempts, _describe_attempt_error)
-    earliest_expiry = min(
-        (
-            attempt.certificate.not_after
-            for attempt in with_certificate
-            if attempt.certificate and attempt.certificate.not_after
-        ),
-        default=None,
-    )
-    time_left = (
-        f", {format_duration(earliest_expiry - evidence.view.now)} left"
-        if earliest_expiry is not None
-        else ""
-    )
+    expiry_times = [
+        attempt.certificate.not_after
+        for attempt in with_certificate
+        if attempt.certificate and attempt.certificate.not_after
+    ]
+    time_left = ""
+    if expiry_times:
+        time_left = f", {format_duration(min(expiry_times) - evidence.view.now)} left"
     return LayerStatus.OK, f"certificates valid{time_left}", details
 
 
@@ -198,6 +188,7 @@ def _describe_certificate(attempt: ConnectionAttempt, now: float) -> str:
 
 
 def _check_http(evidence: Evidence) -> _LayerResult:
+    """Check the member's responses to /health."""
     if not evidence.client_attempts:
         return _make_unchecked_result(evidence)
     with_response = [attempt for attempt in evidence.client_attempts if attempt.health is not None]
@@ -215,13 +206,10 @@ def _check_http(evidence: Evidence) -> _LayerResult:
             _describe_attempts(evidence.client_attempts, _describe_attempt_error),
         )
     details = _describe_attempts(with_response, _describe_health_responses)
-    if all(attempt.health is not None and attempt.health.status == 200 for attempt in with_response):
+    responses = [attempt.health for attempt in with_response if attempt.health is not None]
+    failed_response = next((response for response in responses if response.status != 200), None)
+    if failed_response is None:
         return LayerStatus.OK, "/health ok", details
-    failed_response = next(
-        attempt.health
-        for attempt in with_response
-        if attempt.health is not None and attempt.health.status != 200
-    )
     if failed_response.status == 404:
         return LayerStatus.UNKNOWN, "no /health on this port", details
     return LayerStatus.BAD, f"/health: {failed_response.status} {failed_response.body}", details
@@ -238,6 +226,7 @@ def _describe_health_responses(attempt: ConnectionAttempt) -> str:
 
 
 def _check_raft(evidence: Evidence) -> _LayerResult:
+    """Check that the member has a leader, reaches the quorum and is not lagging."""
     row, status = evidence.row, evidence.row.status
     if not row.member.started:
         return LayerStatus.BAD, "never started", ()
@@ -263,7 +252,7 @@ def _check_raft(evidence: Evidence) -> _LayerResult:
         f"applied {format_number(status.raft_applied)}"
     ]
     if len(terms) > 1:
-        details.append(f"terms differ: {join_with_and([str(attempt) for attempt in sorted(terms)])}")
+        details.append(f"terms differ: {join_with_and([str(term) for term in sorted(terms)])}")
     lag_note = "" if row.lag is None else f", {format_count(row.lag, 'entry', 'entries')} behind"
     learner_note = "a learner, " if row.member.learner else ""
     summary = f"{learner_note}{leadership}, term {status.raft_term}{lag_note}"
@@ -272,11 +261,14 @@ def _check_raft(evidence: Evidence) -> _LayerResult:
 
 
 def _check_disk(evidence: Evidence) -> _LayerResult:
+    """Check the member's fsync latency, its free disk space and its data directory."""
     metrics = evidence.row.endpoint.metrics.value if evidence.row.endpoint else None
     own_host = evidence.probe.own_host
     facts = evidence.row.host.facts.value if evidence.row.host else None
-    disk = (own_host.disk if own_host else None) or (facts.data_disk if facts else None)
-    parts, is_bad = [], False
+    probed_disk = own_host.disk if own_host else None
+    disk = probed_disk or (facts.data_disk if facts else None)
+    parts = []
+    is_bad = False
     if metrics is not None and metrics.fsync_p99 is not None:
         is_bad = evidence.row.is_current and has_slow_fsyncs(metrics) and not is_cpu_starved(evidence.row)
         fsync, commit = format_milliseconds(metrics.fsync_p99), format_milliseconds(metrics.commit_p99)
@@ -307,10 +299,12 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
         details.append(f"its log: {signature.line}")
     if not parts and not details:
         return _make_unchecked_result(evidence, _explain_missing_host_data(evidence, "no data"))
-    return LayerStatus.BAD if is_bad else LayerStatus.OK, "; ".join(parts) or details[0], details
+    summary = "; ".join(parts) if parts else details[0]
+    return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 
 
 def _check_container(evidence: Evidence) -> _LayerResult:
+    """Check the member's container, with its manifest, its kubelet and its log as the details."""
     own_host = evidence.probe.own_host
     if own_host is None:
         return _make_unchecked_result(evidence, _explain_missing_host_data(evidence, "no data"))
@@ -324,16 +318,18 @@ def _check_container(evidence: Evidence) -> _LayerResult:
     signatures = [
         signature
         for signature in own_host.signatures
-        if signature.weight >= 15 and not (evidence.row.is_current and signature.weight >= 80)
+        if signature.weight >= MIN_SHOWN_LOG_WEIGHT
+        and not (evidence.row.is_current and signature.weight >= FATAL_LOG_WEIGHT)
     ]
     details += [f"log, {signature.name}: {signature.line}" for signature in signatures[:3]]
     container = own_host.latest_container
     if container is None:
-        summary = (
-            "no etcd container" if own_host.runtime_responded else "the container runtime is not responding"
-        )
         if evidence.row.host is not None and not evidence.row.host.access_method.has_host_access:
             summary = "not visible through the API"
+        elif own_host.runtime_responded:
+            summary = "no etcd container"
+        else:
+            summary = "the container runtime is not responding"
         manifest_note = " and no manifest" if own_host.has_manifest is False else ""
         return (
             LayerStatus.BAD if own_host.runtime_responded else LayerStatus.UNKNOWN,
@@ -351,11 +347,9 @@ def _check_container(evidence: Evidence) -> _LayerResult:
     if not container.is_running:
         summary = f"{container.state}, exit code {container.exit_code}, {restarts}{waiting_note}"
         return LayerStatus.BAD, summary, details
-    uptime = (
-        f" for {format_duration(evidence.probe.started_at - container.started)}"
-        if container.started is not None
-        else ""
-    )
+    uptime = ""
+    if container.started is not None:
+        uptime = f" for {format_duration(evidence.probe.started_at - container.started)}"
     notes_by_state = {"T": ", suspended", "t": ", traced", "D": ", waiting for the disk"}
     stuck_note = notes_by_state.get(container.process_state, "")
     startup_note = f", {container.startup}" if container.startup else ""
@@ -366,13 +360,15 @@ def _check_container(evidence: Evidence) -> _LayerResult:
 
 
 def _check_node(evidence: Evidence) -> _LayerResult:
+    """Check what the Kubernetes API reports about the member's Node and Machine."""
     if not evidence.view.api_configured:
         return LayerStatus.NOT_CHECKED, "no Kubernetes API configured", ()
     if not evidence.is_api_available:
         problem = evidence.view.api.problem
         return LayerStatus.UNKNOWN, "the API is not responding", [problem.message] if problem else ()
     machine = evidence.probe.machine
-    details, machine_is_down = [], False
+    details = []
+    machine_is_down = False
     if machine is not None and machine.name:
         machine_is_down = machine.is_gone or machine.is_stopped
         machine_status = (machine.phase, machine.state, machine.message)
@@ -395,6 +391,7 @@ def _check_node(evidence: Evidence) -> _LayerResult:
 
 
 def _check_host_access(evidence: Evidence) -> _LayerResult:
+    """Check that the member's host is reachable, is the expected machine, and has the right time."""
     host = evidence.row.host
     if host is None:
         return (

@@ -28,15 +28,18 @@ def diagnose_slow_link(
         for pair, times in round_trips.items()
         if min(times) > RTT_RECOMMENDED_SECONDS and pair <= rows.keys()
     }
+    # The members that are at one end of every slow link.
     common_ends = frozenset.intersection(*slow_links) if slow_links else frozenset()
     member_id = row.member.id
+    # The round trips of this member's slow links, by the member ID of the other end.
     own_slow_links = {
         end: times for pair, times in slow_links.items() if member_id in pair for end in pair - {member_id}
     }
     if not own_slow_links or (common_ends and member_id not in common_ends):
         return None
-    name, peer_names = row.member.label, sorted(rows[end].member.label for end in own_slow_links)
-    worst = max(map(min, own_slow_links.values()))
+    name = row.member.label
+    peer_names = sorted(rows[end].member.label for end in own_slow_links)
+    worst = max(min(times) for times in own_slow_links.values())
     reasons = [
         f"the fastest round trip to {rows[end].member.label} takes {format_milliseconds(min(times))} ms"
         for end, times in own_slow_links.items()

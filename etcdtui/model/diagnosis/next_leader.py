@@ -15,12 +15,8 @@ def choose_next_leader(view: ClusterView, leader_id: int) -> MemberHealth | None
 
     def rank(row: MemberHealth) -> tuple[bool, float, int, str]:
         median = row.endpoint.linearizable.percentile(0.5) if row.endpoint else None
-        return (
-            _is_member_slow(view, row),
-            1.0 if median is None else round(median, 3),
-            row.lag or 0,
-            row.member.label,
-        )
+        read_seconds = 1.0 if median is None else round(median, 3)  # an unknown latency counts as slow
+        return _is_member_slow(view, row), read_seconds, row.lag or 0, row.member.label
 
     followers = [
         row
@@ -41,14 +37,12 @@ def find_faster_leader(view: ClusterView, row: MemberHealth) -> MemberHealth | N
     candidate = choose_next_leader(view, row.member.id) if row.role == "leader" else None
     if candidate is None or _is_member_slow(view, candidate):
         return None
-    # If the disks are similar, the same advice would immediately apply to the new leader.
+    # If the follower's disk is not at least twice as fast, the same advice would immediately apply to it.
     diagnosis = find_bottlenecks(view).get(row.member.id)
     disks_are_similar = 2 * _get_mean_fsync_time(view, candidate) > _get_mean_fsync_time(view, row)
-    return (
-        None
-        if diagnosis is not None and diagnosis.cause is Cause.SLOW_DISK and disks_are_similar
-        else candidate
-    )
+    if diagnosis is not None and diagnosis.cause is Cause.SLOW_DISK and disks_are_similar:
+        return None
+    return candidate
 
 
 def _get_mean_fsync_time(view: ClusterView, row: MemberHealth) -> float:

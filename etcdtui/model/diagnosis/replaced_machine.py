@@ -19,11 +19,10 @@ def find_unexpected_hostname(health: ClusterHealth, row: MemberHealth, hostname:
         for other in health.members
         if other.member.id != row.member.id and other.host is not None and other.host.facts.value is not None
     ]
-    return (
-        hostname
-        if other_names and all(member_name == machine_name for member_name, machine_name in other_names)
-        else ""
-    )
+    # A different name means something only if all other machines are named after their members.
+    if other_names and all(member_name == machine_name for member_name, machine_name in other_names):
+        return hostname
+    return ""
 
 
 def _strip_domain(name: str) -> str:

@@ -130,10 +130,11 @@ def diagnose_member(view: ClusterView, member_id: int, probe: MemberProbeResult)
         diagnosis = replace(diagnosis, confidence=Confidence.LIKELY)  # outstanding results may disagree
     report = _build_report(evidence, diagnosis)
     if report.cause in SLOW_CAUSES and (next_leader := find_faster_leader(view, row)):
-        manual_command = (
-            f" ({WriteKey.LEADERSHIP.manual_command} {next_leader.member.hex_id})" if view.read_only else ""
-        )
-        step = f"Transfer leadership{manual_command}. Then {report.step[:1].lower()}{report.step[1:]}"
+        manual_command = ""
+        if view.read_only:
+            manual_command = f" ({WriteKey.LEADERSHIP.manual_command} {next_leader.member.hex_id})"
+        later_step = f"{report.step[:1].lower()}{report.step[1:]}"
+        step = f"Transfer leadership{manual_command}. Then {later_step}"
         return replace(report, step=step, next_leader_id=next_leader.member.id)
     return report
 
@@ -143,10 +144,10 @@ def get_diagnosis(view: ClusterView, member_id: int) -> DiagnosisReport | None:
     again.
     """
     probe = view.probes.get(member_id)
-    report = (
-        _diagnose_cached(IdentityKey(view), member_id) if probe is not None and probe.is_complete else None
-    )
-    return report if report is not None and report.has_problem else None
+    if probe is None or not probe.is_complete:
+        return None
+    report = _diagnose_cached(IdentityKey(view), member_id)
+    return report if report.has_problem else None
 
 
 @lru_cache(maxsize=16)  # all advice needs the diagnosis, at every redraw
@@ -203,6 +204,7 @@ def _make_preliminary_diagnosis(evidence: Evidence) -> Diagnosis:
 
 
 def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
+    """Combine the diagnosis with the default remedy for its cause, and add the checks of all layers."""
     remedy = REMEDIES[diagnosis.cause]
     advice = diagnosis.advice or remedy.advice
     case = remedy.case if advice is RecommendedAction.REPLACE else ReplacementScenario.NONE
@@ -212,7 +214,8 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         and evidence.probe.machine.bare_metal
     ):
         case = ReplacementScenario.BARE_METAL
-    command = _fill_in_command(evidence, remedy.command if diagnosis.command is None else diagnosis.command)
+    command_template = remedy.command if diagnosis.command is None else diagnosis.command
+    command = _fill_in_command(evidence, command_template)
     step = diagnosis.step or format_default_step(diagnosis.cause, evidence.view.hints)
     if advice is RecommendedAction.REPLACE and evidence.health.level is HealthLevel.NO_QUORUM:
         restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
@@ -229,12 +232,12 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         advice,
         step,
         command,
-        "" if remedy.runs_anywhere or not command else evidence.host_name,
-        case,
-        diagnosis.reasons,
-        evidence.probe.is_complete,
-        evidence.is_accessed_via_api and diagnosis.cause in CAUSES_NEEDING_SSH,
-        evidence.row.member.id,
+        host="" if remedy.runs_anywhere or not command else evidence.host_name,
+        case=case,
+        reasons=diagnosis.reasons,
+        is_complete=evidence.probe.is_complete,
+        needs_ssh=evidence.is_accessed_via_api and diagnosis.cause in CAUSES_NEEDING_SSH,
+        member_id=evidence.row.member.id,
         culprits=diagnosis.culprits,
         alternative_causes=diagnosis.alternative_causes,
     )
@@ -247,12 +250,14 @@ def _fill_in_command(evidence: Evidence, template: str) -> str:
     expiring_secrets = (
         find_expiring_certificates(facts, evidence.row.member.name, evidence.view.now) if facts else {}
     )
+    data_directory = facts.data_directory if facts else ""
+    if not data_directory and own_host and own_host.data:
+        data_directory = own_host.data.path
     values = {
         "id": evidence.row.member.hex_id,
-        "container": evidence.container.id[:13] if evidence.container else "",
-        "disk": (facts.data_directory if facts else "")
-        or (own_host.data.path if own_host and own_host.data else ""),
-        "secret": next(iter(expiring_secrets), ""),
+        "container": evidence.container.id[:13] if evidence.container else "",  # as crictl shortens it
+        "disk": data_directory,
+        "secret": next(iter(expiring_secrets), ""),  # the one that expires first
     }
     if any(f"{{{name}}}" in template and not value for name, value in values.items()):
         return ""

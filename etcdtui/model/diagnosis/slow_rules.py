@@ -26,9 +26,10 @@ def get_bottleneck(evidence: Evidence) -> Diagnosis | None:
     An old profile is ignored for a member that has failed since, because the cause may have changed.
     """
     profile = evidence.view.profile
-    if profile is None or (
-        not evidence.row.is_healthy and profile.at < evidence.probe.started_at - PROFILE_REUSE_SECONDS
-    ):
+    if profile is None:
+        return None
+    predates_probe = profile.at < evidence.probe.started_at - PROFILE_REUSE_SECONDS
+    if predates_probe and not evidence.row.is_healthy:
         return None
     return find_bottlenecks(evidence.view).get(evidence.row.member.id)
 
@@ -44,9 +45,9 @@ def diagnose_stalls(evidence: Evidence) -> Diagnosis | None:
             evidence.row.endpoint is not None
             and (evidence.row.endpoint.status.read_at or 0.0) > evidence.probe.started_at
         )
-        return (
-            diagnose_slowness(evidence) if responded_during_probe and is_cpu_starved(evidence.row) else None
-        )
+        if responded_during_probe and is_cpu_starved(evidence.row):
+            return diagnose_slowness(evidence)
+        return None
     if (
         evidence.row.state in NO_QUORUM_STATES
         and not evidence.health.quorum.has_majority
@@ -57,14 +58,14 @@ def diagnose_stalls(evidence: Evidence) -> Diagnosis | None:
 
 
 def diagnose_slowness(evidence: Evidence) -> Diagnosis | None:
-    metrics, bottleneck = get_recent_metrics(evidence.view, evidence.row), get_bottleneck(evidence)
+    """Diagnose a slow member: from the profile if that is conclusive, and otherwise from its metrics."""
+    metrics = get_recent_metrics(evidence.view, evidence.row)
+    bottleneck = get_bottleneck(evidence)
     fsyncs_are_slow = metrics is not None and has_slow_fsyncs(metrics)
     reasons = _describe_measurements(evidence)
-    if (
-        bottleneck
-        and bottleneck.confidence is not Confidence.UNSURE
-        and (evidence.is_responding_slowly or fsyncs_are_slow or (evidence.row.lag or 0) > MAX_LAG_ENTRIES)
-    ):
+    is_lagging = (evidence.row.lag or 0) > MAX_LAG_ENTRIES
+    has_symptoms = evidence.is_responding_slowly or fsyncs_are_slow or is_lagging
+    if has_symptoms and bottleneck and bottleneck.confidence is not Confidence.UNSURE:
         return bottleneck
     if diagnosis := _diagnose_slow_disk(evidence):
         return diagnosis
@@ -84,27 +85,26 @@ def diagnose_slowness(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_slow_disk(evidence: Evidence) -> Diagnosis | None:
-    metrics, log_entry = (
-        get_recent_metrics(evidence.view, evidence.row),
-        evidence.find_signature("slow-flush"),
-    )
+    """Detect a slow disk from the member's metrics, its log, or both."""
+    metrics = get_recent_metrics(evidence.view, evidence.row)
+    log_entry = evidence.find_signature("slow-flush")
     shown_by_metrics = metrics is not None and has_slow_disk(evidence.row, metrics)
     # The log covers the last 30 seconds, so it must not overrule fsyncs that are fast again.
     fsyncs_are_fast = (
         metrics is not None and metrics.fsync.count > MIN_LOGGED_STALLS and not has_slow_fsyncs(metrics)
     )
     shown_by_log = (
-        log_entry is not None and log_entry.count >= MIN_LOGGED_STALLS and evidence.is_container_running
-    )
-    shown_by_log = (
-        shown_by_log
+        log_entry is not None
+        and log_entry.count >= MIN_LOGGED_STALLS
+        and evidence.is_container_running
         and not fsyncs_are_fast
         and not is_cpu_starved(evidence.row)
         and not _is_process_suspended(evidence)
     )
     if not shown_by_metrics and not shown_by_log:
         return None
-    reasons, symptom = _describe_measurements(evidence), "fsyncs take over a second"
+    reasons = _describe_measurements(evidence)
+    symptom = "fsyncs take over a second"
     if metrics is not None and shown_by_metrics:
         symptom = f"fsync p99 {format_milliseconds(metrics.fsync_p99)} ms"
     if log_entry is not None and shown_by_log:
@@ -114,10 +114,9 @@ def _diagnose_slow_disk(evidence: Evidence) -> Diagnosis | None:
 
 
 def _describe_measurements(evidence: Evidence) -> tuple[str, ...]:
-    metrics, diskless_latency = (
-        get_recent_metrics(evidence.view, evidence.row),
-        get_diskless_latency(evidence.row),
-    )
+    """Return the member's read, fsync and diskless latencies as reasons for a diagnosis."""
+    metrics = get_recent_metrics(evidence.view, evidence.row)
+    diskless_latency = get_diskless_latency(evidence.row)
     measurements = []
     if evidence.is_responding_slowly and evidence.row.endpoint is not None:
         local_read = evidence.row.endpoint.serializable.percentile(0.5)

@@ -15,6 +15,7 @@ from etcdtui.model.sources.problems import Fault
 
 
 def diagnose_uninspected_host(evidence: Evidence) -> Diagnosis | None:
+    """Diagnose a failed member whose host could not be inspected, from connection errors and the API."""
     problem = evidence.probe.own_host_problem
     if (
         evidence.host_was_inspected

@@ -54,7 +54,9 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         return None
     node = evidence.node
     if not evidence.is_host_unreachable:
-        if not evidence.is_node_deleted or (evidence.client_attempts and not evidence.all_attempts_failed):
+        if not evidence.is_node_deleted:
+            return None
+        if evidence.client_attempts and not evidence.all_attempts_failed:
             return None
         return Diagnosis(
             Cause.MACHINE_GONE,
@@ -65,12 +67,10 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     if evidence.client_attempts and not evidence.all_attempts_failed:
         return None
     if evidence.is_accessed_via_api:
-        reasons = [
-            f"{evidence.host_name} is not reachable through the API",
-            *describe_connection_errors(evidence),
-        ]
+        access_reason = f"{evidence.host_name} is not reachable through the API"
     else:
-        reasons = [f"SSH to {evidence.host_name} fails", *describe_connection_errors(evidence)]
+        access_reason = f"SSH to {evidence.host_name} fails"
+    reasons = [access_reason, *describe_connection_errors(evidence)]
     machine_info = evidence.probe.machine
     if any(attempt.connected for attempt in evidence.client_attempts) and not evidence.is_node_deleted:
         # The kernel accepts connections, so the machine is running, but no process responds.
@@ -86,9 +86,11 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         reasons.append("the API has no such node")
         summary = f"{evidence.name}'s machine is gone and its node was deleted"
         return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
-    if machine_info is not None:
-        # A missing Machine explains the lack of details, but is no evidence of the cause.
-        reasons.insert(0 if machine_info.name else len(reasons), _describe_machine(machine_info))
+    if machine_info is not None and machine_info.name:
+        reasons.insert(0, _describe_machine(machine_info))
+    elif machine_info is not None:
+        # A missing Machine explains the lack of details, but is no evidence of the cause, so it comes last.
+        reasons.append(_describe_machine(machine_info))
     if machine_info is not None and machine_info.is_gone and not machine_info.bare_metal:
         summary = f"{evidence.name}'s machine is gone"
         return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
@@ -140,15 +142,14 @@ def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
     if evidence.is_responding or not evidence.host_key_changed or not evidence.all_attempts_failed:
         return None
     node_is_down = evidence.is_node_deleted or (evidence.node is not None and not evidence.node.ready)
-    node_reason = "the API has no such node" if evidence.is_node_deleted else "its node is not Ready"
+    reasons = ["its SSH host key differs from the known one"]
+    if node_is_down:
+        reasons.append("the API has no such node" if evidence.is_node_deleted else "its node is not Ready")
+    reasons += describe_connection_errors(evidence)
     return Diagnosis(
         Cause.ADDRESS_REUSED,
         f"another machine without etcd has {evidence.name}'s address",
-        (
-            "its SSH host key differs from the known one",
-            *((node_reason,) if node_is_down else ()),
-            *describe_connection_errors(evidence),
-        ),
+        tuple(reasons),
         Confidence.CERTAIN if node_is_down else Confidence.LIKELY,
         "Find out whose machine it is. If it is the new host, replace the member",
     )
@@ -170,7 +171,8 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
         return None
     cause, explanation = _CAUSE_BY_SIGNATURE[log_entry.name], log_entry.description
     data = evidence.probe.own_host.data if evidence.probe.own_host else None
-    # Without a write-ahead log, etcd acts as a new member and may start a new log.
+    # A large database with at most one WAL file was not wiped: it has lost only its write-ahead log. etcd
+    # then acts as a new member and may start a new log.
     if (
         cause is Cause.DATA_WIPED
         and data
@@ -203,6 +205,7 @@ def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:
 
 
 def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
+    """Detect an etcd that is stopped or stopping because its static pod manifest is missing."""
     own_host = evidence.probe.own_host
     if (
         own_host is None
@@ -229,7 +232,8 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
 def diagnose_full_disk(evidence: Evidence) -> Diagnosis | None:
     own_host = evidence.probe.own_host
     facts = evidence.row.host.facts.value if evidence.row.host else None
-    disk = (own_host.disk if own_host else None) or (facts.data_disk if facts else None)
+    probed_disk = own_host.disk if own_host else None
+    disk = probed_disk or (facts.data_disk if facts else None)
     if disk is None or not disk.is_full:
         return None
     free_space = f"{format_size(disk.free)} of {format_size(disk.total)} free on {disk.path}"
@@ -279,7 +283,7 @@ def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
         return Diagnosis(
             Cause.CRASH_LOOP, summary, (*reasons, f"its log: {container.exit_message}"), Confidence.LIKELY
         )
-    if exit_code == 137:
+    if exit_code == 137:  # SIGKILL
         reasons = ("killed manually, or because memory ran out", *reasons)
     summary = f"etcd on {evidence.name} stopped{_format_exit_code(container)}"
     return Diagnosis(Cause.PROCESS_EXITED, summary, reasons, Confidence.CERTAIN)
@@ -301,22 +305,19 @@ def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
     if (
         evidence.row.is_voting
         or not container.is_running
-        or container.process_state == "T"
+        or container.process_state == "T"  # suspended
         or data.defrag_written_at <= container.started
     ):
         return None
-    seconds_since_write = max(
-        0.0, evidence.probe.started_at + (evidence.clock_offset or 0.0) - data.defrag_written_at
-    )
+    clock_offset = evidence.clock_offset or 0.0  # the file times are by the host's clock
+    seconds_since_write = max(0.0, evidence.probe.started_at + clock_offset - data.defrag_written_at)
     if seconds_since_write > _DEFRAG_STALL_SECONDS:
         return None
-    started_at = data.defrag_started_at
-    host_now = evidence.view.now + (evidence.clock_offset or 0.0)
-    duration = (
-        format_duration(max(0.0, host_now - started_at))
-        if started_at
-        else evidence.row.format_problem_duration(evidence.view.now)
-    )
+    if data.defrag_started_at:
+        host_now = evidence.view.now + clock_offset
+        duration = format_duration(max(0.0, host_now - data.defrag_started_at))
+    else:
+        duration = evidence.row.format_problem_duration(evidence.view.now)
     duration_note = f" ({duration} so far)" if duration else ""
     summary = f"etcd on {evidence.name} is being defragmented{duration_note}"
     reasons = (f"it wrote to member/snap/db.tmp {format_duration(seconds_since_write)} ago",)
@@ -324,6 +325,7 @@ def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
 
 
 def diagnose_frozen_process(evidence: Evidence) -> Diagnosis | None:
+    """Detect an etcd process that is suspended (state T or t) or is stuck waiting for its disk (state D)."""
     container = evidence.container
     if (
         container is None
@@ -393,15 +395,12 @@ def _diagnose_stuck_start(
 def _was_previous_container_stuck(evidence: Evidence) -> bool:
     """Return whether the previous container waited in the same phase until the kubelet stopped it."""
     newest, *older = evidence.probe.own_host.containers if evidence.probe.own_host else ()
-    previous: ContainerInfo | None = next(iter(older), None)
-    if (
-        previous is None
-        or previous.startup is not newest.startup
-        or not newest.started
-        or not previous.started
-    ):
+    if not older:
         return False
-    # The request for the member list times out by itself.
+    previous = older[0]
+    if previous.startup is not newest.startup or not newest.started or not previous.started:
+        return False
+    # The request for the member list times out by itself, so a container cannot be stuck in that phase.
     return (
         newest.startup is not StartupPhase.FETCHING_MEMBERS
         and newest.started - previous.started >= STARTUP_PROBE_SECONDS
@@ -430,6 +429,7 @@ def diagnose_partial_reachability(evidence: Evidence) -> Diagnosis | None:
 
 
 def diagnose_no_response(evidence: Evidence) -> Diagnosis | None:
+    """Diagnose a member that no host can connect to and that no more specific rule explains."""
     if evidence.is_responding or not evidence.client_attempts:
         return None
     # The container state on its host would be better evidence than a refused connection.
@@ -480,7 +480,13 @@ def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...])
         api_reason = "the API does not show its process"
         step = "Check its process, and restart it only if it is stuck"
         return Diagnosis(
-            Cause.HUNG, summary, (api_reason, *reasons), Confidence.UNSURE, step, "", based_on_timeout=True
+            Cause.HUNG,
+            summary,
+            (api_reason, *reasons),
+            Confidence.UNSURE,
+            step,
+            command="",
+            based_on_timeout=True,
         )
     load = own_host.load if own_host else None
     if load is not None and load >= OVERLOADED_LOAD_PER_CPU:
@@ -490,7 +496,9 @@ def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...])
     if no_quorum:
         summary = f"etcd on {evidence.name} is up but not responding: hung, or waiting for the others"
         step = "Start the other members first"
-        return Diagnosis(Cause.HUNG, summary, reasons, Confidence.UNSURE, step, "", based_on_timeout=True)
+        return Diagnosis(
+            Cause.HUNG, summary, reasons, Confidence.UNSURE, step, command="", based_on_timeout=True
+        )
     summary = f"etcd on {evidence.name} is hung: running, but not responding"
     confidence = Confidence.CERTAIN if len(evidence.client_attempts) > 1 else Confidence.LIKELY
     return Diagnosis(Cause.HUNG, summary, reasons, confidence, based_on_timeout=True)
@@ -504,7 +512,8 @@ def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: tuple[str, ...]) -
     other_voters = [
         row for row in evidence.health.members if row is not evidence.row and not row.member.learner
     ]
-    if 1 + sum(row.is_current for row in other_voters) >= evidence.health.quorum.needed:
+    running_voters = 1 + sum(row.is_current for row in other_voters)  # including this member
+    if running_voters >= evidence.health.quorum.needed:
         return None
     member_states = join_with_and(
         [
@@ -518,6 +527,7 @@ def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: tuple[str, ...]) -
 
 
 def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
+    """Report that no host was able to probe the member."""
     if evidence.client_attempts or evidence.row.is_current:
         return None
     reasons = tuple(f"{host}: {problem.message}" for host, problem in evidence.probe.skipped_hosts[:3])

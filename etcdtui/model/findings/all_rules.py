@@ -52,7 +52,8 @@ def collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding,
     """Return all findings in a stable order, most serious first."""
     manager = find_external_manager(view)
     # A hosted control plane has none of the parts that the other rules check.
-    rules = quorum.RULES if manager is not None and manager.is_hosted and not health.members else RULES
+    is_hosted = manager is not None and manager.is_hosted and not health.members
+    rules = quorum.RULES if is_hosted else RULES
     rule_findings = [finding for rule in rules for finding in _run_rule(rule, view, health)]
     merged = merge_effects([*rule_findings, *make_alert_findings(view, rule_findings)])
     return tuple(
@@ -100,7 +101,7 @@ def merge_effects(findings: Iterable[Finding]) -> list[Finding]:
 
 def _find_root_cause(finding: Finding, by_key: Mapping[str, Finding]) -> Finding:
     """Return the first finding in the chain of causes, or ``finding`` itself if nothing explains it."""
-    for _ in by_key:
+    for _ in range(len(by_key)):  # bounded, so that a cycle of causes cannot loop forever
         key = next((key for key in finding.effect_of if key in by_key), None)
         if key is None:
             break
@@ -109,17 +110,17 @@ def _find_root_cause(finding: Finding, by_key: Mapping[str, Finding]) -> Finding
 
 
 def _attach_effects(finding: Finding, effects: Iterable[Finding]) -> Finding:
+    """Return the finding with its effects added to the evidence, and with the worst of their severities."""
     evidence_parts = [finding.evidence, *(_describe_effect(effect) for effect in effects)]
-    worst_severity = min(
-        (finding, *effects), key=lambda candidate: _SEVERITY_RANK[candidate.severity]
-    ).severity
-    return replace(
-        finding, evidence=" ".join(part for part in evidence_parts if part), severity=worst_severity
-    )
+    evidence = " ".join(part for part in evidence_parts if part)
+    severities = [finding.severity, *(effect.severity for effect in effects)]
+    worst_severity = min(severities, key=lambda severity: _SEVERITY_RANK[severity])
+    return replace(finding, evidence=evidence, severity=worst_severity)
 
 
 def _describe_effect(effect: Finding) -> str:
-    """Return the effect's summary with its alert name, because the page may have named the effect and not its
-    cause.
+    """Return the effect's summary with its alert name.
+
+    The user may have been paged for that alert, and must be able to find it under its cause.
     """
     return f"{effect.summary.removesuffix('.')} ({effect.alert})." if effect.alert else effect.summary

@@ -30,10 +30,8 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
     """Report whether the latest verified backup is missing, too old, only on the cluster, or fine."""
     if not _list_non_host_locations(view):
         return
-    latest, latest_off_cluster = (
-        find_latest_verified_backup(view),
-        find_latest_verified_backup(view, off_cluster=True),
-    )
+    latest = find_latest_verified_backup(view)
+    latest_off_cluster = find_latest_verified_backup(view, off_cluster=True)
     if latest_off_cluster is not None and _get_backup_age(view, latest_off_cluster) <= view.max_backup_age:
         yield Finding(
             FindingCode.BACKUP_GOOD,
@@ -48,10 +46,10 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
     elif latest is None:
         yield _make_no_verified_backup_finding(view, health)
     elif _get_backup_age(view, latest) > view.max_backup_age:
-        newest = view.known_backups[0]
-        newer_note = (
-            f" Not verified: {_describe_backup_locations(newest)}" if newest.stamp > latest.stamp else ""
-        )
+        newest = view.known_backups[0]  # verified or not
+        newer_note = ""
+        if newest.stamp > latest.stamp:
+            newer_note = f" Not verified: {_describe_backup_locations(newest)}"
         yield Finding(
             FindingCode.BACKUP_OLD,
             "backup",
@@ -87,6 +85,7 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
 
 
 def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -> Finding:
+    """Return the finding that no usable backup exists: it is missing, unverified or dated in the future."""
     unreachable = [host.name for host in view.hosts if host.facts.value is None]
     unreachable += [
         listing.location.label for listing in _list_non_host_locations(view) if not listing.is_listed
@@ -104,17 +103,13 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
             "the hosts' clocks."
         )
     elif complete_backup is None:
-        code, summary, evidence = (
-            FindingCode.BACKUP_MISSING,
-            describe_no_backup_found(view),
-            describe_searched_directories(view),
-        )
+        code = FindingCode.BACKUP_MISSING
+        summary = describe_no_backup_found(view)
+        evidence = describe_searched_directories(view)
     else:
         code = FindingCode.BACKUP_UNVERIFIED
-        summary, evidence = (
-            "No backup has been verified.",
-            f"Latest backup: {_describe_backup_locations(complete_backup)}",
-        )
+        summary = "No backup has been verified."
+        evidence = f"Latest backup: {_describe_backup_locations(complete_backup)}"
     evidence = f"{evidence} {unreachable_note}".strip()
     return Finding(code, "backup", Severity.WARNING, summary, evidence, advise_taking_backup(view, health))
 
@@ -126,19 +121,17 @@ def check_unavailable_locations(view: ClusterView, health: ClusterHealth) -> Ite
         if problem is None:
             continue
         listing_age = listing.copies.age(view.now)
-        age_note = (
-            f"The listing shown is {text.format_duration(listing_age)} old."
-            if listing_age is not None
-            else ""
-        )
+        age_note = ""
+        if listing_age is not None:
+            age_note = f"The listing shown is {text.format_duration(listing_age)} old."
+        retry_step = view.hints.choose_wording("Press r to try again.", "Run the command again.")
         yield Finding(
             FindingCode.LOCATION_UNLISTED,
             f"place-{text.sanitize(listing.location.label)}",
             Severity.WARNING,
             f"Backups {_format_location_phrase(listing.location)} cannot be listed.",
             f"{text.sanitize(problem.message)} {age_note}".strip(),
-            text.sanitize(problem.hint)
-            or view.hints.choose_wording("Press r to try again.", "Run the command again."),
+            text.sanitize(problem.hint) or retry_step,
             text.sanitize(listing.location.label),
         )
 
@@ -195,13 +188,13 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
             )
             if len(mismatched) > MAX_LISTED_BACKUPS:
                 mismatches += f" And {len(mismatched) - MAX_LISTED_BACKUPS} more."
+            manifests = "its manifest" if len(mismatched) == 1 else "their manifests"
             yield Finding(
                 FindingCode.MANIFEST_MISMATCH,
                 f"manifest-{label}",
                 Severity.WARNING,
                 f"{text.format_count(len(mismatched), 'backup does', 'backups do')} not match "
-                f"{'its manifest' if len(mismatched) == 1 else 'their manifests'} "
-                f"{_format_location_phrase(listing.location)}.",
+                f"{manifests} {_format_location_phrase(listing.location)}.",
                 mismatches,
                 f"Verify it before you restore from it: {view.hints.format_cli_command('verify STAMP')}",
                 label,
@@ -268,9 +261,8 @@ def _describe_manifest_mismatch(copy: BackupCopy) -> str:
     if not copy.matches_manifest:
         return f"{name} lists other file names or sizes than the backup has."
     failed_checks = [check.name for check in copy.manifest.checks if not check.ok] if copy.manifest else []
-    return (
-        f"{name} reports failed checks: {text.sanitize(text.join_with_and(failed_checks)) or 'none passed'}."
-    )
+    check_list = text.sanitize(text.join_with_and(failed_checks)) or "none passed"
+    return f"{name} reports failed checks: {check_list}."
 
 
 def _are_all_locations_checked(view: ClusterView) -> bool:
@@ -294,6 +286,7 @@ def _list_non_host_locations(view: ClusterView) -> list[LocationView]:
 
 
 def _get_backup_age(view: ClusterView, backup: Backup) -> float:
+    """Return the backup's age in seconds. An unknown age counts as very old."""
     age = backup.age(view.now)
     return view.now if age is None else age
 

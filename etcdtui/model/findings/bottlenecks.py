@@ -45,7 +45,8 @@ def check_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         if row.member.id in diagnoses and diagnoses[row.member.id].confidence is not Confidence.UNSURE
     ]
     for row in rows:
-        diagnosis, name = diagnoses[row.member.id], row.member.label
+        diagnosis = diagnoses[row.member.id]
+        name = row.member.label
         blamed_names = {culprit.name for culprit in diagnosis.culprits}
         if diagnosis.cause is Cause.COMPACTING:  # all members compact at the same time
             blamed_names = {
@@ -53,7 +54,8 @@ def check_bottlenecks(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             }
         # A waiting member's finding merges into that of the member to blame. Of two members with the same
         # problem, the second merges into the first.
-        possible_causes = rows if diagnosis.cause is Cause.WAITING_FOR_MEMBER else rows[: rows.index(row)]
+        earlier_rows = rows[: rows.index(row)]
+        possible_causes = rows if diagnosis.cause is Cause.WAITING_FOR_MEMBER else earlier_rows
         cause_keys = [
             make_bottleneck_key(other.member)
             for other in possible_causes

@@ -77,7 +77,7 @@ def make_bottleneck_key(member: Member) -> str:
 
 
 def list_failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:
-    """Return the voting members that are not voting now, except those that have not been queried yet."""
+    """Return the members that should be voting but are not. Those in an unknown state are left out."""
     return tuple(
         row
         for row in health.members

@@ -23,7 +23,9 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
     itself reports the current state.
     """
     for alert in view.prometheus.list_firing_alerts(view.now):
-        name, known_alerts = sanitize(alert.name, 60), _ALERTS_BY_NAME.get(alert.name, ())
+        name = sanitize(alert.name, 60)
+        known_alerts = _ALERTS_BY_NAME.get(alert.name, ())
+        help_topic = name if known_alerts else "alerts"
         for_members = f" for {sanitize(join_with_and(alert.members), 120)}" if alert.members else ""
         yield Finding(
             FindingCode.ALERT_FIRING,
@@ -31,6 +33,6 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
             Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
             f"{name} is firing{for_members} (started {format_duration(view.now - alert.since)} ago).",
             f"Its severity in Prometheus: {sanitize(alert.severity, 20) or 'none'}.",
-            f"Press 5 for graphs. What to do: etcdtui help {name if known_alerts else 'alerts'}",
+            f"Press 5 for graphs. What to do: etcdtui help {help_topic}",
             effect_of=tuple(finding.key for finding in rule_findings if finding.alert in known_alerts),
         )

@@ -35,6 +35,7 @@ def check_host_backups(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 
 
 def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report that the hosts' latest backup is missing, of unknown age, too old, or only on the cluster."""
     inspected_hosts = [host for host in view.hosts if host.facts.value is not None]
     if not inspected_hosts:
         return
@@ -51,11 +52,11 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
             advise_taking_backup(view, health),
         )
         return
-    ages = [
-        (age, backup)
-        for backup in complete
-        if (age := compute_backup_age(backup.taken_at, view.now)) is not None
-    ]
+    ages = []
+    for backup in complete:
+        backup_age = compute_backup_age(backup.taken_at, view.now)
+        if backup_age is not None:
+            ages.append((backup_age, backup))
     if not ages:
         yield Finding(
             FindingCode.BACKUP_AGE_UNKNOWN,
@@ -68,21 +69,16 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
         )
         return
     age, latest = min(ages, key=lambda entry: entry[0])
-    is_too_old = age > view.max_backup_age
-    if is_too_old:
+    if age > view.max_backup_age:
+        code, severity = FindingCode.BACKUP_OLD, Severity.WARNING
         summary = f"The last backup is {text.format_duration(age)} old."
+        step = advise_taking_backup(view, health)
     else:
+        code, severity = FindingCode.BACKUP_ON_CLUSTER, Severity.ADVICE
         summary = f"The last backup ({text.format_duration(age)} old) is on the cluster only."
-    yield Finding(
-        FindingCode.BACKUP_OLD if is_too_old else FindingCode.BACKUP_ON_CLUSTER,
-        "backup",
-        Severity.WARNING if is_too_old else Severity.ADVICE,
-        summary,
-        f"{latest.stamp} on {latest.host}. A backup on a host is lost with that host.",
-        advise_taking_backup(view, health)
-        if is_too_old
-        else view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only),
-    )
+        step = view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only)
+    evidence = f"{latest.stamp} on {latest.host}. A backup on a host is lost with that host."
+    yield Finding(code, "backup", severity, summary, evidence, step)
 
 
 def describe_no_backup_found(view: ClusterView) -> str:

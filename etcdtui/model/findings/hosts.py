@@ -110,7 +110,8 @@ def _check_no_host_reachable(view: ClusterView) -> Finding | None:
     """Return a single finding if all hosts fail in the same way, as the cause then lies elsewhere."""
     problems = [host.link.problem for host in view.hosts if host.link.problem is not None]
     faults = {problem.fault for problem in problems}
-    if len(problems) < max(2, len(view.hosts)) or len(faults) > 1 or faults & HOST_KEY_FAULTS:
+    all_hosts_fail = len(problems) >= 2 and len(problems) == len(view.hosts)
+    if not all_hosts_fail or len(faults) > 1 or faults & HOST_KEY_FAULTS:
         return None
     if any(host.access_method is not AccessMethod.SSH for host in view.hosts):
         return None  # the finding about the API covers them
@@ -130,6 +131,7 @@ def _check_no_host_reachable(view: ClusterView) -> Finding | None:
 
 
 def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: HostView) -> Finding:
+    """Return the finding for a host that cannot be reached, or that is no longer part of the cluster."""
     problem = host.link.problem
     assert problem is not None
     duration_note = ""
@@ -148,9 +150,12 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
     host_members = [
         row.member for row in health.members if row.host is not None and row.host.name == host.name
     ]
-    cause_keys = tuple(map(make_failed_member_key, host_members)) or ("voters",)
-    # While the API is down, that is the cause.
-    api_keys = () if host.access_method is AccessMethod.SSH else ("api",)
+    cause_keys = []
+    if host.access_method is not AccessMethod.SSH:
+        cause_keys.append("api")  # while the API is down, that is the cause
+    if problem.fault in HOST_DOWN_FAULTS:
+        # A host that is down belongs to the finding about its failed member, or about the missing member.
+        cause_keys += [make_failed_member_key(member) for member in host_members] or ["voters"]
     return Finding(
         FindingCode.HOST_UNREACHABLE,
         f"host-{host.name}",
@@ -160,7 +165,7 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
         problem.hint or view.hints.choose_wording("Press Enter for details.", ""),
         host.name,
         problem.host_key,
-        effect_of=(*api_keys, *(cause_keys if problem.fault in HOST_DOWN_FAULTS else ())),
+        effect_of=tuple(cause_keys),
     )
 
 
@@ -172,10 +177,11 @@ def _advise_host_repair(view: ClusterView, members: Sequence[Member], goal: str,
 def _check_disks(
     view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member]
 ) -> Iterator[Finding]:
+    """Report a data disk that is full, nearly full or filling up, and a backup disk that is nearly full."""
     data_path = facts.data_disk.path if facts.data_disk else ""
-    for disk in {
-        candidate.path: candidate for candidate in (facts.backup_disk, facts.data_disk) if candidate
-    }.values():
+    # If both have the same path, it is checked only once, as the data disk.
+    disks_by_path = {disk.path: disk for disk in (facts.backup_disk, facts.data_disk) if disk}
+    for disk in disks_by_path.values():
         path = text.sanitize(disk.path, 60)
         is_data_disk = disk.path == data_path
         forecast = forecast_disk_space(view, host) if is_data_disk else DiskForecast(disk, GrowthRate())
@@ -183,9 +189,9 @@ def _check_disks(
         member_id = members[0].id if is_data_disk and members else None
         step = "Free up space there: backups and defragmentation need it."
         if is_data_disk and members:
-            repair = advise_repair("free space", view.read_only, members[0].label)
+            repair = view.hints.advise_repair("free space", view.read_only, members[0].label)
             warning = "Do not delete etcd's own files."
-            step = choose_wording(f"{repair} {warning}", f"{warning} {repair}")
+            step = view.hints.choose_wording(f"{repair} {warning}", f"{warning} {repair}")
         impact = " etcd stops when it cannot write its log." if is_data_disk else ""
         if is_data_disk and disk.is_full:
             inode_note = ", no inodes left" if disk.inodes_free == 0 else ""
@@ -213,10 +219,8 @@ def _check_disks(
                 member_id=member_id,
             )
         elif forecast is not None and forecast.seconds_until_full is not None:
-            hourly_growth, period = (
-                text.format_size(int(forecast.growth.rate * 3600)),
-                text.format_duration(forecast.growth.seconds),
-            )
+            hourly_growth = text.format_size(int(forecast.growth.rate * 3600))
+            period = text.format_duration(forecast.growth.seconds)
             yield Finding(
                 FindingCode.DISK_FILLS,
                 key,
@@ -234,7 +238,9 @@ def _check_disks(
 def _check_clock(
     view: ClusterView, host: HostView, facts: HostFacts, members: Sequence[Member]
 ) -> Iterator[Finding]:
-    offset, source = facts.clock_offset, facts.time_source
+    """Report a wrong clock on the host or on this machine, or a host that has no time server."""
+    offset = facts.clock_offset  # positive if the host is ahead of this machine
+    source = facts.time_source
     ptp_step = ""
     if source and source.must_not_run_chrony:
         ptp_step = "Check PTP on the host: chrony does not set this clock."
@@ -255,16 +261,16 @@ def _check_clock(
                 "Set this machine's clock.",
             )
             return
+        sync_step = _advise_host_repair(
+            view, members, "sync it with its time server", "Check chronyc tracking on the host."
+        )
         yield Finding(
             FindingCode.CLOCK_OFF,
             f"clock-{host.name}",
             Severity.WARNING,
             f"{host.name}: clock is {skew} {'ahead' if offset > 0 else 'behind'}.",
             "Compared with this machine. Certificates and leases depend on the time.",
-            ptp_step
-            or _advise_host_repair(
-                view, members, "sync it with its time server", "Check chronyc tracking on the host."
-            ),
+            ptp_step or sync_step,
             host.name,
             member_id=members[0].id if members else None,
         )
@@ -273,16 +279,16 @@ def _check_clock(
             predicate = f"has had no time server for {text.format_duration(source.seconds_since_sync)}"
         else:
             predicate = "has no time server"
+        chrony_step = _advise_host_repair(
+            view, members, "start or check chrony", "Check chronyc sources -v on the host."
+        )
         yield Finding(
             FindingCode.NO_TIME_SERVER,
             f"clock-{host.name}",
             Severity.WARNING,
             f"{host.name}: clock {predicate}.",
             "It drifts by about a second every day or two, and etcd warns from one second on.",
-            ptp_step
-            or _advise_host_repair(
-                view, members, "start or check chrony", "Check chronyc sources -v on the host."
-            ),
+            ptp_step or chrony_step,
             host.name,
             member_id=members[0].id if members else None,
         )
@@ -317,7 +323,8 @@ def _check_certificates(
     expired = [certificate for certificate in overdue if certificate.not_after < view.now]
     if expired:
         yield _make_expiry_finding(view, host, expired, members, failed_member_keys)
-    if expiring_soon := overdue[len(expired) :]:
+    expiring_soon = [certificate for certificate in overdue if certificate.not_after >= view.now]
+    if expiring_soon:
         yield _make_expiry_finding(view, host, expiring_soon, members, ())
 
 
@@ -340,7 +347,8 @@ def _make_expiry_finding(
         else f"in {text.format_duration(seconds_left)}"
     )
     if len(certificates) == 1:
-        summary, pronoun = f"{names[0]} {'expired' if expired else 'expires'} {when}.", "it"
+        summary = f"{names[0]} {'expired' if expired else 'expires'} {when}."
+        pronoun = "it"
     else:
         summary = f"{len(certificates)} certificates {'expired' if expired else 'expire'}, the first {when}."
         pronoun = "them"
@@ -354,8 +362,11 @@ def _make_expiry_finding(
         for member in members
         if any(get_secret_name(certificate, member.name) for certificate in certificates)
     ]
-    diagnose_step = view.hints.advise_diagnosis(members[0].label) if members else ""
-    operator_step = "Check the operator: oc describe clusteroperator etcd"
+    if expired and members:
+        step = view.hints.advise_diagnosis(members[0].label)
+    else:
+        operator_step = "Check the operator: oc describe clusteroperator etcd"
+        step = _advise_host_repair(view, affected_members, f"renew {pronoun}", operator_step)
     return Finding(
         FindingCode.CERTIFICATE_EXPIRED if expired else FindingCode.CERTIFICATE_EXPIRES,
         f"certificate-{host.name}-{names[0]}",
@@ -363,8 +374,7 @@ def _make_expiry_finding(
         f"{host.name}: {summary}",
         f"{expiry_list}. The etcd operator should renew {pronoun} 7 months before expiry, "
         "so renewal is stuck.",
-        (diagnose_step if expired else "")
-        or _advise_host_repair(view, affected_members, f"renew {pronoun}", operator_step),
+        step,
         host.name,
         member_id=members[0].id if members and (expired or affected_members) else None,
         effect_of=failed_member_keys,
@@ -387,7 +397,9 @@ def check_signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
         ),
         key=lambda certificate: -certificate.not_after,
     )
-    for name, expires_at in {certificate.signer_secret: certificate.not_after for certificate in due}.items():
+    # The latest expiry comes first, so each signer ends up with the earliest expiry that any host has.
+    expiry_by_signer = {certificate.signer_secret: certificate.not_after for certificate in due}
+    for name, expires_at in expiry_by_signer.items():
         seconds_left = expires_at - view.now
         when = (
             f"expires in {text.format_duration(seconds_left)}"

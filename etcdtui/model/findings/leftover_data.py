@@ -25,15 +25,14 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
         return
     for host in view.hosts:
         facts = host.facts.value
-        # While a procedure is running on this host, the files may belong to it.
-        if (
-            facts is None
-            or not facts.leftover_files
-            or (facts.lock is not None and not facts.lock.end_reason)
-        ):
+        if facts is None or not facts.leftover_files:
             continue
+        if facts.lock is not None and not facts.lock.end_reason:
+            continue  # a procedure is running on this host, so the files may belong to it
         paths = [f"{facts.data_directory}/{name}" for name in facts.leftover_files]
-        remainder = [f"{len(paths) - MAX_LISTED_FILES} more"] if len(paths) > MAX_LISTED_FILES else []
+        listed_files = [sanitize(path) for path in paths[:MAX_LISTED_FILES]]
+        if len(paths) > MAX_LISTED_FILES:
+            listed_files.append(f"{len(paths) - MAX_LISTED_FILES} more")
         delete_command = shlex.join(("sudo", "rm", "-r", "--", *paths[:MAX_LISTED_FILES]))
         if facts.data_is_mount_point:
             # Moving files off a separate mount would copy them to the system disk.
@@ -46,7 +45,7 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             Severity.WARNING,
             f"{host.name}: old data in etcd's directory would break a restore.",
             f"cluster-restore.sh stops etcd, then fails unless {sanitize(facts.data_directory)} is empty. It "
-            f"contains {join_with_and([*map(sanitize, paths[:MAX_LISTED_FILES]), *remainder])}.",
+            f"contains {join_with_and(listed_files)}.",
             step,
             host.name,
         )

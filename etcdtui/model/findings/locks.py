@@ -64,16 +64,15 @@ def _summarize_lock(lock: Lock) -> str:
 
 
 def _advise_on_lock(lock: Lock, read_only: bool, hints: HintStyle) -> str:
+    """Return the next step for a lock, depending on whether its run is active, interrupted or resumable."""
     if lock.recovery_key is WriteKey.UNDO_RESTORE:
         return (
             f"Undo it ({hints.format_write_key(lock.recovery_key, read_only)}), or restore again, "
             "which takes over the lock."
         )
     if lock.recovery_key is not None:
-        resume, abandon = (
-            hints.format_write_key(lock.recovery_key, read_only),
-            hints.format_write_key(WriteKey.ABANDON, read_only),
-        )
+        resume = hints.format_write_key(lock.recovery_key, read_only)
+        abandon = hints.format_write_key(WriteKey.ABANDON, read_only)
         if resume == abandon:
             return f"Continue or abandon it ({resume})."
         return f"Continue it ({resume}), or abandon it ({abandon})."

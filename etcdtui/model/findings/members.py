@@ -46,7 +46,8 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
         # If it never started, the symptom says it all.
         if report is not None and row.member.started:
             summary = f"{report.headline}."
-            evidence += [f"Evidence: {reason.rstrip('.')}." for reason in report.reasons[:1]]
+            if report.reasons:
+                evidence.append(f"Evidence: {report.reasons[0].rstrip('.')}.")
         is_mild = row.state is MemberState.UNSTARTED or (
             report is not None and report.cause is Cause.DEFRAGMENTING
         )
@@ -67,6 +68,7 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
 
 
 def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep, hints: HintStyle) -> str:
+    """Return the next step for a failed member, with a warning if one more failure would lose quorum."""
     if action.kind is NextStepKind.DIAGNOSE and row.member.learner and not row.member.started:
         diagnose_hint = hints.choose_wording(
             "Press Enter to diagnose it.", hints.advise_diagnosis(row.member.label)
@@ -82,7 +84,7 @@ def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep
     if not has_no_tolerance:
         return action.message
     step = f"Do not reboot other nodes. {action.message}"
-    if action.kind is NextStepKind.DIAGNOSE:
+    if action.kind is NextStepKind.DIAGNOSE:  # on the command line, the command must come last
         return hints.choose_wording(f"{action.message} Do not reboot other nodes.", step)
     return step
 
@@ -92,7 +94,8 @@ def _describe_symptom(row: MemberHealth) -> str:
     link_problem = row.host.link.problem if row.host else None
     # Through the API, any other fault may be the API server's own.
     uses_ssh = row.host is not None and row.host.access_method is AccessMethod.SSH
-    host_down = link_problem and link_problem.fault in (HOST_DOWN_FAULTS if uses_ssh else {Fault.KUBELET})
+    host_down_faults = HOST_DOWN_FAULTS if uses_ssh else {Fault.KUBELET}
+    host_down = link_problem is not None and link_problem.fault in host_down_faults
     fault = row.problem.fault if row.problem else None
     match row.state:
         # A refused connection shows that the host is up, even if SSH timed out.
@@ -162,6 +165,7 @@ def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
     for row in health.members:
         errors = row.status.errors if row.is_current and row.status else ()
+        # Alarms and a missing leader have findings of their own.
         other_errors = [
             error
             for error in errors
@@ -229,7 +233,8 @@ def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
         version_defects = list_known_defects(version)
         if not version_defects:
             continue
-        worst, other_count = version_defects[0], len(version_defects) - 1
+        worst = version_defects[0]
+        other_count = len(version_defects) - 1
         notes = [worst.issue] if worst.issue else []
         if other_count:
             notes.append(f"{text.format_count(other_count, 'other known defect')} in this version")
@@ -266,7 +271,7 @@ def check_split_brain(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             "Stop the separate member before clients write to both.",
         )
     leaders = {row.status.leader_id for row in health.members if row.status and row.is_current}
-    leaders.discard(0)
+    leaders.discard(0)  # 0 means "no leader"
     if len(leaders) > 1:
         yield Finding(
             FindingCode.LEADERS_DIFFER,

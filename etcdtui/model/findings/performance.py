@@ -64,6 +64,9 @@ def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
             cpu_note = ""
             if lacks_cpu:
                 cpu_note = " It is slow even without disk I/O, so it is probably short of CPU or memory."
+            cause_keys = [make_bottleneck_key(row.member)]
+            if fsyncs_are_slow and not lacks_cpu:
+                cause_keys.append(SLOW_DISK_KEY)
             yield Finding(
                 FindingCode.MEMBER_SLOW,
                 make_slow_member_key(row.member),
@@ -73,15 +76,15 @@ def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
                 view.hints.advise_diagnosis(name, "Do not remove it: it still votes."),
                 name,
                 member_id=row.member.id,
-                effect_of=(
-                    make_bottleneck_key(row.member),
-                    *((SLOW_DISK_KEY,) if fsyncs_are_slow and not lacks_cpu else ()),
-                ),
+                effect_of=tuple(cause_keys),
                 alert=choose_disk_alert(metrics) if metrics and fsyncs_are_slow and lacks_cpu else None,
             )
         elif row.is_healthy and is_latency_slow(row.endpoint.linearizable) and row.role != "leader":
             leader_name = health.leader.member.label if health.leader else "the leader"
             median = text.format_milliseconds(row.endpoint.linearizable.percentile(0.5))
+            cause_keys = [make_bottleneck_key(other_row.member) for other_row in health.members]
+            if health.leader:
+                cause_keys += [make_slow_member_key(health.leader.member), SLOW_DISK_KEY]
             yield Finding(
                 FindingCode.QUORUM_SLOW,
                 f"quorum-slow-{row.member.hex_id}",
@@ -90,10 +93,7 @@ def check_slow_reads(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
                 "Its local reads are fast.",
                 f"Check {leader_name} and the network between the members.",
                 name,
-                effect_of=(
-                    *(make_bottleneck_key(other_row.member) for other_row in health.members),
-                    *((make_slow_member_key(health.leader.member), SLOW_DISK_KEY) if health.leader else ()),
-                ),
+                effect_of=tuple(cause_keys),
             )
 
 
@@ -108,37 +108,31 @@ class _DiskLatencyMetric:
     get_p99: Callable[[DiskMetrics], float | None]
 
 
-DISK_LATENCY_METRICS = (
-    _DiskLatencyMetric(
-        "fsync",
-        "WAL fsync",
-        FSYNC_RECOMMENDED_SECONDS,
-        FSYNC_ALERT_SECONDS,
-        lambda metrics: metrics.fsync_p99,
-    ),
-    _DiskLatencyMetric(
-        "commit",
-        "backend commit",
-        COMMIT_RECOMMENDED_SECONDS,
-        COMMIT_ALERT_SECONDS,
-        lambda metrics: metrics.commit_p99,
-    ),
+_FSYNC_METRIC = _DiskLatencyMetric(
+    "fsync", "WAL fsync", FSYNC_RECOMMENDED_SECONDS, FSYNC_ALERT_SECONDS, lambda metrics: metrics.fsync_p99
 )
+_COMMIT_METRIC = _DiskLatencyMetric(
+    "commit",
+    "backend commit",
+    COMMIT_RECOMMENDED_SECONDS,
+    COMMIT_ALERT_SECONDS,
+    lambda metrics: metrics.commit_p99,
+)
+DISK_LATENCY_METRICS = (_FSYNC_METRIC, _COMMIT_METRIC)
 
 
 def check_slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report disks above the alert thresholds, and any others above etcd's recommendation."""
-    # A process that is waiting for a CPU counts that time as disk time.
-    measured = [
-        (row, metrics)
-        for row in health.members
-        if (metrics := get_recent_metrics(view, row)) and not is_cpu_starved(row)
-    ]
+    measured = []
+    for member_row in health.members:
+        recent_metrics = get_recent_metrics(view, member_row)
+        # A process that is waiting for a CPU counts that time as disk time.
+        if recent_metrics is not None and not is_cpu_starved(member_row):
+            measured.append((member_row, recent_metrics))
     above_alert = [(row, metrics) for row, metrics in measured if has_slow_fsyncs(metrics)]
     if above_alert:
-        yield _make_slow_disk_finding(
-            above_alert, view.hints, all_are_slow=len(above_alert) == len(health.members) > 1
-        )
+        all_are_slow = len(health.members) > 1 and len(above_alert) == len(health.members)
+        yield _make_slow_disk_finding(above_alert, view.hints, all_are_slow=all_are_slow)
     below_alert = [(row, metrics) for row, metrics in measured if not has_slow_fsyncs(metrics)]
     for metric in DISK_LATENCY_METRICS:
         p99_values = [
@@ -170,17 +164,26 @@ def check_slow_disks(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
 
 
 def choose_disk_alert(metrics: DiskMetrics) -> Alert:
-    return Alert.COMMIT if metrics.commit.tail > COMMIT_ALERT_SECONDS >= metrics.fsync.tail else Alert.FSYNC
+    """Return the commit alert if only commits are above the threshold, and the fsync alert otherwise."""
+    if metrics.commit.tail > COMMIT_ALERT_SECONDS and metrics.fsync.tail <= COMMIT_ALERT_SECONDS:
+        return Alert.COMMIT
+    return Alert.FSYNC
 
 
 def _make_slow_disk_finding(
     slow_members: Sequence[tuple[MemberHealth, DiskMetrics]], hints: HintStyle, *, all_are_slow: bool
 ) -> Finding:
     """Return a single finding for all these members. Enter on it diagnoses the slowest."""
-    row, metrics = max(slow_members, key=lambda entry: max(entry[1].fsync.tail, entry[1].commit.tail))
+
+    def get_worst_latency(member: tuple[MemberHealth, DiskMetrics]) -> float:
+        _, member_metrics = member
+        return max(member_metrics.fsync.tail, member_metrics.commit.tail)
+
+    row, metrics = max(slow_members, key=get_worst_latency)
     alert = choose_disk_alert(metrics)
-    metric = DISK_LATENCY_METRICS[alert is Alert.COMMIT]
-    name, worst_p99 = row.member.label, text.format_milliseconds(metric.get_p99(metrics))
+    metric = _COMMIT_METRIC if alert is Alert.COMMIT else _FSYNC_METRIC
+    name = row.member.label
+    worst_p99 = text.format_milliseconds(metric.get_p99(metrics))
     disk_is_cause = has_slow_disk(row, metrics)
     explanation = (
         "Its process responds quickly" if disk_is_cause else "The cause is the disk, or too little CPU"
@@ -189,9 +192,8 @@ def _make_slow_disk_finding(
     if len(slow_members) == 1:
         symptom = "slow disk" if disk_is_cause else "slow fsyncs"
         summary = f"{name}: {symptom}, {metric.name} p99 {worst_p99} ms."
-        evidence = (
-            f"{_describe_disk_latency(slow_members[0][1])}. {window_note} Do not back up from this member."
-        )
+        evidence = f"{_describe_disk_latency(metrics)}. {window_note} Do not back up from this member."
+        cause_keys = [make_failed_member_key(row.member), make_bottleneck_key(row.member)]
         step = hints.advise_diagnosis(name, "Do not remove it: it still votes.")
     else:
         names = text.join_with_and([entry.member.label for entry, _ in slow_members])
@@ -202,9 +204,9 @@ def _make_slow_disk_finding(
         )
         storage_hint = " Check the storage that they share." if all_are_slow else ""
         evidence = f"{per_member}. {window_note}{storage_hint}"
-        step = hints.advise_diagnosis(
-            name, f"{hints.choose_wording('It', name)} is the slowest. Do not remove members."
-        )
+        subject = hints.choose_wording("It", name)
+        step = hints.advise_diagnosis(name, f"{subject} is the slowest. Do not remove members.")
+        cause_keys = [make_bottleneck_key(row.member)]
     return Finding(
         FindingCode.DISK_SLOW,
         SLOW_DISK_KEY,
@@ -214,10 +216,7 @@ def _make_slow_disk_finding(
         step,
         name if len(slow_members) == 1 else "",
         member_id=row.member.id,
-        effect_of=(
-            *((make_failed_member_key(row.member),) if len(slow_members) == 1 else ()),
-            make_bottleneck_key(row.member),
-        ),
+        effect_of=tuple(cause_keys),
         cause=Cause.SLOW_DISK if disk_is_cause else None,
         alert=alert,
     )
@@ -296,7 +295,8 @@ def check_database_growth(view: ClusterView, health: ClusterHealth) -> Iterator[
     if not sizes:
         return
     largest, row = max(sizes, key=lambda entry: entry[0])
-    if not (quota := row.quota) or largest >= quota:
+    quota = row.quota
+    if not quota or largest >= quota:
         return
     daily_growth = estimate_growth(view, largest, quota)
     rate = _measure_recent_growth(view, row, largest)
@@ -335,13 +335,11 @@ def _measure_recent_growth(view: ClusterView, row: MemberHealth, size: int) -> f
     """
     history = row.endpoint.size_history if row.endpoint else ()
     points = [
-        *(
-            (timestamp, earlier_size)
-            for timestamp, earlier_size in history
-            if 0 < view.now - timestamp <= RAPID_GROWTH_HORIZON_SECONDS
-        ),
-        (view.now, size),
+        (timestamp, earlier_size)
+        for timestamp, earlier_size in history
+        if 0 < view.now - timestamp <= RAPID_GROWTH_HORIZON_SECONDS
     ]
+    points.append((view.now, size))
     recent_growth = compute_growth_rate(points)
     largest_step = max((after - before for (_, before), (_, after) in pairwise(points)), default=0)
     is_trend = (

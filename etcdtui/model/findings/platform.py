@@ -36,15 +36,14 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if view.api.failing_since is not None:
             duration_note = f" Ongoing for {text.format_duration(view.now - view.api.failing_since)}."
         is_unresponsive = problem.fault in _NO_RESPONSE_FAULTS
+        ssh_step = _advise_ssh_fallback(view) if is_unresponsive else ""
         yield Finding(
             FindingCode.API_UNAVAILABLE,
             "api",
             Severity.WARNING,
             "The Kubernetes API is not responding." if is_unresponsive else _describe_api_refusal(problem),
             problem.message + duration_note,
-            (is_unresponsive and _advise_ssh_fallback(view))
-            or problem.hint
-            or _advise_working_without_api(view),
+            ssh_step or problem.hint or _advise_working_without_api(view),
             # The "quorum" finding exists only while quorum is lost.
             effect_of=("quorum", NO_NETWORK_KEY) if is_unresponsive else (),
         )
@@ -67,14 +66,14 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
     for operator in facts.operators:
         name = text.sanitize(operator.name)
         if operator.degraded or not operator.available:
+            lead_in = view.hints.choose_wording("Press Enter for details, or run", "More")
             yield Finding(
                 FindingCode.OPERATOR_DEGRADED,
                 f"operator-{operator.name}",
                 Severity.WARNING,
                 f"Operator {name} is {'degraded' if operator.degraded else 'not available'}.",
                 text.sanitize(operator.message),
-                f"{view.hints.choose_wording('Press Enter for details, or run', 'More')}: "
-                f"oc describe clusteroperator {name}",
+                f"{lead_in}: oc describe clusteroperator {name}",
                 operator.name,
                 effect_of=_list_degraded_operator_causes(facts, health, operator.name),
             )
@@ -117,10 +116,10 @@ def _list_degraded_operator_causes(facts: ApiFacts, health: ClusterHealth, name:
         for row in list_failed_members(health)
         if name == "etcd" or (name in CONTROL_PLANE_OPERATORS and row.member.name in down_nodes)
     )
-    down_without_member = name in CONTROL_PLANE_OPERATORS and down_nodes - {
-        row.member.name for row in health.members
-    }
-    return (*failed_member_keys, "voters") if down_without_member else failed_member_keys
+    member_names = {row.member.name for row in health.members}
+    if name in CONTROL_PLANE_OPERATORS and down_nodes - member_names:
+        return (*failed_member_keys, "voters")  # the key of the finding about missing members
+    return failed_member_keys
 
 
 def _check_operator_report(
@@ -137,16 +136,16 @@ def _check_operator_report(
         step = "The operator's status may lag behind etcd."
     else:
         step = "etcd's own count is current. If this lasts for minutes, read the operator's log."
+    # A failed member explains why the operator counts too many, but not why it counts too few.
+    failed_members = list_failed_members(health) if discrepancy > 0 else ()
     yield Finding(
         FindingCode.OPERATOR_DISAGREES,
         "operator-disagrees",
         Severity.ADVICE,
         f"The etcd operator reports {report.available} of {report.members} members available.",
-        f"“{text.sanitize(report.message)}” {detail}",
+        f"The operator says “{text.sanitize(report.message)}”. {detail}",
         step,
-        effect_of=tuple(make_failed_member_key(row.member) for row in list_failed_members(health))
-        if discrepancy > 0
-        else (),
+        effect_of=tuple(make_failed_member_key(row.member) for row in failed_members),
     )
 
 
@@ -158,40 +157,39 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     members = {row.member.name: row.member for row in health.members if row.member.name}
     node_names = {node.name for node in facts.nodes}
     if members and members.keys() != node_names:
-        without_node, without_member = (
-            sorted(members.keys() - node_names),
-            sorted(node_names - members.keys()),
-        )
+        without_node = sorted(members.keys() - node_names)
+        without_member = sorted(node_names - members.keys())
         details = []
         if without_node:
-            details.append(
-                f"Members without a node: {text.join_with_and(list(map(text.sanitize, without_node)))}."
-            )
+            member_list = text.join_with_and(list(map(text.sanitize, without_node)))
+            details.append(f"Members without a node: {member_list}.")
         if without_member:
             node_list = text.join_with_and(list(map(text.sanitize, without_member)))
             details.append(f"Nodes without a member: {node_list}.")
+        details_hint = view.hints.choose_wording(" Press Enter for details.", "")
         yield Finding(
             FindingCode.NODES_DIFFER,
             "nodes",
             Severity.WARNING,
             "The member list does not match the control plane nodes.",
             " ".join(details),
-            "Normal while a member is being replaced."
-            f"{view.hints.choose_wording(' Press Enter for details.', '')}",
+            f"Normal while a member is being replaced.{details_hint}",
             effect_of=("voters",) if not without_node else (),
         )
     for node in facts.nodes:
         if not node.ready:
             member = members.get(node.name)
+            if member:
+                step = view.hints.advise_diagnosis(member.label)
+            else:
+                step = view.hints.choose_wording("Press Enter to see why.", "")
             yield Finding(
                 FindingCode.NODE_NOT_READY,
                 f"node-{node.name}",
                 Severity.WARNING,
                 f"Node {text.sanitize(node.name)} is not Ready.",
                 text.sanitize(node.reason),
-                view.hints.advise_diagnosis(member.label)
-                if member
-                else view.hints.choose_wording("Press Enter to see why.", ""),
+                step,
                 node.name,
                 member_id=member.id if member else None,
                 effect_of=(make_failed_member_key(member),) if member else ("voters",),

@@ -31,12 +31,13 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     manager = find_external_manager(view)
     if health.level is HealthLevel.NO_QUORUM:
         action = advise_quorum_recovery(view, health)
+        source_note = f" Seen from {view.query_host}." if view.query_host else ""
         yield Finding(
             FindingCode.QUORUM_LOST,
             "quorum",
             Severity.CRITICAL,
             "Quorum lost: etcd is rejecting writes and the API is down.",
-            health.summary + (f" Seen from {view.query_host}." if view.query_host else ""),
+            f"{health.summary}{source_note}",
             action.message,
             member_id=action.member_id,
             action=action,
@@ -84,18 +85,13 @@ def _make_missing_members_finding(view: ClusterView, health: ClusterHealth) -> F
     )
     member_count = text.format_count(health.quorum.voters, "member")
     step, further_advice = _advise_adding_members(view, health)
+    reboot_advice = f"Before any reboot: {view.hints.format_key(ReadKey.MAINTENANCE)}."
     return Finding(
         FindingCode.MEMBERS_MISSING,
         "voters",
         Severity.WARNING,
         f"{member_count} for {health.expected_members} control plane nodes: {tolerance_note}.",
-        " ".join(
-            (
-                health.summary,
-                *further_advice,
-                f"Before any reboot: {view.hints.format_key(ReadKey.MAINTENANCE)}.",
-            )
-        ),
+        " ".join((health.summary, *further_advice, reboot_advice)),
         step,
     )
 
@@ -125,6 +121,7 @@ def _has_operator_files(view: ClusterView) -> bool:
 def _advise_adding_members_from_api(
     view: ClusterView, health: ClusterHealth, facts: ApiFacts
 ) -> tuple[str, tuple[str, ...]]:
+    """Return the step that adds the missing members and any further advice, based on their nodes."""
     member_names = {row.member.name for row in health.members if row.member.listed}
     # Without a member list, any node may be the one that has a member.
     nodes_without_member = [node for node in facts.nodes if member_names and node.name not in member_names]
@@ -171,16 +168,17 @@ def check_all_healthy(view: ClusterView, health: ClusterHealth) -> Iterator[Find
     if health.level is HealthLevel.HEALTHY and health.source == "etcd" and health.leader is not None:
         tolerated = health.quorum.fault_tolerance
         manager = find_external_manager(view)
-        failures = _format_failure_count(tolerated) if tolerated else "no failure"
-        tolerance_note = f"The cluster tolerates {failures}."
+        if manager and manager.failure_handling:
+            tolerance_note = f"{manager.failure_handling.capitalize()}."
+        else:
+            failures = _format_failure_count(tolerated) if tolerated else "no failure"
+            tolerance_note = f"The cluster tolerates {failures}."
         yield Finding(
             FindingCode.HEALTHY,
             "good",
             Severity.GOOD,
             f"{health.summary} Leader: {health.leader.member.label}.",
-            f"{manager.failure_handling.capitalize()}."
-            if manager and manager.failure_handling
-            else tolerance_note,
+            tolerance_note,
         )
 
 

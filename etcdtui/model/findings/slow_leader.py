@@ -15,6 +15,11 @@ from etcdtui.model.findings.finding import Finding
 
 
 def offer_leadership_transfer(view: ClusterView, health: ClusterHealth, finding: Finding) -> Finding:
+    """Return the finding with a leadership transfer as its next step, if that would help.
+
+    It helps if the finding is about a slow leader and a faster follower exists. Any other finding is
+    unchanged.
+    """
     leader = health.leader
     if leader is None or finding.member_id != leader.member.id:
         return finding

@@ -36,6 +36,7 @@ ELECTIONS_KEY = "elections"  # the key of the finding about leader changes
 # out a single stall.
 MAX_LEADER_CHANGES, LEADER_CHANGE_WINDOW_SECONDS = 5, 600.0
 MIN_PEER_PROBES = 6
+MIN_REQUESTS_FOR_P99, MIN_REQUESTS_FOR_MEDIAN = 500, 20
 FAILED_REQUEST_FRACTION, MIN_CALLS_PER_SECOND, FAILED_PROPOSALS_PER_SECOND, MIN_FAILURES = 0.1, 2.0, 5.0, 50
 # A stream that its client closes, as happens in a rollout, may be counted as failed.
 STREAMING_METHODS = ("Watch", "LeaseKeepAlive")
@@ -47,7 +48,10 @@ def check_leader_changes(view: ClusterView, health: ClusterHealth) -> Iterator[F
     One member's count is not enough, because a member that loses its connection counts extra changes.
     """
     counts = sorted((_count_leader_changes(view, row) for row in health.members), reverse=True)
-    changes, seconds = counts[len(counts) // 2] if counts else (0, 0.0)
+    if not counts:
+        return
+    # With the highest count first, a majority has seen at least as many changes as the middle member.
+    changes, seconds = counts[len(counts) // 2]
     if changes > MAX_LEADER_CHANGES:
         yield Finding(
             FindingCode.LEADER_CHANGES,
@@ -67,19 +71,20 @@ def _count_leader_changes(view: ClusterView, row: MemberHealth) -> tuple[int, fl
     metrics = row.endpoint.metrics.get_if_fresh(view.now, METRICS_MAX_AGE_SECONDS) if row.endpoint else None
     if row.endpoint is None or metrics is None or metrics.leader_changes is None:
         return 0, 0.0
-    points = list(row.endpoint.leader_change_history)
+    readings = list(row.endpoint.leader_change_history)  # (time, value of etcd's counter)
     if metrics.started:
         facts = row.host.facts.value if row.host else None
-        offset = (facts.clock_offset if facts else None) or 0.0
-        # its first leader does not count as a change
-        points.append((metrics.started - offset, 1))
-    recent = [
+        clock_offset = (facts.clock_offset if facts else None) or 0.0
+        # The process starts at 1, because its first leader does not count as a change.
+        readings.append((metrics.started - clock_offset, 1))
+    counts_with_age = [
         (count, view.now - timestamp)
-        for timestamp, count in points
+        for timestamp, count in readings
         if 0 <= view.now - timestamp <= LEADER_CHANGE_WINDOW_SECONDS
     ]
-    count, seconds = min(recent, default=(metrics.leader_changes, 0.0))
-    return metrics.leader_changes - count, seconds
+    # The lowest count in the window is the baseline.
+    baseline, seconds = min(counts_with_age, default=(metrics.leader_changes, 0.0))
+    return metrics.leader_changes - baseline, seconds
 
 
 def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -87,13 +92,13 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 
     etcd itself answers the probe, so a busy peer looks the same as a slow network.
     """
-    slow_links = [
-        (peer.timing.median, row, peer_row)
-        for row, metrics in _list_voters_with_metrics(view, health)
-        for peer in metrics.peers
-        if peer.timing.count >= MIN_PEER_PROBES and peer.timing.median > RTT_ALERT_SECONDS
-        if (peer_row := health.find_member(peer.member_id)) is not None
-    ]
+    slow_links = []
+    for source_row, metrics in _list_voters_with_metrics(view, health):
+        for peer in metrics.peers:
+            target_row = health.find_member(peer.member_id)
+            is_slow = peer.timing.count >= MIN_PEER_PROBES and peer.timing.median > RTT_ALERT_SECONDS
+            if is_slow and target_row is not None:
+                slow_links.append((peer.timing.median, source_row, target_row))
     if not slow_links:
         return
     worst_seconds, row, peer_row = max(slow_links, key=lambda link: link[0])
@@ -101,6 +106,12 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         f"{source.member.label} to {target.member.label} {text.format_milliseconds(seconds)} ms"
         for seconds, source, target in slow_links
     )
+    # Any problem at either end of the slowest link would explain it.
+    cause_keys = [
+        make_key(end.member)
+        for end in (peer_row, row)
+        for make_key in (make_failed_member_key, make_bottleneck_key, make_slow_member_key)
+    ]
     yield Finding(
         FindingCode.NETWORK_SLOW,
         "rtt",
@@ -112,14 +123,7 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         view.hints.advise_diagnosis(row.member.label),
         row.member.label,
         member_id=row.member.id,
-        effect_of=(
-            *(
-                make_key(end.member)
-                for end in (peer_row, row)
-                for make_key in (make_failed_member_key, make_bottleneck_key, make_slow_member_key)
-            ),
-            ELECTIONS_KEY,
-        ),
+        effect_of=(*cause_keys, ELECTIONS_KEY),
         alert=Alert.PEERS_SLOW,
     )
 
@@ -127,14 +131,11 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 def check_slow_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report slow client reads and writes, as timed by etcd."""
     measured = _list_voters_with_metrics(view, health)
+    read_timings = [(row, metrics.reads) for row, metrics in measured]
+    write_timings = [(row, metrics.writes) for row, metrics in measured]
     for kind, threshold, alert, timings in (
-        ("reads", READ_ALERT_SECONDS, Alert.READS_SLOW, [(row, metrics.reads) for row, metrics in measured]),
-        (
-            "writes",
-            WRITE_ALERT_SECONDS,
-            Alert.WRITES_SLOW,
-            [(row, metrics.writes) for row, metrics in measured],
-        ),
+        ("reads", READ_ALERT_SECONDS, Alert.READS_SLOW, read_timings),
+        ("writes", WRITE_ALERT_SECONDS, Alert.WRITES_SLOW, write_timings),
     ):
         slow = [(row, timing) for row, timing in timings if _exceeds_threshold(timing, threshold)]
         if slow:
@@ -160,9 +161,9 @@ def _exceeds_threshold(timing: Timing, threshold: float) -> bool:
     With few requests the median is used, because those that waited for a single election would dominate the
     p99.
     """
-    return (timing.count >= 500 and timing.tail > threshold) or (
-        timing.count >= 20 and timing.median > threshold
-    )
+    p99_is_slow = timing.count >= MIN_REQUESTS_FOR_P99 and timing.tail > threshold
+    median_is_slow = timing.count >= MIN_REQUESTS_FOR_MEDIAN and timing.median > threshold
+    return p99_is_slow or median_is_slow
 
 
 def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -224,14 +225,12 @@ def _list_voters_with_metrics(
 
     Members that are not voting have a finding of their own, and a learner rejects requests.
     """
-    return [
-        (row, metrics)
-        for row in health.members
-        if row.is_voting and (metrics := get_recent_metrics(view, row))
-    ]
+    voters = [(row, get_recent_metrics(view, row)) for row in health.members if row.is_voting]
+    return [(row, metrics) for row, metrics in voters if metrics is not None]
 
 
 def _list_cause_keys(health: ClusterHealth) -> tuple[str, ...]:
+    """Return the keys of the findings that would explain slow or failed requests."""
     member_keys = [
         make_key(row.member)
         for make_key in (make_bottleneck_key, make_slow_member_key)

@@ -18,7 +18,10 @@ from etcdtui.model.findings.finding import Finding, Rule, Severity
 
 
 def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    requirements = " This requires deleting any nodes that are gone and turning the quorum guard off."
+    """Report each node that still runs a restore pod instead of the regular etcd pod."""
+    requirements = ""
+    if health.expected_members:
+        requirements = " This requires deleting any nodes that are gone and turning the quorum guard off."
     for node, kind in find_restore_pods(view).items():
         status = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
@@ -27,14 +30,14 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             f"restore-pod-{node}",
             Severity.CRITICAL if endangers_others else Severity.WARNING,
             f"{status.state}.",
-            "The etcd operator will replace it in its next "
-            f"rollout.{requirements if health.expected_members else ''}",
+            f"The etcd operator will replace it in its next rollout.{requirements}",
             status.next_step,
             node,
         )
 
 
 def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report an etcd rollout that is stuck, or that is due but has not started."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return

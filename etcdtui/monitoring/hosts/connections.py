@@ -51,9 +51,8 @@ class SharedApiClient:
             raise ConfigError(
                 f"No API is configured for {self._config.name}.", "Set its kubeconfig in clusters.toml."
             )
-        from etcdtui.remote.kubernetes.api_client import (
-            ApiClient,  # kubernetes is slow to import, and may not be needed
-        )
+        # kubernetes is slow to import, and may not be needed.
+        from etcdtui.remote.kubernetes.api_client import ApiClient
 
         with self._lock:
             if self._api is None:

@@ -107,12 +107,11 @@ def find_duplicate_hosts(hosts: Sequence[KnownHost]) -> dict[str, str]:
     for index, host in enumerate(hosts):
         if not host.is_discovered:
             continue
-        candidates = (
-            *(candidate for candidate in hosts if not candidate.is_discovered),
-            *(candidate for candidate in hosts[:index] if candidate.is_discovered),
-        )
-        for other in candidates:
+        configured_hosts = [other for other in hosts if not other.is_discovered]
+        discovered_earlier = [other for other in hosts[:index] if other.is_discovered]
+        for other in configured_hosts + discovered_earlier:
             if other.is_node(host.name, host.address) and not other.has_different_names(host):
+                # If ``other`` is itself a duplicate, use its original.
                 duplicates[host.name] = duplicates.get(other.name, other.name)
                 break
     return duplicates
@@ -125,21 +124,18 @@ def make_provisional_member_list(access: HostAccess) -> MemberList:
     """
     peers = [(name, _normalize_address(address)) for name, address in access.peers]
     addresses = [address for _, address in peers]
-    names = {address: name for name, address in peers if addresses.count(address) == 1}
-    return MemberList(
-        0,
-        tuple(
-            Member(
-                number, names.get(_normalize_address(get_url_host(url)), ""), client_urls=(url,), listed=False
-            )
-            for number, url in enumerate(access.endpoints, 1)
-        ),
-    )
+    name_by_address = {address: name for name, address in peers if addresses.count(address) == 1}
+    members = []
+    # The real IDs of the members and the cluster are unknown, so the members are simply numbered.
+    for number, url in enumerate(access.endpoints, 1):
+        member_name = name_by_address.get(_normalize_address(get_url_host(url)), "")
+        members.append(Member(number, member_name, client_urls=(url,), listed=False))
+    return MemberList(0, tuple(members))
 
 
 def list_client_urls(member_list: MemberList) -> list[str]:
     """Return the first client URL of each member."""
-    return [url for member in member_list.members for url in member.client_urls[:1]]
+    return [member.client_urls[0] for member in member_list.members if member.client_urls]
 
 
 def get_url_host(url: str) -> str:

@@ -56,9 +56,8 @@ class HostRegistry:
             if name in self._hosts or name in self._aliases:
                 return None
             known_hosts = self._list_known_hosts()
-            canonical_name = find_duplicate_hosts([*known_hosts, KnownHost(name, host.address, True)]).get(
-                name
-            )
+            discovered = KnownHost(name, host.address, is_discovered=True)
+            canonical_name = find_duplicate_hosts([*known_hosts, discovered]).get(name)
             if canonical_name is None:
                 # With forwarded ports several nodes share an address, and only the API can tell them apart.
                 address_is_taken = any(other.has_address(host.address) for other in known_hosts)
@@ -88,8 +87,8 @@ class HostRegistry:
             KnownHost(
                 host.name,
                 host.address,
-                host.name not in self._configured_names,
-                self._identities.get(host.name),
+                is_discovered=host.name not in self._configured_names,
+                identity=self._identities.get(host.name),
             )
             for host in self._hosts.values()
         ]

@@ -76,11 +76,9 @@ class HostTransport:
 
     @property
     def access_method(self) -> AccessMethod:
-        return (
-            AccessMethod.DEBUG_POD
-            if self._has_debug_pod and self._active_method is AccessMethod.API
-            else self._active_method
-        )
+        if self._has_debug_pod and self._active_method is AccessMethod.API:
+            return AccessMethod.DEBUG_POD
+        return self._active_method
 
     @property
     def ssh(self) -> Runner | None:
@@ -140,6 +138,7 @@ class HostTransport:
         if self._reconnect_requested:
             self._reconnect_requested = False
             self._drop_finished_attempts()
+        # While the API is in use, keep trying SSH in the background, and switch back as soon as it works.
         if (
             self.access_method is AccessMethod.API
             and self._pinger is not None
@@ -160,16 +159,23 @@ class HostTransport:
                 self._close_pinger()
                 self._drop_finished_attempts()
         try:
-            return self._switch_to(self._wait_for_working_method(timeout)).ping(timeout)
+            pinger = self._switch_to(self._wait_for_working_method(timeout))
+            return pinger.ping(timeout)
         finally:
             self.method_selected.set()
 
     def _ping_active_method(self, timeout: float) -> float:
+        """Time one round trip over the active method, in seconds.
+
+        Through the API, it retries once on a new stream, and falls back to the debug pod if the etcd pod is
+        missing.
+        """
         if self._active_method is AccessMethod.SSH:
             self._pinger = self._pinger or self._make_pinger(AccessMethod.SSH)
             return self._pinger.ping(timeout)
         if self._etcd_pod_missing and time.monotonic() > self._etcd_pod_recheck_at:
-            self._etcd_pod_missing, self._needs_new_pinger = False, True
+            self._etcd_pod_missing = False
+            self._needs_new_pinger = True
         if self._needs_new_pinger:
             self._needs_new_pinger = False
             self._close_pinger()
@@ -189,7 +195,8 @@ class HostTransport:
             if not self._has_debug_pod or self._etcd_pod_missing:
                 raise
         # The etcd pod is missing, perhaps because of a replacement, but the debug pod still works.
-        self._etcd_pod_missing, self._etcd_pod_recheck_at = True, time.monotonic() + SSH_RETRY_INTERVAL
+        self._etcd_pod_missing = True
+        self._etcd_pod_recheck_at = time.monotonic() + SSH_RETRY_INTERVAL
         return self._set_pinger(self._make_pinger(AccessMethod.API)).ping(max(timeout, RESTART_TIMEOUT))
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
@@ -206,7 +213,8 @@ class HostTransport:
 
     def cancel_ping(self) -> None:
         """Interrupt a ping in progress. Both connections stay open."""
-        for pinger in (self._pinger, *(attempt.pinger for attempt in tuple(self._attempts.values()))):
+        attempt_pingers = [attempt.pinger for attempt in tuple(self._attempts.values())]
+        for pinger in (self._pinger, *attempt_pingers):
             if pinger is not None:
                 pinger.close()
 
@@ -218,7 +226,8 @@ class HostTransport:
 
     def _choose_runner(self, argv: Sequence[str]) -> Runner:
         through_api = etcd_pod.has_exec_prefix(argv) or self._active_method is not AccessMethod.SSH
-        runner = (self._api if through_api else self._ssh) or self._ssh or self._api
+        # Use the other runner if the preferred one is not configured.
+        runner = (self._api or self._ssh) if through_api else (self._ssh or self._api)
         assert runner is not None
         return runner
 
@@ -228,7 +237,8 @@ class HostTransport:
         If neither works, raise one of their errors.
         """
         started_at = time.monotonic()
-        ssh_attempt, api_attempt = self._get_or_start_attempt(AccessMethod.SSH), None
+        ssh_attempt = self._get_or_start_attempt(AccessMethod.SSH)
+        api_attempt: _ConnectAttempt | None = None
         while True:
             self._attempt_finished.clear()
             elapsed = time.monotonic() - started_at
@@ -238,20 +248,21 @@ class HostTransport:
                 api_attempt = self._get_or_start_attempt(AccessMethod.API)
             if api_attempt is not None and api_attempt.succeeded:
                 return AccessMethod.API
-            if elapsed >= timeout or (api_attempt is not None and ssh_attempt.error and api_attempt.error):
-                raise self._choose_error(
-                    ssh_attempt.error, api_attempt.error if api_attempt else None
-                ).with_traceback(None)
-            self._attempt_finished.wait(
-                min(timeout, SSH_HEAD_START_SECONDS if api_attempt is None else timeout) - elapsed
-            )
+            api_error = api_attempt.error if api_attempt else None
+            if elapsed >= timeout or (ssh_attempt.error and api_error):
+                raise self._choose_error(ssh_attempt.error, api_error).with_traceback(None)
+            # Until the API is being tried too, wake up when SSH's head start ends.
+            wake_up_after = min(timeout, SSH_HEAD_START_SECONDS) if api_attempt is None else timeout
+            self._attempt_finished.wait(wake_up_after - elapsed)
 
     def _choose_error(self, ssh_error: EtcdTuiError | None, api_error: EtcdTuiError | None) -> EtcdTuiError:
-        """Return the error that says more about the host. None means that an attempt is still running."""
+        """Return the error that says more about the host, and make its access method the active one.
+
+        An argument of None means that the attempt is still running.
+        """
         # An API server that is down says nothing about the host, and neither does SSH if it has never worked.
-        api_is_down = isinstance(
-            api_error, ConnectionRefused | NameNotResolved | TimedOut
-        ) and not isinstance(api_error, RequestTimedOut)
+        api_did_not_answer = isinstance(api_error, ConnectionRefused | NameNotResolved | TimedOut)
+        api_is_down = api_did_not_answer and not isinstance(api_error, RequestTimedOut)
         prefer_ssh = self._ssh_has_worked or api_is_down or not (ssh_error or api_error)
         self._active_method = AccessMethod.SSH if prefer_ssh else AccessMethod.API
         if (
@@ -304,9 +315,9 @@ class HostTransport:
         return pinger
 
     def _close_pinger(self) -> None:
-        old, self._pinger = self._pinger, None
-        if old is not None:
-            old.close()
+        old_pinger, self._pinger = self._pinger, None
+        if old_pinger is not None:
+            old_pinger.close()
 
     def _drop_finished_attempts(self) -> None:
         """Drop finished attempts, so that the next ping starts new ones."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Container
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from etcdtui.errors import Unreachable
 from etcdtui.etcd.commands import ClientAccess
@@ -27,6 +28,14 @@ class QueryHost:
     generation: int
 
 
+class _Candidate(NamedTuple):
+    """What is needed to query etcd from a host."""
+
+    runner: Runner
+    access: HostAccess
+    sudo: tuple[str, ...]
+
+
 class QueryHostSelector:
     """Keeps the same query host for as long as it responds. ``on_change`` is called after each change."""
 
@@ -35,7 +44,7 @@ class QueryHostSelector:
         self._on_change = on_change
         self._preferred = ""
         self._lock = threading.Lock()
-        self._candidates: dict[str, tuple[Runner, HostAccess, tuple[str, ...]]] = {}
+        self._candidates: dict[str, _Candidate] = {}
         self._selected: QueryHost | None = None
         self._generation = 0
 
@@ -94,22 +103,20 @@ class QueryHostSelector:
             (view.find_member_host(member) for member in members if url in member.client_urls), None
         )
         with self._lock:
-            return (
-                self._candidates[own_host.name][1].http_port
-                if own_host and own_host.name in self._candidates
-                else None
-            )
+            if own_host is None or own_host.name not in self._candidates:
+                return None
+            return self._candidates[own_host.name].access.http_port
 
     def add_candidate(self, host: str, runner: Runner, access: HostAccess, sudo: tuple[str, ...]) -> None:
         """Add a host that responds and can query etcd."""
         with self._lock:
-            self._candidates[host] = (runner, access, sudo)
-            keeps_selection = self._selected is not None and not (
-                self._selected.host == host and self._selected.access != access
-            )
-            if keeps_selection and self._selected is not None:
-                self._state.set_query_host(self._selected.host, len(self._candidates))
-        if not keeps_selection:
+            self._candidates[host] = _Candidate(runner, access, sudo)
+            selected = self._selected
+            # Select again if there is no query host yet, or if its access details have changed.
+            must_select = selected is None or (selected.host == host and selected.access != access)
+            if selected is not None and not must_select:
+                self._state.set_query_host(selected.host, len(self._candidates))
+        if must_select:
             self._select_host()
 
     def remove_candidate(self, host: str) -> None:
@@ -135,9 +142,12 @@ class QueryHostSelector:
 
     def _rank_candidates(self) -> list[str]:
         """Return the usable hosts. Those that can keep a pipe open come before etcdctl-only hosts."""
-        return sorted(self._candidates, key=lambda host: (not self._candidates[host][1].can_open_pipe, host))
+        return sorted(
+            self._candidates, key=lambda host: (not self._candidates[host].access.can_open_pipe, host)
+        )
 
     def _select_host(self) -> None:
+        """Select the preferred host if it is usable, and otherwise the best candidate."""
         with self._lock:
             if not self._candidates:
                 self._selected = None

@@ -32,13 +32,11 @@ class TransportPool:
         api: SharedApiClient,
         get_view: Callable[[], ClusterView],
     ) -> None:
-        self._config, self._connect, self._log, self._api, self._get_view = (
-            config,
-            connect,
-            log,
-            api,
-            get_view,
-        )
+        self._config = config
+        self._connect = connect
+        self._log = log
+        self._api = api
+        self._get_view = get_view
         self._lock = threading.Lock()
         self._transports: dict[str, HostTransport] = {}
         self._cleanup_started = False
@@ -54,21 +52,19 @@ class TransportPool:
         is_port_forwarded = host not in self._config.hosts and _would_ssh_reach_localhost(
             host, self._config.ssh
         )
+        uses_api_only = can_use_api and (self._config.reach == "api" or is_port_forwarded)
         ssh: Runner | None = None
-        if not (can_use_api and (self._config.reach == "api" or is_port_forwarded)):
+        if not uses_api_only:
             ssh = LoggedRunner(self._connect(host, self._config.ssh), self._log)
 
         def find_node_name() -> str:
             return get_node_name(host, self._get_view())
 
         jobs_directory = host.layout.resolve(host.layout.jobs)
-        api = (
-            LoggedApiHostRunner(
-                NodeRunner(host.name, find_node_name, jobs_directory, self._api.get), self._log
-            )
-            if can_use_api
-            else None
-        )
+        api: LoggedApiHostRunner | None = None
+        if can_use_api:
+            node_runner = NodeRunner(host.name, find_node_name, jobs_directory, self._api.get)
+            api = LoggedApiHostRunner(node_runner, self._log)
         transport = HostTransport(host.layout, lambda: etcd_pod.format_pod_name(find_node_name()), ssh, api)
         with self._lock:
             self._transports[host.name] = transport
@@ -126,6 +122,10 @@ def _would_ssh_reach_localhost(host: ConfiguredHost, options: SshOptions) -> boo
 
 
 def get_node_name(host: ConfiguredHost, view: ClusterView) -> str:
+    """Return the name of the host's node: the one it reported, or else the node with its name or address.
+
+    If none is found, return the host's own name.
+    """
     host_view = next((candidate for candidate in view.hosts if candidate.name == host.name), None)
     if host_view is not None and host_view.node:
         return host_view.node

@@ -94,6 +94,7 @@ class ApiWatcher(Watcher):
             self._login_backoff = min(MAX_LOGIN_BACKOFF_SECONDS, self._login_backoff * 2)
 
     def _query_api(self, api: ApiClient) -> None:
+        """Read the API's facts if they are due, and otherwise only check that it responds."""
         if time.monotonic() < self._next_facts_at and self._is_healthy and not self.poll_was_requested:
             # The cheapest request is enough to see that the API responds.
             api.get("/version", timeout=(PROBE_TIMEOUT, PROBE_TIMEOUT))
@@ -108,7 +109,8 @@ class ApiWatcher(Watcher):
         facts = collect_api_facts(api.get_list, api.get)
         pending = count_pending_csrs(api.get_list, facts, self.state.clock())
         facts = replace(facts, pending_csrs=pending, authenticated=api.is_server_verified)
-        self._is_healthy, self._next_facts_at = True, time.monotonic() + FACTS_INTERVAL
+        self._is_healthy = True
+        self._next_facts_at = time.monotonic() + FACTS_INTERVAL
         self.state.set_api_facts(facts)
         self._on_nodes(facts.nodes)
         self._on_response()

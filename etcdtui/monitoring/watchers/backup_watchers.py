@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import NamedTuple
 
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import CommandFailed, EtcdTuiError, Forbidden, NotFound, UnexpectedOutput
@@ -51,6 +52,13 @@ STORE_RETRY_INTERVAL = 30.0  # Seconds until a store is polled again if it faile
 OpenStore = Callable[[], BackupStore]
 
 
+class _DirectoryScan(NamedTuple):
+    """The backups in one local directory, and the directory's mtime when it was scanned."""
+
+    mtime_ns: int
+    copies: tuple[BackupCopy, ...]
+
+
 class LocationWatcher(Watcher):
     """The base class for watchers of one backup location."""
 
@@ -84,10 +92,10 @@ class LocalBackupsWatcher(LocationWatcher):
         super().__init__(replace(LOCAL_MACHINE, on_host=on_host), state)
         self._directory = directory
         self._former_directories = former_directories
-        # directory -> (mtime in ns, backups)
-        self._cache: dict[Path, tuple[int, tuple[BackupCopy, ...]]] = {}
+        self._cache: dict[Path, _DirectoryScan] = {}
 
     def poll(self) -> None:
+        """List the local backups, newest first. A requested poll ignores the cache."""
         now = self.state.clock()
         cached = {} if self.poll_was_requested else self._cache
         try:
@@ -105,15 +113,15 @@ class LocalBackupsWatcher(LocationWatcher):
         copies = [
             copy
             for directory in sorted(listings, key=lambda path: path.name, reverse=True)
-            for copy in listings[directory][1]
+            for copy in listings[directory].copies
             if directory.parent == self._directory
             or identify_origin(copy.manifest, cluster).is_foreign is False
         ]
         self.state.record_listing(self.location, tuple(copies))
 
     def _list_backups(
-        self, parent: Path, cached: Mapping[Path, tuple[int, tuple[BackupCopy, ...]]], now: float
-    ) -> dict[Path, tuple[int, tuple[BackupCopy, ...]]]:
+        self, parent: Path, cached: Mapping[Path, _DirectoryScan], now: float
+    ) -> dict[Path, _DirectoryScan]:
         directories = self._list_directories(parent)
         return {
             directory: self._scan_if_changed(directory, mtime_ns, cached.get(directory), now)
@@ -133,17 +141,18 @@ class LocalBackupsWatcher(LocationWatcher):
             return {}
 
     def _scan_if_changed(
-        self, directory: Path, mtime_ns: int, cached: tuple[int, tuple[BackupCopy, ...]] | None, now: float
-    ) -> tuple[int, tuple[BackupCopy, ...]]:
-        is_quiet = now - mtime_ns / 1e9 > WRITE_IDLE_SECONDS
+        self, directory: Path, mtime_ns: int, cached: _DirectoryScan | None, now: float
+    ) -> _DirectoryScan:
+        """Scan the directory, or return the cached scan if nothing has changed or is still being written."""
+        is_idle = now - mtime_ns / 1e9 > WRITE_IDLE_SECONDS
         if (
             cached is not None
-            and cached[0] == mtime_ns
-            and is_quiet
-            and all(_is_copy_unchanged(copy) for copy in cached[1])
+            and cached.mtime_ns == mtime_ns
+            and is_idle
+            and all(_is_copy_unchanged(copy) for copy in cached.copies)
         ):
             return cached
-        return mtime_ns, list_backup_directory(self.location, directory, now)
+        return _DirectoryScan(mtime_ns, list_backup_directory(self.location, directory, now))
 
 
 def list_backup_directory(location: Location, directory: Path, now: float) -> tuple[BackupCopy, ...]:
@@ -180,6 +189,7 @@ class StoreWatcher(LocationWatcher):
         self._failed_manifests: set[ListedFile] = set()  # manifests that could not be read in the last poll
 
     def poll(self) -> None:
+        """List the store, and read the manifests that are not cached, newest first."""
         if self._store is None:
             self._store = self._open_store()
         files = self._list_files(self._store)
@@ -197,10 +207,9 @@ class StoreWatcher(LocationWatcher):
                 self._publish_listing(files)
                 published_at = time.monotonic()
             try:
-                self._manifests[file] = parse_manifest(
-                    _read_stored_manifest(self._store, f"{file.directory}/{file.name}"), file.name
-                )
-            except NotFound:
+                raw = _read_stored_manifest(self._store, f"{file.directory}/{file.name}")
+                self._manifests[file] = parse_manifest(raw, file.name)
+            except NotFound:  # it was deleted after the listing
                 files.remove(file)
             # affects only this manifest
             except (StoreFault, Forbidden, UnexpectedOutput) as error:
@@ -210,7 +219,8 @@ class StoreWatcher(LocationWatcher):
         self.period = STORE_RETRY_INTERVAL if self._failed_manifests else type(self).period
 
     def record_error(self, error: EtcdTuiError) -> None:
-        self._store, self.period = None, STORE_RETRY_INTERVAL
+        self._store = None  # the next poll opens a new connection
+        self.period = STORE_RETRY_INTERVAL
         super().record_error(error)
 
     def _list_files(self, store: BackupStore) -> list[ListedFile]:
@@ -242,23 +252,22 @@ class HostManifestsWatcher(Watcher):
         self._published_files: dict[str, tuple[ListedFile, ...]] = {}  # by host
 
     def poll(self) -> None:
+        """Read each host's new manifests, and publish its backups if its listing or its manifests changed."""
         for host in self.state.view().hosts:
-            facts, readings = host.facts.value, self._manifests[host.name]
+            facts = host.facts.value
+            readings = self._manifests[host.name]
             if facts is None:
                 continue
             manifests = [file for file in facts.backups if is_manifest(file)]
             missing = [file for file in manifests if file not in readings]
             is_published = self._published_files.get(host.name) is facts.backups
             self._published_files[host.name] = facts.backups
-            if (
-                missing
-                and host.link.problem is None
-                and self._last_tried_listing_at.get(host.name) != host.facts.read_at
-            ):
+            # Try once per listing, so that a failure is not repeated at every poll.
+            was_tried = self._last_tried_listing_at.get(host.name) == host.facts.read_at
+            if missing and host.link.problem is None and not was_tried:
                 self._last_tried_listing_at[host.name] = host.facts.read_at
-                if not self._fetch_manifests(
-                    host.name, sorted(missing, key=lambda file: file.name, reverse=True)
-                ):
+                missing.sort(key=lambda file: file.name, reverse=True)
+                if not self._fetch_manifests(host.name, missing):
                     continue
             elif is_published:
                 continue
@@ -270,7 +279,8 @@ class HostManifestsWatcher(Watcher):
 
     def _fetch_manifests(self, host: str, files: Sequence[ListedFile]) -> bool:
         """Read manifests from a host. If that fails, record the problem and return False."""
-        location, layout = Location(LocationKind.HOST, host), self._get_layout(host)
+        location = Location(LocationKind.HOST, host)
+        layout = self._get_layout(host)
         for start in range(0, len(files), MANIFESTS_PER_COMMAND):
             batch = files[start : start + MANIFESTS_PER_COMMAND]
             argv = build_manifests_script(layout, [f"{file.directory}/{file.name}" for file in batch])
@@ -293,7 +303,8 @@ class HostManifestsWatcher(Watcher):
 
     def _publish_listing(self, host: str, facts: HostFacts) -> None:
         """Record the host's backups that have a manifest. The others are known from the file listing."""
-        location, readings = Location(LocationKind.HOST, host), self._manifests[host]
+        location = Location(LocationKind.HOST, host)
+        readings = self._manifests[host]
         now = self.state.clock() + facts.clock.seconds_ahead  # the host's clock, which dates its files
         copies = build_backup_copies(location, facts.backups, readings, now) if readings else ()
         with_manifest = tuple(copy for copy in copies if copy.manifest is not None or copy.manifest_error)
@@ -326,8 +337,9 @@ class BackupWatchers:
         )
 
     def recheck_backup_origins(self) -> None:
-        """Poll the former directories again after the members changed, as they determine whose the backups
-        there are.
+        """List the former backup directories again after the members have changed.
+
+        The member list decides which of the backups there belong to this cluster.
         """
         if self._former_directories:
             self._local_watcher.request_poll()

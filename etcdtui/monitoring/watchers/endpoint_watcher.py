@@ -35,6 +35,7 @@ RECONNECT_AFTER_SECONDS = 8.0  # without a response for this long, a new pipe is
 MAX_RAFT_INDEX_SAMPLES = 4  # kept to distinguish lag from load
 MEMBER_LIST_INTERVAL = 3.0  # seconds
 GATEWAY_RETRY_INTERVAL = 60.0  # Seconds of polling with etcdctl before the gateway is tried again.
+GATEWAY_POLL_INTERVAL, ETCDCTL_POLL_INTERVAL = 1.0, 5.0  # seconds
 MIN_LATENCY_SECONDS = 0.0001  # so that no latency is shown as zero
 
 MemberListCallback = Callable[[MemberList, bool], None]
@@ -48,7 +49,7 @@ class QueryHostFailed(EtcdTuiError):
 class EndpointWatcher(Watcher):
     """Polls one client URL. ``is_host_responding`` checks on the spot whether the query host responds."""
 
-    period = 1.0
+    period = GATEWAY_POLL_INTERVAL
 
     def __init__(
         self,
@@ -84,15 +85,15 @@ class EndpointWatcher(Watcher):
         self.request_poll()
 
     def poll(self) -> None:
+        """Query the member through its gateway, or with etcdctl if the gateway cannot be used."""
         query_host = self._selector.get_selected_host()
-        self.period, self._query_host_name = 1.0, query_host.host
-        if query_host.generation != self._generation:
+        self.period = GATEWAY_POLL_INTERVAL
+        self._query_host_name = query_host.host
+        if query_host.generation != self._generation:  # the query host has changed, so start afresh
             self.release()
-            self._generation, self._unresponsive_since, self._ports_without_gateway = (
-                query_host.generation,
-                None,
-                (),
-            )
+            self._generation = query_host.generation
+            self._unresponsive_since = None
+            self._ports_without_gateway = ()
         try:
             if query_host.access.can_open_pipe:
                 if self._poll_via_gateway(query_host):
@@ -120,6 +121,7 @@ class EndpointWatcher(Watcher):
             raise QueryHostFailed(f"{query_host.host} stopped responding while querying {self.url}.")
 
     def record_error(self, error: EtcdTuiError) -> None:
+        """Record a failed poll. If the query host is to blame, the member counts as not queried."""
         if self._was_query_host_replaced():
             return  # the new query host is about to be used
         problem = make_problem(error)
@@ -174,10 +176,8 @@ class EndpointWatcher(Watcher):
             return False
         if any(self._try_gateway_port(query_host, port) for port in ports):
             return True
-        self._ports_without_gateway, self._next_gateway_retry_at = (
-            ports,
-            time.monotonic() + GATEWAY_RETRY_INTERVAL,
-        )
+        self._ports_without_gateway = ports
+        self._next_gateway_retry_at = time.monotonic() + GATEWAY_RETRY_INTERVAL
         return False
 
     def _try_gateway_port(self, query_host: QueryHost, port: int) -> bool:
@@ -208,95 +208,109 @@ class EndpointWatcher(Watcher):
             raise QueryHostFailed(error.message, error.hint) from error
 
     def _send_requests(self, pipe: GatewayPipe, query_host: QueryHost) -> None:
+        """Send one poll's requests down the pipe, and record the status, the member list and the read times.
+
+        If only the linearizable read times out, it is left to a ``LateRead``.
+        """
         if not pipe.is_warm:
             # The first response includes the TLS handshake, so it is not timed.
             for _ in pipe.send_requests([gateway_api.make_version_request()], self._timeout):
                 pass
         now = time.monotonic()
         requests = [gateway_api.make_serializable_read_request(), gateway_api.make_status_request()]
+        serializable_index, status_index, member_list_index = 0, 1, 2  # positions in ``requests``
         include_member_list = now >= self._next_member_list_at
         if include_member_list:
             requests.append(gateway_api.make_member_list_request())
         # A linearizable read that is known to hang would only hide the member's own data.
-        include_quorum_read = self._has_leader and not self._is_learner and not self._has_pending_read
-        if include_quorum_read:
+        include_linearizable_read = self._has_leader and not self._is_learner and not self._has_pending_read
+        if include_linearizable_read:
             requests.append(gateway_api.make_linearizable_read_request())
-        times: dict[int, float] = {}
+        times: dict[int, float] = {}  # seconds until each response arrived, by its position
         member_list: MemberList | None = None
         read_problem: Problem | None = None
-        # This request needs no disk
+        # For a member that seems slow, a ping goes first, to time a request that needs no disk.
         diskless_requests = [gateway_api.make_ping_request()] if self._metrics.seems_slow else []
         try:
             for reply in pipe.send_requests([*diskless_requests, *requests], self._timeout):
                 index = reply.index - len(diskless_requests)
-                if index < 0:
+                if index < 0:  # the ping
                     round_trip = self.state.get_min_round_trip(query_host.host) or 0.0
                     self._metrics.record_diskless_latency(reply.seconds - round_trip)
                     continue
                 times[index] = reply.seconds
                 try:
-                    if index == 0:
+                    if index == serializable_index:
                         gateway_api.check_read_response(reply.response)
-                    elif index == 1:
+                    elif index == status_index:
                         self._record_status(gateway_api.parse_status(reply.response), self._port)
-                    elif include_member_list and index == 2:
+                    elif include_member_list and index == member_list_index:
                         member_list = gateway_api.parse_member_list(reply.response)
-                    else:
+                    else:  # the linearizable read
                         gateway_api.check_read_response(reply.response)
                 except GatewayError as error:
-                    if index == 1:
+                    if index == status_index:
                         raise
                     read_problem = error.problem
         except TimedOut:
-            if include_quorum_read and len(times) == len(requests) - 1:
-                self._hand_off_late_read(pipe, query_host.host)
-            else:
+            only_last_is_missing = len(times) == len(requests) - 1
+            if not (include_linearizable_read and only_last_is_missing):
                 raise
+            self._hand_off_late_read(pipe, query_host.host)
         self._unresponsive_since = None
         if member_list is not None:
             self._next_member_list_at = now + MEMBER_LIST_INTERVAL
             self._on_member_list(member_list, self._has_leader)
         last_index = len(requests) - 1
-        # Responses arrive in order, so the quorum's share is the time since the previous response.
-        quorum_seconds = (
-            times[last_index] - times[last_index - 1] if include_quorum_read and last_index in times else None
-        )
-        if quorum_seconds is not None:
+        quorum_wait_seconds = None
+        if include_linearizable_read and last_index in times:
+            # Responses arrive in order, so the wait for the quorum is the time since the previous response.
+            quorum_wait_seconds = times[last_index] - times[last_index - 1]
             self._adapt_timeout(times[last_index])
-        self._record_read_times(query_host, times.get(0), quorum_seconds, read_problem)
+        self._record_read_times(query_host, times.get(serializable_index), quorum_wait_seconds, read_problem)
         if self._metrics.is_due and pipe.is_usable and not self._metrics.fetch(pipe, self._timeout):
             self._close_pipe()
 
     def _record_status(self, status: EndpointStatus, port: int) -> None:
-        self._has_leader, self._is_learner = status.leader_id != 0, status.learner
+        self._has_leader = status.leader_id != 0
+        self._is_learner = status.learner
         now = self.state.clock()
-        self.state.update_endpoint(
-            self.url,
-            lambda endpoint: replace(
+
+        def update(endpoint: EndpointView) -> EndpointView:
+            raft_indexes = (*endpoint.raft_index_history, (now, status.raft_index))
+            return replace(
                 endpoint,
                 member_id=status.member_id,
                 query_host=self._query_host_name,
                 status=endpoint.status.with_value(status, now),
                 transport=EndpointTransport.PIPE,
                 port=port,
-                raft_index_history=(*endpoint.raft_index_history, (now, status.raft_index))[
-                    -MAX_RAFT_INDEX_SAMPLES:
-                ],
-            ),
-        )
+                raft_index_history=raft_indexes[-MAX_RAFT_INDEX_SAMPLES:],
+            )
+
+        self.state.update_endpoint(self.url, update)
 
     def _record_read_times(
         self,
         query_host: QueryHost,
-        local_seconds: float | None,
-        quorum_seconds: float | None,
+        serializable_seconds: float | None,
+        quorum_wait_seconds: float | None,
         read_problem: Problem | None,
     ) -> None:
+        """Record the latencies of the serializable and the linearizable read, or why the latter failed.
+
+        ``serializable_seconds`` includes the round trip to the query host. ``quorum_wait_seconds`` is how
+        long the linearizable response took after the response before it.
+        """
         round_trip = self.state.get_min_round_trip(query_host.host) or 0.0
-        serializable = None if local_seconds is None else max(MIN_LATENCY_SECONDS, local_seconds - round_trip)
+        serializable: float | None = None
         linearizable: float | None = None
-        if quorum_seconds is not None and not read_problem and serializable is not None:
-            linearizable = serializable + quorum_seconds
+        if serializable_seconds is not None:
+            serializable = max(MIN_LATENCY_SECONDS, serializable_seconds - round_trip)
+            if quorum_wait_seconds is not None and not read_problem:
+                # The linearizable read queues behind the other requests, so it cannot be timed directly. It
+                # costs as much as a serializable read plus the wait for the quorum.
+                linearizable = serializable + quorum_wait_seconds
         now = self.state.clock()
         self._metrics.record_read_latency(serializable)
 
@@ -336,15 +350,14 @@ class EndpointWatcher(Watcher):
             round_trip = self.state.get_min_round_trip(host) or 0.0
             now = self.state.clock()
             times = ReadTimes(max(MIN_LATENCY_SECONDS, seconds - round_trip), None, round_trip)
-            # Finish it under the state's lock, so that it cannot overwrite a later read.
-            self.state.update_endpoint(
-                self.url,
-                lambda endpoint: (
-                    replace(endpoint, reads=endpoint.reads.with_value(times, now))
-                    if late_read.finish()
-                    else endpoint
-                ),
-            )
+
+            def update(endpoint: EndpointView) -> EndpointView:
+                # This runs under the state's lock, so the late read cannot overwrite a later one.
+                if not late_read.finish():
+                    return endpoint
+                return replace(endpoint, reads=endpoint.reads.with_value(times, now))
+
+            self.state.update_endpoint(self.url, update)
 
         self._pipe, self._late_read = None, LateRead(pipe, record_late_read)
 
@@ -388,7 +401,8 @@ class EndpointWatcher(Watcher):
     # polling via etcdctl
 
     def _poll_via_etcdctl(self, query_host: QueryHost) -> None:
-        self.period = 5.0
+        """Query the member with etcdctl, which is slower, and record its status and the member list."""
+        self.period = ETCDCTL_POLL_INTERVAL
         try:
             reading = query_with_etcdctl(query_host, self.url)
         except EtcdTuiError:
@@ -397,20 +411,23 @@ class EndpointWatcher(Watcher):
         if reading.members is not None:
             self._on_member_list(reading.members, reading.status.leader_id != 0)
         now = self.state.clock()
-        self.state.update_endpoint(
-            self.url,
-            lambda endpoint: replace(
+
+        def update(endpoint: EndpointView) -> EndpointView:
+            if reading.problem is None:
+                reads = endpoint.reads.with_value(ReadTimes(reading.duration, serializable=None), now)
+            else:
+                reads = endpoint.reads.with_problem(reading.problem, now)
+            return replace(
                 endpoint,
                 member_id=reading.status.member_id,
                 query_host=self._query_host_name,
                 transport=EndpointTransport.ETCDCTL,
                 port=None,
                 status=endpoint.status.with_value(reading.status, now),
-                reads=endpoint.reads.with_value(ReadTimes(reading.duration, None), now)
-                if reading.problem is None
-                else endpoint.reads.with_problem(reading.problem, now),
+                reads=reads,
                 # The pipe's latencies are outdated, and etcdctl's times are not comparable with them.
                 linearizable=LatencySeries(),
                 serializable=LatencySeries(),
-            ),
-        )
+            )
+
+        self.state.update_endpoint(self.url, update)

@@ -71,6 +71,7 @@ class LinkWatcher(Watcher):
         self._selector = selector
 
     def poll(self) -> None:
+        """Ping the host. If it has come back or is now reached differently, call ``on_reconnect``."""
         seconds = self._transport.ping(self._timeout)
         self._timeout = min(CONNECT_TIMEOUT, max(PING_TIMEOUT, 3 * seconds))
         query_layout = self._transport.etcd_query_layout
@@ -92,7 +93,7 @@ class LinkWatcher(Watcher):
         self.state.record_host_failure(self._host.name, make_problem(error))
 
     def _publish_access_method(self, access_method: AccessMethod, awaits_ssh: bool) -> None:
-        # A debug pod was created or deleted, or the access method changed.
+        # Update the view only on a change, because every update notifies the listener.
         if (access_method, awaits_ssh) != self._published_access:
             self._published_access = access_method, awaits_ssh
             self.state.update_host(
@@ -135,6 +136,7 @@ class HostWatcher(Watcher):
 
     def poll(self) -> None:
         # Otherwise a closed SSH port would be taken for the host's response.
+        """Read the host's facts, record its disk usage, and write both to the state."""
         self._transport.method_selected.wait(CONNECT_TIMEOUT)
         access_method = self._transport.access_method
         try:
@@ -146,20 +148,21 @@ class HostWatcher(Watcher):
             facts = self._read_facts()
         if facts.lock is not None and facts.lock.run:
             facts = replace(facts, lock=self._explain_lock(facts.lock))
-        disk, history = facts.data_disk, Points()
+        disk = facts.data_disk
+        history: Points = ()
         if disk is not None and self._disk_usage is not None:
             history = self._disk_usage.add_sample(self._host.name, self.state.clock(), disk.total - disk.free)
 
         def apply_facts(host: HostView) -> HostView:
             previous = host.facts.value
-            # An unchanged listing keeps its tuple, whose identity is a cache key, so nothing is regrouped.
-            is_unchanged = previous is not None and previous.backups == facts.backups
-            merged = (
-                replace(facts, backups=previous.backups) if previous is not None and is_unchanged else facts
-            )
-            # When reading from the pod, keep the files that were listed on the host itself.
             if previous is not None and not facts.has_host_access:
+                # When reading from the pod, keep the files that were listed on the host itself.
                 merged = replace(facts, backups=previous.backups, backup_directory=previous.backup_directory)
+            elif previous is not None and previous.backups == facts.backups:
+                # Keep the old tuple, whose identity is a cache key, so that nothing is regrouped.
+                merged = replace(facts, backups=previous.backups)
+            else:
+                merged = facts
             return replace(
                 host, facts=host.facts.with_value(merged, self.state.clock()), disk_history=history
             )
@@ -190,13 +193,10 @@ class HostWatcher(Watcher):
 
     def _read_all_facts(self, layout: Layout) -> HostFacts:
         started_at = time.monotonic()
-        output, request_times = self._run_script(
-            build_full_probe_script(layout, self._access.node if self._access else "")
-        )
-        self._full_facts, self._full_facts_at = (
-            parse_full_probe(output, request_times, self._host.name),
-            started_at,
-        )
+        node = self._access.node if self._access else ""
+        output, request_times = self._run_script(build_full_probe_script(layout, node))
+        self._full_facts = parse_full_probe(output, request_times, self._host.name)
+        self._full_facts_at = started_at
         self._full_facts_layout = layout
         return self._full_facts
 
@@ -209,8 +209,10 @@ class HostWatcher(Watcher):
         return completed.stdout, request_times
 
     def _refresh_etcd_access(self, layout: Layout) -> None:
-        """Read how this host can query etcd: at first, every ``FULL_READ_INTERVAL`` seconds, and after a
-        failure.
+        """Offer this host as a query host if it can query etcd, and withdraw it otherwise.
+
+        Its access details are read at first, every ``FULL_READ_INTERVAL`` seconds, and after a failure or a
+        change of layout.
         """
         if (
             self._access is None
@@ -220,8 +222,10 @@ class HostWatcher(Watcher):
             completed = self._transport.run(build_access_script(layout), timeout=ACCESS_TIMEOUT)
             if not completed.ok:
                 raise make_script_error(self._host.name, completed.status, completed.stderr_text())
-            self._access, self._full_facts = parse_access(completed.stdout, self._host.name), None
-            self._access_read_at, self._access_layout = time.monotonic(), layout
+            self._access = parse_access(completed.stdout, self._host.name)
+            self._full_facts = None  # so that the whole state is read again
+            self._access_read_at = time.monotonic()
+            self._access_layout = layout
             access = self._access
             self.state.update_host(self._host.name, lambda host: self._apply_access(host, access))
             self._on_access(self._host, access)

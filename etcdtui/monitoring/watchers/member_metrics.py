@@ -81,18 +81,15 @@ class MemberMetrics:
         self._scrapes = [*recent, latest]
         oldest = recent[0] if recent else None
         span = latest.taken_at - self._scrapes[0].taken_at
-        window_start = next(
-            (
-                candidate
-                for candidate in reversed(recent)
-                if latest.taken_at - candidate.taken_at >= METRICS_WINDOW_SECONDS
-            ),
-            oldest,
-        )
-        metrics = compute_disk_metrics(
-            window_start, latest, oldest if span >= MIN_PEER_WINDOW_SECONDS else None
-        )
-        self._next_scrape_at = time.monotonic() + (SCRAPE_INTERVAL if span >= WARM_UP_SECONDS else 0.0)
+        # The window starts at the newest scrape that is a full window old, or else at the oldest one.
+        old_enough = [
+            earlier for earlier in recent if latest.taken_at - earlier.taken_at >= METRICS_WINDOW_SECONDS
+        ]
+        window_start = old_enough[-1] if old_enough else oldest
+        peer_window_start = oldest if span >= MIN_PEER_WINDOW_SECONDS else None
+        metrics = compute_disk_metrics(window_start, latest, peer_window_start)
+        next_scrape_delay = SCRAPE_INTERVAL if span >= WARM_UP_SECONDS else 0.0
+        self._next_scrape_at = time.monotonic() + next_scrape_delay
         if has_signs_of_slowness(metrics):
             self._seems_slow_until = time.monotonic() + METRICS_WINDOW_SECONDS
         leader_changes, sizes = self._save_trends(metrics, now)
@@ -116,9 +113,7 @@ class MemberMetrics:
         if self._saved_state is None or status is None or metrics.leader_changes is None:
             return (), ()
         member_key = format(status.member_id, "x")
-        return (
-            self._saved_state.leader_changes.add_sample(
-                f"{member_key} {metrics.started}", now, metrics.leader_changes
-            ),
-            self._saved_state.database_sizes.add_sample(member_key, now, status.db_size),
-        )
+        process_key = f"{member_key} {metrics.started}"  # the counter restarts with the process
+        leader_changes = self._saved_state.leader_changes.add_sample(process_key, now, metrics.leader_changes)
+        sizes = self._saved_state.database_sizes.add_sample(member_key, now, status.db_size)
+        return leader_changes, sizes

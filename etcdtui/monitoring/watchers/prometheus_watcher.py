@@ -39,11 +39,13 @@ class PrometheusWatcher(Watcher):
 
     def set_history_span(self, seconds: float) -> None:
         """Set how many seconds of history to read, or 0 for none."""
-        previous, self._span = self._span, seconds and max(seconds, HOUR)
+        previous = self._span
+        self._span = max(seconds, HOUR) if seconds else 0.0
         if self._span not in (0, previous):
             self.request_poll()
 
     def poll(self) -> None:
+        """Read the alerts and the history. The time until the next poll depends on how far this gets."""
         view = self.state.view()
         self.period = UNAVAILABLE_POLL_INTERVAL
         if self._config.kubeconfig is None:
@@ -91,10 +93,11 @@ class PrometheusWatcher(Watcher):
                 raise Forbidden(f"Prometheus needs the pods/exec permission in {NAMESPACE}.") from exc
             except (Unreachable, UnexpectedOutput) as exc:
                 failures.append(exc)
-                self._runners = self._runners[::-1]
+                self._runners = self._runners[::-1]  # queries go to the first, so try the other replica next
             else:
                 reading = self._data.alerts.with_value(alerts, self.state.clock())
-                return self._publish(replace(self._data, alerts=reading))
+                self._publish(replace(self._data, alerts=reading))
+                return
         for failure in failures:
             if not isinstance(failure, PodMissing):
                 raise failure
@@ -102,15 +105,16 @@ class PrometheusWatcher(Watcher):
         raise PodMissing(f"Prometheus is not running in {NAMESPACE}.")
 
     def _refresh_history(self, span: float) -> None:
-        view, reading = self.state.view(), self._data.get_history(span)
+        """Read the history again if the span or the members have changed, or two steps have passed."""
+        view = self.state.view()
+        reading = self._data.get_history(span)
         members = view.members.value.members if view.members.value else ()
         labels_by_id = {f"{member.id:x}": member.label for member in members}
-        previous, self._last_query_key = (
-            self._last_query_key,
-            (span, view.now // (2 * STEP_SECONDS_BY_SPAN[span]), labels_by_id),
-        )
-        if self._last_query_key == previous and not self.poll_was_requested:
+        time_slot = view.now // (2 * STEP_SECONDS_BY_SPAN[span])
+        query_key = (span, time_slot, labels_by_id)
+        if query_key == self._last_query_key and not self.poll_was_requested:
             return
+        self._last_query_key = query_key
         try:
             reading = reading.with_value(self._read_history(span, view.now, labels_by_id), view.now)
         except EtcdTuiError as error:
@@ -122,9 +126,8 @@ class PrometheusWatcher(Watcher):
 
         series: dict[tuple[GraphMetric, str], Series] = {}
         for metric in prometheus.AVAILABLE_METRICS:
-            by_member = prometheus.parse_metric(
-                self._run_query(prometheus.build_metric_command(metric, span, end)), span, labels_by_id
-            )
+            output = self._run_query(prometheus.build_metric_command(metric, span, end))
+            by_member = prometheus.parse_metric(output, span, labels_by_id)
             series |= {(metric, name): member_series for name, member_series in by_member.items()}
         if not series:
             raise UnexpectedOutput("Prometheus has no etcd metrics.")

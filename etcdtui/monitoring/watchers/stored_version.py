@@ -33,6 +33,7 @@ class StoredVersionWatcher(Watcher):
         self._next_attempt_at = 0.0
 
     def poll(self) -> None:
+        """Read the version from etcd if the API cannot provide it, and stop polling once it is known."""
         view = self.state.view()
         api = view.api.value
         if api is not None and api.cluster_id:

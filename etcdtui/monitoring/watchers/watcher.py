@@ -10,6 +10,8 @@ from abc import ABC, abstractmethod
 from etcdtui.errors import EtcdTuiError
 from etcdtui.monitoring.cluster_state import ClusterState
 
+MIN_PAUSE_SECONDS = 0.05  # between two scheduled polls, even if the first one overran its period
+
 log = logging.getLogger(__name__)
 
 
@@ -22,7 +24,7 @@ class Watcher(ABC):
         self.name = name
         self.state = state
         self.closed = threading.Event()
-        self.poll_was_requested = False  # whether the current poll was requested or scheduled
+        self.poll_was_requested = False  # True if the current poll was requested, not scheduled
         self._poll_requested = threading.Event()
         # Ensures that a request comes either before or after the start of a poll, never during it.
         self._poll_start_lock = threading.Lock()
@@ -67,7 +69,7 @@ class Watcher(ABC):
                 log.info("%s: %s", self.name, error)
                 self._record_error_safely(error)
             self.state.record_poll_finished(self, started_at)
-            next_poll_at = max(next_poll_at + self.period, time.monotonic() + 0.05)
+            next_poll_at = max(next_poll_at + self.period, time.monotonic() + MIN_PAUSE_SECONDS)
             self._poll_requested.wait(max(0.0, next_poll_at - time.monotonic()))
             if self._poll_requested.is_set():
                 next_poll_at = time.monotonic()

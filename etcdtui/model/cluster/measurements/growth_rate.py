@@ -20,12 +20,16 @@ class GrowthRate:
 
 def compute_growth_rate(points: Sequence[tuple[float, int]]) -> GrowthRate:
     """Return the growth rate since the last deletion. ``points`` are (epoch seconds, bytes), oldest first."""
+    sizes = [size for _, size in points]
     start_index = 0
-    for index, (before, after) in enumerate(pairwise(points), 1):
-        if after[1] < before[1] * DELETION_SIZE_RATIO:
+    for index, (previous_size, size) in enumerate(pairwise(sizes), 1):
+        if size < previous_size * DELETION_SIZE_RATIO:
             start_index = index
     if len(points) - start_index < 2:
         return GrowthRate()
-    (start_time, start_size), (end_time, end_size) = points[start_index], points[-1]
+    start_time, start_size = points[start_index]
+    end_time, end_size = points[-1]
     seconds = end_time - start_time
-    return GrowthRate(max(0.0, (end_size - start_size) / seconds), seconds) if seconds > 0 else GrowthRate()
+    if seconds > 0:
+        return GrowthRate(max(0.0, (end_size - start_size) / seconds), seconds)
+    return GrowthRate()

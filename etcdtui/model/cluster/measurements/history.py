@@ -13,6 +13,8 @@ from math import inf
 
 HISTORY_RETENTION_SECONDS = 3600.0
 MAX_EVENTS = 100
+READ_STEP_SECONDS = 2.0  # the resolution of the read latency
+METRICS_STEP_SECONDS = 10.0  # the resolution of all other metrics
 MAX_MISSED_STEPS = 3.5  # after this many steps without a point, the value is unknown
 MAX_ELECTION_DELAY_SECONDS = 90.0  # Prometheus may date an election this much later than it happened.
 FAILED_READ = inf  # the value of a read that got no response; worse than any other
@@ -42,10 +44,14 @@ class Series:
     points: tuple[Point, ...] = ()
 
     def slice_from(self, timestamp: float) -> Series:
-        return Series(self.step, self.points[bisect_left(self.points, (timestamp,)) :])
+        """Return the series without the points before ``timestamp``."""
+        start = bisect_left(self.points, (timestamp,))
+        return Series(self.step, self.points[start:])
 
     def slice_until(self, timestamp: float) -> Series:
-        return Series(self.step, self.points[: bisect_left(self.points, (timestamp, inf))])
+        """Return the series without the points after ``timestamp``."""
+        end = bisect_left(self.points, (timestamp, inf))
+        return Series(self.step, self.points[:end])
 
     def drop_covered(self, finer: Series | None) -> Series:
         """Return the series without the points for which ``finer`` has data."""
@@ -54,17 +60,19 @@ class Series:
             return self
 
         def is_covered(timestamp: float) -> bool:
-            return bisect_left(finer_points, (timestamp - self.step,)) < bisect_left(
-                finer_points, (timestamp, inf)
-            )
+            """Return whether ``finer`` has a point in the step that ends at ``timestamp``."""
+            start = bisect_left(finer_points, (timestamp - self.step,))
+            end = bisect_left(finer_points, (timestamp, inf))
+            return start < end
 
-        return Series(self.step, tuple(point for point in self.points if not is_covered(point[0])))
+        return Series(self.step, tuple((time, value) for time, value in self.points if not is_covered(time)))
 
     def get_current_value(self, now: float) -> float | None:
         """Return the latest value, or None if it is outdated."""
-        if self.points and now - self.points[-1][0] <= MAX_MISSED_STEPS * self.step:
-            return self.points[-1][1]
-        return None
+        if not self.points:
+            return None
+        latest_time, latest_value = self.points[-1]
+        return latest_value if now - latest_time <= MAX_MISSED_STEPS * self.step else None
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -92,6 +100,7 @@ class MetricHistory:
 
     @property
     def start_time(self) -> float | None:
+        """The time of the oldest point in any series."""
         return min((series.points[0][0] for series in self.series.values()), default=None)
 
     def select_series(self, metric: GraphMetric, since: float) -> dict[str, Series]:
@@ -109,30 +118,32 @@ class MetricHistory:
         Within one step the worst value is kept, so that no peak is lost. For the database size the latest
         value is kept.
         """
-        existing = self.series.get((metric, member), Series(2.0 if metric is GraphMetric.READ else 10.0))
-        # Drop points in the future, which are left behind when the clock is set back.
-        points = existing.points[
-            bisect_left(existing.points, (timestamp - HISTORY_RETENTION_SECONDS,)) : bisect_left(
-                existing.points, (timestamp + 1,)
-            )
-        ]
-        if points and points[-1][0] // existing.step >= timestamp // existing.step:
-            timestamp, previous_value = points[-1]
-            points = points[:-1]
-            if metric is not GraphMetric.DATABASE:
-                value = max(value, previous_value)
+        default_step = READ_STEP_SECONDS if metric is GraphMetric.READ else METRICS_STEP_SECONDS
+        existing = self.series.get((metric, member), Series(default_step))
+        # Drop expired points, and points in the future, which are left behind when the clock is set back.
+        start = bisect_left(existing.points, (timestamp - HISTORY_RETENTION_SECONDS,))
+        end = bisect_left(existing.points, (timestamp + 1,))
+        points = existing.points[start:end]
+        if points:
+            last_time, last_value = points[-1]
+            if last_time // existing.step >= timestamp // existing.step:
+                # This step already has a point, so the sample is merged into it.
+                points = points[:-1]
+                timestamp = last_time
+                if metric is not GraphMetric.DATABASE:
+                    value = max(value, last_value)
+        # Forget the series whose last point has expired.
         active_series = {
             key: series
             for key, series in self.series.items()
             if series.points[-1][0] >= timestamp - HISTORY_RETENTION_SECONDS
         }
-        return replace(
-            self,
-            series={**active_series, (metric, member): Series(existing.step, (*points, (timestamp, value)))},
-        )
+        active_series[metric, member] = Series(existing.step, (*points, (timestamp, value)))
+        return replace(self, series=active_series)
 
     def add_events(self, events: Iterable[TimelineEvent]) -> MetricHistory:
-        return replace(self, events=tuple(sorted((*self.events, *events))[-MAX_EVENTS:]))
+        all_events = sorted((*self.events, *events))
+        return replace(self, events=tuple(all_events[-MAX_EVENTS:]))
 
     def merge_events(self, recorded: MetricHistory) -> tuple[TimelineEvent, ...]:
         """Return the events together with the elections that only Prometheus recorded, oldest first."""
@@ -157,14 +168,16 @@ class MetricHistory:
             return self
         elected = member in self.terms and term not in self.terms.values()
         updated = replace(self, terms={**self.terms, member: term})
-        return updated.add_events([TimelineEvent(timestamp, True, leader)]) if elected else updated
+        if elected:
+            return updated.add_events([TimelineEvent(timestamp, is_election=True, subject=leader)])
+        return updated
 
 
 def find_peaks(points: Iterable[Point], seconds: float) -> list[Point]:
     """Return the highest point in each period of ``seconds``."""
     peaks: dict[float, Point] = {}
-    for point in points:
-        period = point[0] // seconds
-        if period not in peaks or point[1] >= peaks[period][1]:
-            peaks[period] = point
+    for time, value in points:
+        period = time // seconds
+        if period not in peaks or value >= peaks[period][1]:
+            peaks[period] = (time, value)
     return list(peaks.values())

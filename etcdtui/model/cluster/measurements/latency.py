@@ -55,4 +55,5 @@ def compute_percentile(samples: Iterable[float], fraction: float) -> float | Non
     ranked = sorted(samples)
     if not ranked:
         return None
-    return ranked[max(0, min(len(ranked), ceil(fraction * len(ranked))) - 1)]
+    rank = min(len(ranked), ceil(fraction * len(ranked)))  # counted from 1
+    return ranked[max(0, rank - 1)]

@@ -28,7 +28,8 @@ class ProcessLoad:
 
     @property
     def label(self) -> str:
-        return f"{self.name} ({self.owner or f'PID {self.pid}'})"
+        owner = self.owner or f"PID {self.pid}"
+        return f"{self.name} ({owner})"
 
 
 @dataclass(frozen=True, slots=True)

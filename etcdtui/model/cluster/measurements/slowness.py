@@ -21,6 +21,9 @@ from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import DiskMetrics
 
 MIN_FSYNC_SAMPLES = 6  # needed for a meaningful median
+MIN_LATENCY_SAMPLES = 3  # the same for the latency of requests
+RECENT_DISKLESS_SAMPLES, RECENT_QUORUM_READ_SAMPLES = 15, 9  # how many of the latest samples count
+SUSPICIOUS_FAILURE_COUNT = 10  # failed proposals and calls in one window
 RESPONSIVE_PROCESS_SECONDS = 0.05  # A process whose median response time is below this is not short of CPU.
 READ_ALERT_SECONDS, WRITE_ALERT_SECONDS = 3.0, 5.0  # The p99 thresholds of OpenShift's alerts.
 MIN_WINDOW_SECONDS = 4.0  # a window this long confirms or clears a suspicion
@@ -36,11 +39,9 @@ def get_recent_metrics(view: ClusterView, row: MemberHealth) -> DiskMetrics | No
 
     Totals since the process started are not used, because they say nothing about the present.
     """
-    metrics = (
-        row.endpoint.metrics.get_if_fresh(view.now, METRICS_MAX_AGE_SECONDS)
-        if row.endpoint and row.is_current
-        else None
-    )
+    if not row.endpoint or not row.is_current:
+        return None
+    metrics = row.endpoint.metrics.get_if_fresh(view.now, METRICS_MAX_AGE_SECONDS)
     return metrics if metrics is not None and metrics.window is not None else None
 
 
@@ -77,12 +78,11 @@ def get_diskless_latency(row: MemberHealth) -> float | None:
 
     Return None if there are fewer than three samples.
     """
-    samples = (
-        [sample for sample in row.endpoint.diskless.samples[-15:] if sample is not None]
-        if row.endpoint
-        else []
-    )
-    return compute_percentile(samples, 0.5) if len(samples) >= 3 else None
+    if not row.endpoint:
+        return None
+    recent_samples = row.endpoint.diskless.samples[-RECENT_DISKLESS_SAMPLES:]
+    samples = [sample for sample in recent_samples if sample is not None]
+    return compute_percentile(samples, 0.5) if len(samples) >= MIN_LATENCY_SAMPLES else None
 
 
 def has_signs_of_slowness(metrics: DiskMetrics) -> bool:
@@ -93,7 +93,7 @@ def has_signs_of_slowness(metrics: DiskMetrics) -> bool:
         or (metrics.commit_p99 or 0.0) > COMMIT_ALERT_SECONDS
         or metrics.reads.tail > READ_ALERT_SECONDS
         or metrics.writes.tail > WRITE_ALERT_SECONDS
-        or metrics.failed_proposals + sum(call.failed for call in metrics.calls) >= 10
+        or metrics.failed_proposals + sum(call.failed for call in metrics.calls) >= SUSPICIOUS_FAILURE_COUNT
     )
 
 
@@ -113,8 +113,8 @@ def needs_profiling(view: ClusterView, *, include_early_signs: bool = False) -> 
     rows = build_member_rows(view)
     for row in rows:
         metrics = get_recent_metrics(view, row)
-        is_lagging = row.state in (MemberState.SLOW, MemberState.UNRESPONSIVE) and may_be_running(row)
-        if is_lagging or (metrics and has_signs_of_slowness(metrics)):
+        is_slow = row.state in (MemberState.SLOW, MemberState.UNRESPONSIVE) and may_be_running(row)
+        if is_slow or (metrics and has_signs_of_slowness(metrics)):
             return True
         if row.state in NO_QUORUM_STATES and all(map(may_be_running, rows)):
             return True
@@ -126,6 +126,7 @@ def needs_profiling(view: ClusterView, *, include_early_signs: bool = False) -> 
 
 
 def has_heavy_reads(metrics: DiskMetrics) -> bool:
+    """Return whether the member sends a lot of data to its clients, other than a snapshot."""
     return metrics.traffic.sent >= HEAVY_READ_BYTES_PER_SECOND and not metrics.traffic.snapshot
 
 
@@ -139,22 +140,28 @@ def has_heavy_writes(metrics: DiskMetrics) -> bool:
 
 def get_quorum_read_latency(row: MemberHealth) -> float:
     """Return the median time of the member's recent quorum reads, or 0 if there are fewer than three."""
-    samples = [sample for sample in row.endpoint.linearizable.samples[-9:] if sample] if row.endpoint else []
-    return (compute_percentile(samples, 0.5) or 0.0) if len(samples) >= 3 else 0.0
+    if not row.endpoint:
+        return 0.0
+    recent_samples = row.endpoint.linearizable.samples[-RECENT_QUORUM_READ_SAMPLES:]
+    samples = [sample for sample in recent_samples if sample]
+    if len(samples) < MIN_LATENCY_SAMPLES:
+        return 0.0
+    return compute_percentile(samples, 0.5) or 0.0
 
 
 def _has_early_signs(row: MemberHealth, metrics: DiskMetrics) -> bool:
+    """Return whether fsyncs, traffic or round trips are elevated, even if below the alert thresholds."""
     return (
         (metrics.fsync.count >= MIN_FSYNC_SAMPLES and metrics.fsync.mean > ELEVATED_FSYNC_SECONDS)
         or has_heavy_reads(metrics)
         or metrics.traffic.writes >= HEAVY_WRITES_PER_SECOND
         or metrics.traffic.received >= HEAVY_WRITE_BYTES_PER_SECOND
-        or max((get_quorum_read_latency(row), *(peer.timing.median for peer in metrics.peers)))
-        > RTT_RECOMMENDED_SECONDS
+        or get_quorum_read_latency(row) > RTT_RECOMMENDED_SECONDS
+        or any(peer.timing.median > RTT_RECOMMENDED_SECONDS for peer in metrics.peers)
     )
 
 
 def _is_fsync_consistently_slow(metrics: DiskMetrics) -> bool:
-    # A few fsyncs that take seconds each fill a window just as many short ones do.
+    # A very slow disk completes only a few fsyncs per window, so very slow fsyncs make up for a low count.
     has_enough_samples = metrics.fsync.count >= MIN_FSYNC_SAMPLES or metrics.fsync.tail > FSYNC_ALERT_SECONDS
     return has_enough_samples and metrics.fsync.median > SLOW_FSYNC_SECONDS
