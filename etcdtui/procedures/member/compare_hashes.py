@@ -35,7 +35,7 @@ def compare_hashes(cluster: EtcdQueryAccess, excluded_ids: Collection[int] = ())
     learners = [member.label for member in members if member.learner]
     host, access = cluster.find_etcdctl()
     etcdctl = EtcdctlClient(cluster.runner(host), access)
-    comparison = compare_key_hashes(0, (), learners)
+    comparison = compare_key_hashes(0, (), learners)  # replaced by the first attempt
     for _ in range(MAX_ATTEMPTS):
         revision, failed_answers = _find_lowest_revision(etcdctl, voters)
         hashes = [
@@ -43,9 +43,9 @@ def compare_hashes(cluster: EtcdQueryAccess, excluded_ids: Collection[int] = ())
             for member in voters
         ]
         comparison = compare_key_hashes(revision, hashes, learners)
-        if comparison.verdict is not HashVerdict.UNKNOWN or not any(
-            answer.revision_was_compacted for answer in hashes
-        ):
+        hit_compaction = any(answer.revision_was_compacted for answer in hashes)
+        should_retry = comparison.verdict is HashVerdict.UNKNOWN and hit_compaction
+        if not should_retry:
             break
     return comparison
 

@@ -84,7 +84,8 @@ def plan_leadership_transfer(
     Raises NotAllowed.
     """
     health = assess_cluster_health(view)
-    member_health, leader = health.find_member(member_id), health.leader
+    member_health = health.find_member(member_id)
+    leader = health.leader
     if member_health is None:
         raise NotAllowed(
             f"{view.name} has no known member {member_id:x}.",
@@ -97,7 +98,8 @@ def plan_leadership_transfer(
             "Wait until one is elected.",
             code=Refusal.NO_LEADER,
         )
-    new_leader = choose_next_leader(view, member_id) if leader is member_health else member_health
+    already_leads = leader is member_health
+    new_leader = choose_next_leader(view, member_id) if already_leads else member_health
     if new_leader is None:
         raise NotAllowed(
             f"No other member can lead now, so {leader.member.label} stays leader.",
@@ -118,7 +120,7 @@ def plan_leadership_transfer(
             f"Leadership cannot be moved: {exc.message}", exc.hint, code=Refusal.NO_HOST
         ) from exc
     reasons = [eligibility.reason]
-    if leader is member_health:
+    if already_leads:
         reasons.append(f"{new_leader.member.label} is the healthiest and most up-to-date follower.")
     return build(procedure_id, view.name, decision, tuple(reasons))
 
@@ -141,7 +143,13 @@ def build(
         changes=(make_leader_change(transfer, leader_name),),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Move leadership of {cluster}", decision, (step,), reasons),
+        KIND,
+        procedure_id,
+        cluster,
+        f"Move leadership of {cluster}",
+        decision,
+        (step,),
+        reasons,
         summary=(("From", leader_name), ("To", transfer.name), ("Effect", "no election, no data loss")),
         action="Move",
         noun="move",
@@ -165,13 +173,11 @@ def _make_transfer_gate(leader_name: str, transfer: LeadershipTransfer) -> Gate:
 def check_can_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     """Check that the member can become leader, according to the view."""
     member_health = assess_cluster_health(view).find_member(member_id)
-    if member_health is None or not member_health.is_healthy or member_health.role != "follower":
-        state = (
-            describe_member_state(member_health.state)
-            if member_health and not member_health.is_healthy
-            else "is not a follower now"
-        )
+    if member_health is not None and not member_health.is_healthy:
+        state = describe_member_state(member_health.state)
         return CheckResult(False, f"{name} {state}: it cannot become leader.")
+    if member_health is None or member_health.role != "follower":
+        return CheckResult(False, f"{name} is not a follower now: it cannot become leader.")
     if member_health.lag is None or member_health.lag > MAX_LAG_ENTRIES:
         return CheckResult(False, f"{name} is too far behind to become leader.")
     return CheckResult(True, f"{name} can become leader.")

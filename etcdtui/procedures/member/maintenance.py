@@ -45,6 +45,8 @@ KIND = "maintenance"
 STAY_HEALTHY_SECONDS = 5.0  # seconds for which a returned member must stay healthy
 BACKUP_LISTING_TIMEOUT = 15.0  # seconds to wait for fresh listings of all backup locations
 REMINDER_INTERVAL = 600.0  # seconds between reminders while a step waits
+MAX_SUMMARY_OBJECTIONS = 3
+MAX_SUMMARY_WARNINGS = 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,12 +91,10 @@ def plan_maintenance(
     move, transfer_obstacles = _prepare_leadership_transfer(view, member_health, etcdctl)
     verdict = check_take_down(view, member_id, leadership_moves=move is not None)
     api_facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    node = (
-        member_health.member.name
-        if api_facts and any(api_node.name == member_health.member.name for api_node in api_facts.nodes)
-        else ""
-    )
-    host = member_health.host.name if member_health.host else member_health.member.name
+    member_name = member_health.member.name
+    is_api_node = api_facts and any(api_node.name == member_name for api_node in api_facts.nodes)
+    node = member_name if is_api_node else ""
+    host = member_health.host.name if member_health.host else member_name
     decision = MaintenanceDecision(member_id, member_health.member.label, host, node, move)
     procedure = build(procedure_id, view.name, decision, (*_list_reasons(verdict), *transfer_obstacles))
     warning = "" if verdict.allowed else verdict.message
@@ -126,12 +126,13 @@ def _list_reasons(verdict: MaintenanceVerdict) -> tuple[str, ...]:
     # The verdict already gives the first reason of this weight.
     verdict_weight = Weight.WARNING if verdict.allowed else Weight.BLOCKER
     prefixes = {Weight.BLOCKER: "No: ", Weight.WARNING: "Warning: ", Weight.OK: ""}
-    other_reasons = (
-        f"{prefix}{reason}"
-        for weight, prefix in prefixes.items()
-        for reason in verdict.get_messages(weight)[1 if weight is verdict_weight else 0 :]
-    )
-    return (verdict.message, *other_reasons)
+    reasons = [verdict.message]
+    for weight, prefix in prefixes.items():
+        messages = verdict.get_messages(weight)
+        if weight is verdict_weight:
+            messages = messages[1:]
+        reasons.extend(f"{prefix}{message}" for message in messages)
+    return tuple(reasons)
 
 
 def _list_further_objections(verdict: MaintenanceVerdict) -> tuple[str, ...]:
@@ -144,21 +145,24 @@ def _build_summary(
 ) -> LabelledLines:
     """Return the summary rows: the verdict and its most important reasons."""
     if not verdict.allowed:
-        return tuple(("Also", reason) for reason in _list_further_objections(verdict)[:3])
+        objections = _list_further_objections(verdict)
+        return tuple(("Also", reason) for reason in objections[:MAX_SUMMARY_OBJECTIONS])
     warnings = (*verdict.get_messages(Weight.WARNING), *transfer_obstacles)
     remaining = verdict.remaining_quorum
-    rows = [("Reboot", f"yes, after leadership moves to {move.name}" if move else "yes, now")]
+    reboot_answer = f"yes, after leadership moves to {move.name}" if move else "yes, now"
+    rows = [("Reboot", reboot_answer)]
     if remaining:
         healthy_text = f"{remaining.healthy} of {remaining.voters} members stay healthy"
         rows.append(("Quorum", f"holds: {healthy_text}, {remaining.needed} needed"))
-    rows.extend(("Warning", reason) for reason in warnings[:2])
+    rows.extend(("Warning", reason) for reason in warnings[:MAX_SUMMARY_WARNINGS])
     return tuple(rows)
 
 
 def build(
     procedure_id: str, cluster: str, decision: MaintenanceDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    name, tracker = decision.name, _OutageTracker(decision)
+    name = decision.name
+    tracker = _OutageTracker(decision)
     steps = [
         Step(
             key="check",
@@ -195,21 +199,22 @@ def build(
         ),
     ]
     if decision.move is not None:
+        # Leadership moves between the check and the reboot.
         steps.insert(1, _make_leadership_step(decision, decision.move))
     title = f"Take {name} down for maintenance"
-    return Procedure(
-        *(KIND, procedure_id, cluster, title, decision, tuple(steps), reasons),
-        noun="maintenance",
-    )
+    return Procedure(KIND, procedure_id, cluster, title, decision, tuple(steps), reasons, noun="maintenance")
 
 
 def _list_reboot_commands(decision: MaintenanceDecision) -> tuple[ManualCommand, ...]:
     node = decision.node
-    drain = (
+    reboot = ManualCommand("sudo systemctl reboot", decision.host)
+    if not node:  # without an API, there is no node to drain
+        return (reboot,)
+    return (
         ManualCommand(f"oc adm cordon {node}"),
         ManualCommand(f"oc adm drain {node} --ignore-daemonsets --delete-emptydir-data"),
+        reboot,
     )
-    return (*(drain if node else ()), ManualCommand("sudo systemctl reboot", decision.host))
 
 
 def _list_uncordon_commands(decision: MaintenanceDecision) -> tuple[ManualCommand, ...]:
@@ -248,9 +253,10 @@ def _check_can_take_down(context: StepContext, decision: MaintenanceDecision) ->
         decision.member,
         leadership_moves=leadership_moves,
     )
-    reasons = (
-        _list_reasons(verdict) if verdict.allowed else (verdict.message, *_list_further_objections(verdict))
-    )
+    if verdict.allowed:
+        reasons = _list_reasons(verdict)
+    else:
+        reasons = (verdict.message, *_list_further_objections(verdict))
     return CheckResult(verdict.allowed, " ".join(reasons))
 
 
@@ -268,18 +274,16 @@ class _OutageTracker:
     outage_seconds: float | None = field(default=None, init=False)
 
     def check_is_down(self, context: StepContext) -> CheckResult:
+        """Check that the member is down, and record when it went down."""
         view = context.view()
         member_health = find_down_member(view, self.decision.member)
         if member_health is None:
             return CheckResult(False, f"{self.decision.name} is still up.")
         if self.down_since is None:
             self.down_since = member_health.since if member_health.since is not None else view.now
-        return CheckResult(
-            True,
-            " ".join(
-                (self._describe_outage(), describe_other_unhealthy_members(view, self.decision.member))
-            ).strip(),
-        )
+        outage_text = self._describe_outage()
+        others_warning = describe_other_unhealthy_members(view, self.decision.member)
+        return CheckResult(True, f"{outage_text} {others_warning}".strip())
 
     def check_can_still_take_down(self, context: StepContext) -> CheckResult:
         """Check that the member can still be taken down. One that is already down always passes."""
@@ -287,27 +291,26 @@ class _OutageTracker:
         return down_check if down_check.allowed else _check_can_take_down(self.decision)(context)
 
     def check_went_down(self, context: StepContext) -> CheckResult:
+        """Check that the member is down, or was down earlier in this run."""
         down_check = self.check_is_down(context)
-        if down_check.allowed or self.down_since is not None:
-            return CheckResult(True, down_check.reason if down_check.allowed else self._describe_outage())
+        if down_check.allowed:
+            return CheckResult(True, down_check.reason)
+        if self.down_since is not None:
+            return CheckResult(True, self._describe_outage())
         verdict = check_take_down(context.view(), self.decision.member)
         return CheckResult(False, verdict.message)
 
     def check_is_back(self, context: StepContext) -> CheckResult:
+        """Check that the member has recovered and has stayed healthy for STAY_HEALTHY_SECONDS."""
         view, member_id = context.view(), self.decision.member
         if self.down_since is None:
-            self.check_is_down(context)
-        back_check, others_warning = (
-            check_member_recovered(view, member_id),
-            describe_other_unhealthy_members(view, member_id),
-        )
+            self.check_is_down(context)  # records down_since if the member is down now
+        back_check = check_member_recovered(view, member_id)
+        others_warning = describe_other_unhealthy_members(view, member_id)
         if not back_check.allowed:
             self.healthy_since = None
-            state = (
-                self._describe_outage()
-                if find_down_member(view, member_id) is not None
-                else back_check.reason
-            )
+            is_still_down = find_down_member(view, member_id) is not None
+            state = self._describe_outage() if is_still_down else back_check.reason
             return CheckResult(False, f"{state} {others_warning}".strip())
         if self.healthy_since is None:
             self.healthy_since = view.now

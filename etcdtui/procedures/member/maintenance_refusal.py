@@ -12,14 +12,17 @@ from etcdtui.model.cluster.view import ClusterView
 
 
 def find_maintenance_refusal(view: ClusterView, member_id: int) -> NotAllowed | None:
-    """Return the refusal, with one reason and the next step, or None if it takes a plan to decide."""
+    """Return a refusal if the member is already down or quorum is lost. Otherwise, return None."""
     health = assess_cluster_health(view)
     member_health = health.find_member(member_id)
     quorum_lost = health.level is HealthLevel.NO_QUORUM
-    if member_health is None or not (quorum_lost or member_health.state in DOWN_STATES):
+    if member_health is None:
+        return None
+    is_down = member_health.state in DOWN_STATES
+    if not is_down and not quorum_lost:
         return None
     name = member_health.member.label
-    if member_health.state not in DOWN_STATES:
+    if not is_down:
         return NotAllowed(
             f"Do not take {name} down: quorum is lost.",
             code=Refusal.NO_QUORUM,

@@ -61,16 +61,14 @@ def create_object(
             return _try_create_object(live_objects, item, stored_body, before_change, dry_run)
         except DatabaseFull:
             raise
-        # The next attempt reads the current state
         except (WriteUnconfirmed, Conflict) as error:
-            refusal = error.message
+            refusal = error.message  # retry, because the next attempt reads the current state
         except (Forbidden, InvalidObject, NotFound) as error:
             return CreateResult(sanitize(error.message))
-    return (
-        CreateResult(existed=True)
-        if live_objects.find(make_object_ref(stored_body))
-        else CreateResult(sanitize(refusal))
-    )
+    # An unconfirmed write may have succeeded after all.
+    if live_objects.find(make_object_ref(stored_body)):
+        return CreateResult(existed=True)
+    return CreateResult(sanitize(refusal))
 
 
 def _try_create_object(
@@ -80,6 +78,7 @@ def _try_create_object(
     before_change: Callable[[], None],
     dry_run: bool,
 ) -> CreateResult:
+    """Make one attempt to create the object. For a claim, first release its retained volume."""
     ref = make_object_ref(stored_body)
     if existing := live_objects.find(ref):
         if is_being_deleted(existing):
@@ -105,6 +104,7 @@ def _try_create_object(
         return CreateResult(reassigned=reassigned)
 
     *earlier_attempts, last_attempt = iter_create_attempts(body)
+    # If the server rejects a body as invalid, try the next one. Only the last rejection is raised.
     for attempt in earlier_attempts:
         with suppress(InvalidObject):
             return send_create(*attempt)

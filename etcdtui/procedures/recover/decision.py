@@ -47,10 +47,10 @@ class DispositionReason(StrEnum):
 
     @property
     def disposition(self) -> Disposition:
-        return next(
-            (disposition for disposition, reasons in _REASONS_BY_DISPOSITION.items() if self in reasons),
-            Disposition.UNRECOVERABLE,
-        )
+        for disposition, reasons in _REASONS_BY_DISPOSITION.items():
+            if self in reasons:
+                return disposition
+        return Disposition.UNRECOVERABLE
 
 
 _REASONS_BY_DISPOSITION = {

@@ -66,10 +66,8 @@ _GENERATED_NAMES = {
 }
 # A controller would recreate these with different contents, such as a new password or an empty volume.
 _DATA_KINDS = {"Secret", "ConfigMap", "PersistentVolumeClaim"}
-_OPERATOR_KIND, _SUBSCRIPTION_KIND = (
-    "ClusterServiceVersion.operators.coreos.com",
-    "Subscription.operators.coreos.com",
-)
+_OPERATOR_KIND = "ClusterServiceVersion.operators.coreos.com"
+_SUBSCRIPTION_KIND = "Subscription.operators.coreos.com"
 # These objects trigger an action: recreating one would run the restore, migration or build again.
 _ONE_SHOT_KIND_PATTERN = re.compile(
     r"(?!Scheduled)\w*(Backup|Build|Clone|Migration|Restore|Run|Snapshot|Workflow)\..*"
@@ -122,12 +120,14 @@ def decide_dispositions(
 
 
 def _get_creation_rank(body: ObjectBody | None) -> int:
+    """Return the position of the object's kind in the creation order. "*" stands for unlisted kinds."""
     return _RANK_BY_KIND.get(make_object_ref(body or {}).group_kind, _RANK_BY_KIND["*"])
 
 
 def classify_claim(claim: ObjectBody, volume: ObjectBody | None) -> ObjectVerdict:
     """Decide whether a claim that was bound can be bound to its volume again."""
-    ref, volume_name = make_object_ref(claim), text_at(claim, "spec", "volumeName")
+    ref = make_object_ref(claim)
+    volume_name = text_at(claim, "spec", "volumeName")
     if volume is None:
         return ObjectVerdict(DispositionReason.VOLUME_GONE, volume_name)
     claim_ref = dict_at(volume, "spec", "claimRef")
@@ -192,9 +192,8 @@ class _ObjectClassifier:
         if ref.identity not in self._verdicts:
             # Set a provisional verdict first, so that a cycle of owners cannot recurse forever.
             self._verdicts[ref.identity] = ObjectVerdict(DispositionReason.OWNER_GONE)
-            self._verdicts[ref.identity] = self._unavailable_apis.get(
-                ref.version
-            ) or self._classify_catching_api_errors(body)
+            known_outage = self._unavailable_apis.get(ref.version)
+            self._verdicts[ref.identity] = known_outage or self._classify_catching_api_errors(body)
         return self._verdicts[ref.identity]
 
     def _classify_catching_api_errors(self, body: ObjectBody) -> ObjectVerdict:
@@ -208,13 +207,14 @@ class _ObjectClassifier:
         except Forbidden as error:
             return ObjectVerdict(DispositionReason.FORBIDDEN, error.permission or error.message)
         except (Unreachable, UnexpectedOutput):
-            if ref.version == "v1":
+            if ref.version == "v1":  # without the core API, nothing can be recovered
                 raise
             return self._unavailable_apis.setdefault(
                 ref.version, ObjectVerdict(DispositionReason.UNAVAILABLE, ref.version)
             )
 
     def _classify_against_cluster(self, body: ObjectBody) -> ObjectVerdict:
+        """Classify the object by its kind, its state in the backup, and its counterpart in the cluster."""
         ref = make_object_ref(body)
         if ref.group_kind in _GENERATED_KINDS:
             return ObjectVerdict(DispositionReason.GENERATED)
@@ -225,15 +225,11 @@ class _ObjectClassifier:
             return ObjectVerdict(DispositionReason.NOT_SERVED, ref.version)
         live = self._live_objects.find(ref)
         if live is not None and not is_being_deleted(live):
-            range_differs = ref.group_kind == "Namespace" and _get_uid_range(body) not in (
-                "",
-                _get_uid_range(live),
-            )
-            return (
-                ObjectVerdict(DispositionReason.OTHER_RANGE, _get_uid_range(body))
-                if range_differs
-                else ObjectVerdict(DispositionReason.EXISTS)
-            )
+            if ref.group_kind == "Namespace":
+                stored_range = _get_uid_range(body)
+                if stored_range and stored_range != _get_uid_range(live):
+                    return ObjectVerdict(DispositionReason.OTHER_RANGE, stored_range)
+            return ObjectVerdict(DispositionReason.EXISTS)
         if controller_verdict := self._classify_if_controller_managed(body):
             return controller_verdict
         if is_being_deleted(body):
@@ -249,19 +245,19 @@ class _ObjectClassifier:
         return self._live_objects.find(ref) or self._selected_bodies.get(ref.identity)
 
     def _classify_if_controller_managed(self, body: ObjectBody) -> ObjectVerdict | None:
+        """Return a verdict if a controller is responsible for creating the object. Otherwise, return None."""
         ref = make_object_ref(body)
         kind = ref.group_kind
         if ref.name in _GENERATED_NAMES.get(kind, ()):
             user_settings = _list_user_settings(body) if kind == "ServiceAccount" else []
-            return (
-                ObjectVerdict(DispositionReason.UNLINKED, ", ".join(user_settings))
-                if user_settings
-                else ObjectVerdict(DispositionReason.GENERATED)
-            )
+            if user_settings:
+                return ObjectVerdict(DispositionReason.UNLINKED, ", ".join(user_settings))
+            return ObjectVerdict(DispositionReason.GENERATED)
         if kind == _OPERATOR_KIND:
             copied = value_at(body, "metadata", "labels", "olm.copiedFrom")
             subscribed = any(
-                identity[:2] == (_SUBSCRIPTION_KIND, ref.namespace) for identity in self._selected_bodies
+                selected_kind == _SUBSCRIPTION_KIND and namespace == ref.namespace
+                for selected_kind, namespace, _ in self._selected_bodies
             )
             if copied or subscribed:
                 return ObjectVerdict(DispositionReason.GENERATED)
@@ -275,22 +271,24 @@ class _ObjectClassifier:
         for entry in dicts_at(body, "metadata", "ownerReferences"):
             owner = ref.make_owner_ref(entry)
             if entry.get("controller") and (kind not in _DATA_KINDS or owner.kind == "Pod"):
-                stored_owner = self._selected_bodies.get(owner.identity) or self._selected_bodies.get(
-                    owner._replace(namespace="").identity
-                )
-                if stored_owner:
-                    owner_will_exist = (
-                        self.classify(stored_owner).reason.disposition is not Disposition.UNRECOVERABLE
-                    )
-                else:
-                    owner_will_exist = bool(self._live_objects.find(owner))
+                owner_will_exist = self._will_owner_exist(owner)
                 return ObjectVerdict(
                     DispositionReason.OWNED if owner_will_exist else DispositionReason.OWNER_GONE,
                     f"{owner.kind} {owner.name}",
                 )
         return None
 
+    def _will_owner_exist(self, owner: ObjectRef) -> bool:
+        stored_owner = self._selected_bodies.get(owner.identity)
+        if not stored_owner:
+            # An owner reference does not say whether the owner is cluster-scoped.
+            stored_owner = self._selected_bodies.get(owner._replace(namespace="").identity)
+        if stored_owner:
+            return self.classify(stored_owner).reason.disposition is not Disposition.UNRECOVERABLE
+        return bool(self._live_objects.find(owner))
+
     def _classify_missing(self, body: ObjectBody) -> ObjectVerdict:
+        """Classify an object that is missing from the cluster. Some kinds cannot come back as they were."""
         match make_object_ref(body).group_kind:
             case "PersistentVolumeClaim" if (volume := make_volume_ref(body)).name:
                 live_volume = self._live_objects.find(volume)
@@ -323,11 +321,12 @@ def _list_user_settings(account: ObjectBody) -> list[str]:
         *list_user_linked_secrets(account, "secrets"),
     )
     annotations = dict_at(account, "metadata", "annotations")
-    return [
-        *(text_at(secret, "name") for secret in secrets),
-        *(name for name in annotations if not name.startswith(("openshift.io/", "kubectl.kubernetes.io/"))),
-        *({"automountServiceAccountToken"} & account.keys()),
-    ]
+    settings = [text_at(secret, "name") for secret in secrets]
+    generated_prefixes = ("openshift.io/", "kubectl.kubernetes.io/")
+    settings.extend(name for name in annotations if not name.startswith(generated_prefixes))
+    if "automountServiceAccountToken" in account:
+        settings.append("automountServiceAccountToken")
+    return settings
 
 
 def _has_pushed_tags(stream: Mapping[str, Any]) -> bool:

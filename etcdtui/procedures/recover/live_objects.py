@@ -24,6 +24,7 @@ class LiveObjects:
         self._kinds: dict[str, dict[str, tuple[str, bool]]] = {}  # version -> kind -> plural, namespaced
 
     def is_kind_served(self, version: str, kind: str) -> bool:
+        """Return whether the API serves this kind in this apiVersion. Discovery results are cached."""
         if version not in self._kinds:
             try:
                 resources = dicts_at(self.api.get(_format_api_root(version)), "resources")
@@ -32,7 +33,7 @@ class LiveObjects:
             self._kinds[version] = {
                 text_at(resource, "kind"): (text_at(resource, "name"), bool(resource.get("namespaced")))
                 for resource in resources
-                if "/" not in text_at(resource, "name")
+                if "/" not in text_at(resource, "name")  # skips subresources, such as pods/log
             }
         return kind in self._kinds[version]
 
@@ -80,10 +81,13 @@ class CachedLiveObjects(LiveObjects):
                 self._listings[path] = {make_object_ref(body).name: body for body in self.api.get_list(path)}
             except Forbidden as error:
                 self._listings[path] = error
-        if isinstance(listing := self._listings[path], Forbidden):
+        listing = self._listings[path]
+        if isinstance(listing, Forbidden):
             raise listing.with_traceback(None)
         return listing.get(ref.name)
 
 
 def _format_api_root(version: str) -> str:
-    return f"/{'apis' if '/' in version else 'api'}/{quote(version)}"
+    # Only the core API, whose apiVersion has no group, is served under /api.
+    root = "apis" if "/" in version else "api"
+    return f"/{root}/{quote(version)}"

@@ -59,8 +59,12 @@ class ObjectRef(NamedTuple):
 
 
 def make_object_ref(body: ObjectBody) -> ObjectRef:
-    namespace_and_name = (text_at(body, "metadata", field) for field in ("namespace", "name"))
-    return ObjectRef(text_at(body, "apiVersion"), text_at(body, "kind"), *namespace_and_name)
+    return ObjectRef(
+        version=text_at(body, "apiVersion"),
+        kind=text_at(body, "kind"),
+        namespace=text_at(body, "metadata", "namespace"),
+        name=text_at(body, "metadata", "name"),
+    )
 
 
 def is_generated_secret(secret: ObjectBody) -> bool:
@@ -84,8 +88,10 @@ def prepare_create_body(
     stored_body: ObjectBody, reason: DispositionReason, find_live: Callable[[ObjectRef], ObjectBody | None]
 ) -> ObjectBody:
     """Return the body to send to the API server. ``find_live`` looks up an object in the cluster."""
-    ref, body = make_object_ref(stored_body), deepcopy(strip_server_fields(stored_body))
-    metadata, spec = body.setdefault("metadata", {}), body.get("spec")
+    ref = make_object_ref(stored_body)
+    body = deepcopy(strip_server_fields(stored_body))
+    metadata = body.setdefault("metadata", {})
+    spec = body.get("spec")
     _remove_fields(metadata, "ownerReferences")
     # The garbage collector deletes an object whose owner references have outdated UIDs.
     owners = []
@@ -138,7 +144,8 @@ def iter_create_attempts(body: ObjectBody) -> Iterator[tuple[ObjectBody, str]]:
 
 def _strip_cluster_ips(service: ObjectBody) -> ObjectBody:
     service = deepcopy(service)
-    if value_at(service, "spec", "clusterIP") != "None":  # headless
+    is_headless = value_at(service, "spec", "clusterIP") == "None"
+    if not is_headless:
         _remove_fields(service.get("spec"), "clusterIP", "clusterIPs")
     return service
 

@@ -21,14 +21,10 @@ def read_stored_object(backup: Backup, key: str, progress: ReadProgress) -> Stor
     Raises NotAllowed, Damaged, Unreadable or Cancelled.
     """
     wanted_name = parse_object_name(key)
-    return next(
-        (
-            stored
-            for stored in _read_backup_objects(backup, lambda name: name == wanted_name, progress)
-            if stored.key == key
-        ),
-        None,
-    )
+    for stored in _read_backup_objects(backup, lambda name: name == wanted_name, progress):
+        if stored.key == key:
+            return stored
+    return None
 
 
 def find_object_of_same_kind(backup: Backup, key: str, progress: ReadProgress) -> dict[str, Any]:
@@ -49,7 +45,8 @@ def read_live_object(api: KubernetesApi, key: str, example: dict[str, Any]) -> d
 
     ``example`` is an object of the same kind. Raises the same errors as ``Api.get``.
     """
-    name, live = parse_object_name(key), LiveObjects(api)
+    name = parse_object_name(key)
+    live = LiveObjects(api)
     ref = make_object_ref(example)._replace(namespace=name.namespace, name=name.name)
     # This raises if the kind is not served, which must not be mistaken for a deleted object.
     live.find_collection_path(ref)
@@ -59,7 +56,10 @@ def read_live_object(api: KubernetesApi, key: str, example: dict[str, Any]) -> d
 def _read_backup_objects(
     backup: Backup, select: Callable[[ObjectName], bool], progress: ReadProgress
 ) -> Iterator[StoredObject]:
-    snapshot, copy = require_local_snapshot(backup), find_local_copy(backup)
-    resources = snapshot.with_name(copy.file_set.resources.name) if copy and copy.file_set.resources else None
+    snapshot = require_local_snapshot(backup)
+    copy = find_local_copy(backup)
+    resources = None
+    if copy and copy.file_set.resources:
+        resources = snapshot.with_name(copy.file_set.resources.name)
     progress.update(snapshot.name)
     return read_objects(snapshot, resources, select, progress.is_stopped)

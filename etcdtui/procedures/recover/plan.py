@@ -70,22 +70,17 @@ class RecoverRequest:
             raise NotAllowed(
                 message, f"{error.hint} {_suggest_extract()}".strip(), code=Refusal.NO_API
             ) from error
-        phrase = decision.namespaces[0] if len(decision.namespaces) == 1 else context.view.name
-        return build(
-            context.make_run_id(KIND),
-            context.view.name,
-            replace(decision, phrase="" if self.name_typed else phrase),
-        )
+        if self.name_typed:
+            phrase = ""
+        elif len(decision.namespaces) == 1:
+            phrase = decision.namespaces[0]
+        else:
+            phrase = context.view.name
+        return build(context.make_run_id(KIND), context.view.name, replace(decision, phrase=phrase))
 
     def _search_backups(self, view: ClusterView) -> tuple[RecoverySource, list[StoredObject]]:
-        local_backups = (
-            backup
-            for backup in view.known_backups
-            if (copy := backup.find_copy(LOCAL_MACHINE))
-            and copy.is_verified
-            and not is_from_other_cluster(view, backup)
-        )
-        stamps = [self.backup] if self.backup else [backup.stamp for backup in local_backups]
+        """Return the first backup that has the selected objects, and those objects. Raises NotAllowed."""
+        stamps = [self.backup] if self.backup else _list_verified_local_stamps(view)
         if not stamps:
             message = f"No verified backup of {view.name} is on this machine."
             raise NotAllowed(message, f"Download one: {_format_download_hint()}.", code=Refusal.NO_BACKUP)
@@ -103,23 +98,25 @@ class RecoverRequest:
         )
 
     def _make_key_filter(self) -> Callable[[ObjectName], bool]:
+        """Return a function that tells whether the request selects an object."""
         if self.keys:
-            return {parse_object_name(key) for key in self.keys}.__contains__
+            selected_names = {parse_object_name(key) for key in self.keys}
+            return lambda name: name in selected_names
         if not (self.namespace or self.object_filter):
             raise NotAllowed(
                 "Nothing is selected.", "Name a namespace or an object.", code=Refusal.BAD_REQUEST
             )
-        return lambda key: (
-            (key.namespace == self.namespace or (key.kind == "namespaces" and not self.namespace))
-            and (not self.object_filter or key.matches(self.object_filter))
-        )
+
+        def is_selected(name: ObjectName) -> bool:
+            in_scope = name.namespace == self.namespace or (name.kind == "namespaces" and not self.namespace)
+            return in_scope and (not self.object_filter or name.matches(self.object_filter))
+
+        return is_selected
 
     def _read_selected_objects(self, source: RecoverySource) -> list[StoredObject]:
         """Read the selected objects, and the namespaces that they belong to."""
-        is_selected, namespace_names = (
-            self._make_key_filter(),
-            {self.namespace, *(parse_object_name(key).namespace for key in self.keys)},
-        )
+        is_selected = self._make_key_filter()
+        namespace_names = {self.namespace, *(parse_object_name(key).namespace for key in self.keys)}
         object_stream = read_objects(
             Path(source.snapshot),
             Path(source.resources),
@@ -157,6 +154,16 @@ class RecoverRequest:
         return objects
 
 
+def _list_verified_local_stamps(view: ClusterView) -> list[str]:
+    """List the stamps of this cluster's backups that have a verified copy on this machine."""
+    stamps = []
+    for backup in view.known_backups:
+        copy = backup.find_copy(LOCAL_MACHINE)
+        if copy and copy.is_verified and not is_from_other_cluster(view, backup):
+            stamps.append(backup.stamp)
+    return stamps
+
+
 def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
     """Return the verified local files of a backup of this cluster. Raises NotAllowed."""
     backup = selection.find_backup(view, stamp)
@@ -170,15 +177,16 @@ def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
     if backup.find_copy(LOCAL_MACHINE) is None:
         on_host = any(copy.location.is_host for copy in backup.copies)
         fetch_hint = choose_wording(_format_download_hint(), format_cli_command("fetch", backup.stamp))
+        download_hint = _format_download_hint() if on_host else fetch_hint
         raise NotAllowed(
             f"The backup {backup.stamp} is not on this machine.",
-            f"Download it: {_format_download_hint() if on_host else fetch_hint}.",
+            f"Download it: {download_hint}.",
             code=Refusal.NO_BACKUP,
         )
     backup_files = selection.read_version_from_snapshot(
         view, backup, selection.choose_backup_files(view, backup, "")
     )
-    if backup_files.host:
+    if backup_files.host:  # a copy on a host was chosen instead of the local one
         raise NotAllowed(
             f"The copy of {backup.stamp} on this machine is not verified.",
             f"Verify it: {choose_wording(':backups, enter, v', format_cli_command('verify', backup.stamp))}.",
@@ -237,7 +245,7 @@ def _run_server_dry_run(
     Only objects whose namespace and CRD already exist can be tried.
     """
     existing_namespaces = {
-        "",
+        "",  # for cluster-scoped objects
         *(name for name in decision.namespaces if live_objects.find(make_namespace_ref(name))),
     }
     bodies = {stored.key: stored.body for stored in objects if stored.body}
@@ -261,15 +269,13 @@ def _run_server_dry_run(
 def build(procedure_id: str, cluster: str, decision: RecoverDecision) -> Procedure:
     title = f"Recover {text.describe_target(decision)} from {decision.source.stamp}"
     return Procedure(
-        *(
-            KIND,
-            procedure_id,
-            cluster,
-            title,
-            decision,
-            make_recovery_steps(decision),
-            text.explain_recovery(decision),
-        ),
+        KIND,
+        procedure_id,
+        cluster,
+        title,
+        decision,
+        make_recovery_steps(decision),
+        text.explain_recovery(decision),
         summary=text.summarise_recovery(decision),
         warning=text.describe_worst_loss(decision),
         noun="recovery",

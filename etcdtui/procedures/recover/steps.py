@@ -47,6 +47,7 @@ CRD_ESTABLISHED_TIMEOUT = 30.0  # seconds to wait for the API to serve a new CRD
 CRD_POLL_INTERVAL = 0.5  # seconds
 SECONDS_PER_OBJECT = 0.05  # for the estimated duration of a step
 MAX_REPORTED_REFUSALS = 5  # in the final report; the journal has all of them
+MAX_NAMES_PER_STEP = 40  # in the explanation of a step
 
 _STAGE_TITLES = {
     RecoveryStage.NAMESPACES: "Create namespaces and definitions",
@@ -59,19 +60,20 @@ _STAGE_TITLES = {
 
 
 def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
-    bodies: dict[str, ObjectBody] = {}
-    items_to_create, source = decision.list_items(Disposition.CREATE), decision.source
+    bodies: dict[str, ObjectBody] = {}  # filled by the "read" step, used by the "create" steps
+    items_to_create = decision.list_items(Disposition.CREATE)
+    source = decision.source
     gate = Gate(
         GateKind.PHRASE if decision.phrase else GateKind.CONFIRM,
         decision.phrase,
         f"Create {text.describe_target(decision)} from the backup {source.stamp}? Any workloads will start.",
         action="Recover",
     )
-    items_by_stage = {
-        stage: items
-        for stage in RecoveryStage
-        if (items := [item for item in items_to_create if item.stage is stage])
-    }
+    items_by_stage: dict[RecoveryStage, list[RecoveryItem]] = {}
+    for stage in RecoveryStage:
+        stage_items = [item for item in items_to_create if item.stage is stage]
+        if stage_items:
+            items_by_stage[stage] = stage_items
     return (
         Step(
             "confirm",
@@ -92,7 +94,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
             Step(
                 f"create {stage}",
                 _STAGE_TITLES[stage],
-                f"{text.format_first_names([str(item) for item in items], 40)}.",
+                f"{text.format_first_names([str(item) for item in items], MAX_NAMES_PER_STEP)}.",
                 LocalWork(_create_objects(items, bodies)),
                 prechecks=(_precheck_namespaces(decision.namespaces),),
                 cancel_note="Objects that were already created remain.",
@@ -128,8 +130,8 @@ def check_namespaces_not_terminating(live: LiveObjects, names: Iterable[str]) ->
             return CheckResult(
                 False,
                 f"The namespace {sanitize(name)} is still being deleted and accepts no new objects. "
-                "Try again "
-                f"when it is gone. To see what is blocking it, run: oc describe namespace {sanitize(name)}",
+                "Try again when it is gone. "
+                f"To see what is blocking it, run: oc describe namespace {sanitize(name)}",
                 code=Refusal.NAMESPACE_TERMINATING,
             )
     return CheckResult(True, "No namespace is being deleted.")
@@ -164,6 +166,7 @@ def _load_object_bodies(
     items: Sequence[RecoveryItem],
     bodies: dict[str, ObjectBody],
 ) -> CheckResult:
+    """Read the items from the backup into ``bodies``. Fail if one of them cannot be read."""
     names = {parse_object_name(item.key) for item in items}
     stored_objects = read_objects(
         Path(source.snapshot), Path(source.resources), names.__contains__, report.cancelled.is_set
@@ -184,12 +187,13 @@ def _load_object_bodies(
 def _create_objects(
     context: StepContext, report: Reporter, items: Sequence[RecoveryItem], bodies: Mapping[str, ObjectBody]
 ) -> CheckResult:
+    """Create the items one by one, and report how many were created, already present or refused."""
     live_objects = LiveObjects(retry_while_unreachable(report, context.get_api_client))
     refused, reassigned, existed_count = [], [], 0
     # The API needs a moment before it serves the CRDs that this run created.
-    deadline = time.monotonic() + (
-        CRD_ESTABLISHED_TIMEOUT if context.get_fact(f"create {RecoveryStage.NAMESPACES}", "back") else 0
-    )
+    may_have_new_crds = context.get_fact(f"create {RecoveryStage.NAMESPACES}", "back")
+    crd_timeout = CRD_ESTABLISHED_TIMEOUT if may_have_new_crds else 0
+    deadline = time.monotonic() + crd_timeout
     for number, item in enumerate(items, 1):
         ref = make_object_ref(bodies[item.key])
         while (
@@ -209,7 +213,8 @@ def _create_objects(
             refused.append(f"{item}: {result.refusal}")
         if result.reassigned:
             reassigned.append(f"{item} ({result.reassigned})")
-        report.log(f"{number} of {len(items)}: {item} {'was refused' if result.refusal else 'is present'}")
+        outcome = "was refused" if result.refusal else "is present"
+        report.log(f"{number} of {len(items)}: {item} {outcome}")
     recovered_count = len(items) - len(refused)
     counts = {
         "created": recovered_count - existed_count,
@@ -218,29 +223,29 @@ def _create_objects(
     }
     message = ", ".join(f"{format_number(count)} {label}" for label, count in counts.items() if count)
     facts = {"back": recovered_count, "refused": refused, "renewed": reassigned}
-    return CheckResult(True, f"{message}.", (facts | {WARNING_FACT: f"{message}."}) if refused else facts)
+    if refused:
+        return CheckResult(True, f"{message}.", facts | {WARNING_FACT: f"{message}."})
+    return CheckResult(True, f"{message}.", facts)
 
 
 @precheck(Refusal.ALL_REFUSED)
 def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckResult:
+    """Summarise the results of all stages, with the next steps. Fail if every object was refused."""
+
     def collect_fact(fact: str) -> list[str]:
         return [line for stage in RecoveryStage for line in context.get_fact(f"create {stage}", fact) or ()]
 
     refused, reassigned = collect_fact("refused"), collect_fact("renewed")
-    planned_count, unrecoverable_count = (
-        len(decision.list_items(Disposition.CREATE)),
-        len(decision.list_items(Disposition.UNRECOVERABLE)),
-    )
+    planned_count = len(decision.list_items(Disposition.CREATE))
+    unrecoverable_count = len(decision.list_items(Disposition.UNRECOVERABLE))
     retry_advice = "Fix the cause, then run the recovery again. Existing objects are left alone."
     if len(refused) == planned_count:
         return CheckResult(False, f"Nothing was recovered. {refused[0]} {retry_advice}")
     lines = refused[:MAX_REPORTED_REFUSALS]
     if refused:
-        journal_hint = (
-            f"{format_cli_command('journal ID')} lists all {len(refused)}. "
-            if refused[MAX_REPORTED_REFUSALS:]
-            else ""
-        )
+        journal_hint = ""
+        if len(refused) > MAX_REPORTED_REFUSALS:
+            journal_hint = f"{format_cli_command('journal ID')} lists all {len(refused)}. "
         lines.append(f"{journal_hint}{retry_advice}")
     if reassigned:
         lines.append(

@@ -11,6 +11,7 @@ from etcdtui.procedures.recover.decision import Disposition, DispositionReason, 
 from etcdtui.text import format_number, sanitize
 
 MAX_NAMES_PER_LINE = 3
+MAX_LISTED_OBJECTIONS = 3
 MAX_KIND_LIST_WIDTH = 52  # characters, in one line of the summary
 
 _REMARK_BY_REASON: Mapping[DispositionReason, str] = {
@@ -54,11 +55,8 @@ _INFORMATIONAL_REASONS = (
 def describe_target(decision: RecoverDecision) -> str:
     items_to_create = decision.list_items(Disposition.CREATE)
     if len(items_to_create) == 1:
-        return (
-            f"only the empty {items_to_create[0]}"
-            if items_to_create[0].kind == "Namespace"
-            else str(items_to_create[0])
-        )
+        item = items_to_create[0]
+        return f"only the empty {item}" if item.kind == "Namespace" else str(item)
     namespace_text = f" of {sanitize(decision.namespaces[0])}" if len(decision.namespaces) == 1 else ""
     return f"{format_number(len(items_to_create))} objects{namespace_text}"
 
@@ -68,7 +66,8 @@ def format_kind_counts(items: Sequence[RecoveryItem]) -> str:
     kinds = Counter(item.kind for item in items).most_common()
     remaining = len(items)
     if len(kinds) == 1:
-        return f"{format_number(remaining)} {sanitize(kinds[0][0], 40)}"
+        only_kind, _ = kinds[0]
+        return f"{format_number(remaining)} {sanitize(only_kind, 40)}"
     text = ""
     for kind, count in kinds:
         part = f" {format_number(count)} {sanitize(kind, 30)},"
@@ -114,15 +113,13 @@ def describe_reasons(
 
 def list_follow_ups(decision: RecoverDecision) -> list[str]:
     """List what the user has to take care of after the recovery."""
-    lines = list(
-        describe_reasons(
-            decision, [reason for reason in _REMARK_BY_REASON if reason not in _INFORMATIONAL_REASONS]
-        )
-    )
+    actionable_reasons = [reason for reason in _REMARK_BY_REASON if reason not in _INFORMATIONAL_REASONS]
+    lines = list(describe_reasons(decision, actionable_reasons))
     items_to_create = decision.list_items(Disposition.CREATE)
-    if incomplete_items := [
+    incomplete_items = [
         f"{item} ({sanitize(', '.join(item.unknown), 80)})" for item in items_to_create if item.unknown
-    ]:
+    ]
+    if incomplete_items:
         lines.append(
             f"{format_first_names(incomplete_items)}: created without these fields, "
             "which etcdtui does not know."
@@ -134,7 +131,7 @@ def explain_recovery(decision: RecoverDecision) -> tuple[str, ...]:
     objections = [f"Dry run of {item}: {item.objection}" for item in decision.items if item.objection]
     return (
         _describe_dry_run(decision),
-        *objections[:MAX_NAMES_PER_LINE],
+        *objections[:MAX_LISTED_OBJECTIONS],
         *list_follow_ups(decision),
         *describe_reasons(decision, _INFORMATIONAL_REASONS),
     )
@@ -155,10 +152,7 @@ def describe_worst_loss(decision: RecoverDecision) -> str:
         return line
     if refused := [item for item in decision.items if item.objection]:
         return f"The server dry run refused {format_first_names([str(item) for item in refused])}."
-    return next(
-        describe_reasons(
-            decision,
-            [reason for reason in _REMARK_BY_REASON if reason.disposition is Disposition.UNRECOVERABLE],
-        ),
-        "",
-    )
+    unrecoverable_reasons = [
+        reason for reason in _REMARK_BY_REASON if reason.disposition is Disposition.UNRECOVERABLE
+    ]
+    return next(describe_reasons(decision, unrecoverable_reasons), "")

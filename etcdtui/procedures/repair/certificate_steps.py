@@ -55,12 +55,15 @@ def decide_certificate_renewal(
     operator_check = _check_operator_can_issue(cluster)
     if not operator_check.allowed:
         raise NotAllowed(operator_check.reason, code=operator_check.code)
-    names = (
-        _list_expiring_secrets(cluster, decision)
-        if decision.cause is Cause.CERTIFICATE_EXPIRING
-        else _list_rejected_secrets(probe, decision)
-    )
-    secrets = {name: uid for name in names if (uid := fetch_uid(api, operators.build_secret_path(name)))}
+    if decision.cause is Cause.CERTIFICATE_EXPIRING:
+        names = _list_expiring_secrets(cluster, decision)
+    else:
+        names = _list_rejected_secrets(probe, decision)
+    secrets: dict[str, str] = {}  # name -> UID
+    for name in names:
+        uid = fetch_uid(api, operators.build_secret_path(name))
+        if uid:
+            secrets[name] = uid
     if not secrets:
         raise NotAllowed(
             f"The certificate secrets of {decision.name} are gone and have not been recreated yet.",
@@ -68,14 +71,18 @@ def decide_certificate_renewal(
             code=Refusal.NOTHING_TO_DO,
         )
     spec = etcd.get("spec")
-    release = get_release_features(parse_version(api.get(CLUSTER_VERSION_PATH))[0])
+    openshift_version, _ = parse_version(api.get(CLUSTER_VERSION_PATH))
+    release = get_release_features(openshift_version)
+    # If a certificate has not expired yet, all members are healthy and the guard can stay on.
+    must_disable_guard = (
+        decision.cause is not Cause.CERTIFICATE_EXPIRING
+        and release.has_quorum_guard is not False
+        and not quorum_guard.is_disabled(etcd)
+    )
     return replace(
         decision,
         secrets=secrets,
-        # With all members healthy, the etcd operator rolls out with the guard on.
-        guard=decision.cause is not Cause.CERTIFICATE_EXPIRING
-        and release.has_quorum_guard is not False
-        and not quorum_guard.is_disabled(etcd),
+        guard=must_disable_guard,
         overrides=spec.get("unsupportedConfigOverrides") if isinstance(spec, dict) else None,
         latest=operators.parse_rollout(etcd).latest,
     )
@@ -84,7 +91,8 @@ def decide_certificate_renewal(
 def _check_operator_can_issue(cluster: ClusterAccess) -> CheckResult:
     """Check that the etcd operator would replace a deleted secret right now."""
     api = cluster.get_api_client()
-    release = get_release_features(parse_version(api.get(CLUSTER_VERSION_PATH))[0])
+    openshift_version, _ = parse_version(api.get(CLUSTER_VERSION_PATH))
+    release = get_release_features(openshift_version)
     rollout = operators.parse_rollout(api.get(ETCD_PATH))
     if rollout.is_complete or not release.rollout_delays_certificates:
         return CheckResult(True, "The etcd operator can issue certificates.")
@@ -114,11 +122,9 @@ def _list_expiring_secrets(cluster: ClusterAccess, decision: RepairDecision) -> 
     """List the secrets of the certificates that expire soon."""
     view = cluster.view()
     member_health = assess_cluster_health(view).find_member(decision.member)
-    facts = (
-        member_health.host.facts.value
-        if member_health is not None and member_health.host is not None
-        else None
-    )
+    if member_health is None or member_health.host is None:
+        return []
+    facts = member_health.host.facts.value
     return list(find_expiring_certificates(facts, decision.name, view.now)) if facts else []
 
 
@@ -198,8 +204,7 @@ def _make_rollout_step(decision: RepairDecision, previous_revision: int) -> Step
         key="rollout",
         title="Watch the rollout on every node",
         explanation="The operator puts the new certificates into a new revision, "
-        "and restarts etcd with it on one "
-        "node at a time.",
+        "and restarts etcd with it on one node at a time.",
         goal=OperatorWait(check_rolled_out, steady=True).as_goal(),
         estimate=USUAL_ROLLOUT_SECONDS,
         skippable=False,

@@ -49,9 +49,8 @@ def decide_clock_repair(
     )
     # Without a time source, it is unknown whether chronyd was disabled on purpose.
     if not result.ok and time_source is not None:
-        chrony_status = (
-            f"chrony is not responding: {find_last_error_line(result.stdout_text()) or result.reason}"
-        )
+        failure = find_last_error_line(result.stdout_text()) or result.reason
+        chrony_status = f"chrony is not responding: {failure}"
         return replace(
             decision, argv=chrony.build_restart_command(decision.layout), chrony=chrony_status, stopped=True
         )
@@ -71,16 +70,20 @@ def decide_clock_repair(
 
 
 def make_clock_steps(decision: RepairDecision) -> tuple[Step, ...]:
-    tracking, host = decision.chrony, decision.host
+    """Return the step that starts chrony if it is stopped, or else sets the clock."""
+    host = decision.host
     if decision.stopped:
-        title, prompt, action = f"Start chrony on {host}", f"Start chrony on {host}?", "Start it"
+        title = f"Start chrony on {host}"
+        prompt = f"Start chrony on {host}?"
+        action = "Start it"
         explanation = (
             "Without chrony, the clock drifts, typically by a second in a day or two. A clock that is far "
             "off jumps when chrony starts. etcd keeps running."
         )
     else:
-        title, action = f"Set the clock of {host}", "Set the clock"
+        title = f"Set the clock of {host}"
         prompt = f"Set the clock of {host} from its time server?"
+        action = "Set the clock"
         explanation = (
             "On its own, chrony adjusts the clock so gradually that a few seconds take hours. Times in that "
             "host's logs and tokens jump with the clock. etcd keeps running."
@@ -95,7 +98,7 @@ def make_clock_steps(decision: RepairDecision) -> tuple[Step, ...]:
             gate=Gate(
                 GateKind.CONFIRM,
                 prompt=prompt,
-                facts=(("Cause", decision.what), ("Chrony", tracking)),
+                facts=(("Cause", decision.what), ("Chrony", decision.chrony)),
                 action=action,
             ),
             needs_screen=True,

@@ -79,12 +79,13 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
             advise_on_api_access(view) or "See its findings.",
             code=Refusal.STALE_DATA,
         )
-    if full_member := next(filter(has_only_nospace_alarm, databases), None):
-        raise NotAllowed(
-            f"Defragmenting alone does not clear the {NOSPACE} alarm.",
-            get_hint_style().advise_repair("clear the alarm", False, full_member.member.label),
-            code=Refusal.ALARM,
-        )
+    for member_health in databases:
+        if has_only_nospace_alarm(member_health):
+            raise NotAllowed(
+                f"Defragmenting alone does not clear the {NOSPACE} alarm.",
+                get_hint_style().advise_repair("clear the alarm", False, member_health.member.label),
+                code=Refusal.ALARM,
+            )
     sizes = ", ".join(
         f"{member_health.member.label} {database.description}"
         for member_health, database in databases.items()
@@ -97,11 +98,13 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
             f"No member would free enough space: {sizes}.",
             f"At least {format_size(MIN_GAIN_BYTES)} must be reclaimable.",
         )
-    verdict = check_defragmentation(view, worthwhile_members[0].member.id, leadership_moves=True)
+    first_member = worthwhile_members[0].member
+    verdict = check_defragmentation(view, first_member.id, leadership_moves=True)
     if not verdict.allowed:
         raise NotAllowed(verdict.reason, code=verdict.code)
     risks = list_restart_risks(view)
-    if defect := " ".join(describe_known_defects(health, view.hints)):
+    defect = " ".join(describe_known_defects(health, view.hints))
+    if defect:  # this etcd version may lose data, so a fresh backup is required
         backup_check = check_fresh_backup(cluster)
         if not backup_check.allowed:
             raise NotAllowed(defect, backup_check.reason, code=backup_check.code)
@@ -151,6 +154,7 @@ def summarise_reclaimable_space(targets: tuple[DefragmentTarget, ...]) -> Labell
 
 
 def _make_accept_risk_step(risk: AcceptableRisk) -> Step:
+    """Return the step that accepts the risk. Accepting a defect of etcd also requires a fresh backup."""
     step = make_accept_risk_step(risk)
     return replace(step, prechecks=(check_fresh_backup,)) if risk.key == Refusal.VERSION_DEFECT else step
 

@@ -1,4 +1,4 @@
-"""Defragments members one at a time. The next starts once the previous one votes and follows again."""
+"""Defragments members one at a time. The next starts once the previous one has caught up."""
 
 from __future__ import annotations
 
@@ -36,7 +36,8 @@ from etcdtui.procedures.states import StepState
 from etcdtui.text import format_size, join_with_and, sanitize
 
 ETCDCTL_TIMEOUT = 1800  # seconds; the member carries on after etcdctl gives up
-REJOIN_TIMEOUT = 120.0  # seconds for a member to respond and follow again
+REJOIN_TIMEOUT = 120.0  # seconds for a member to respond and catch up
+ETCDCTL_EXIT_MARGIN = 30.0  # extra seconds, so that etcdctl's own timeout expires first
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,27 +84,26 @@ def list_defragment_targets(
             continue
         database = get_database_size(member_health) or DatabaseSize(0, 0)
         url = member_health.endpoint.url if member_health.endpoint else member_health.member.client_urls[0]
-        new_leader = next(
-            (
-                candidate
-                for candidate in (health.leader, *ordered_members)
-                if candidate is not None and candidate is not member_health
-            ),
-            None,
-        )
+        # If this member leads when its turn comes, it hands over to the current leader or another member.
+        candidates = [
+            candidate
+            for candidate in (health.leader, *ordered_members)
+            if candidate is not None and candidate is not member_health
+        ]
+        hand_over = None
+        if candidates:
+            hand_over = leadership.prepare_transfer(member_health, candidates[0], lambda: (host, access))
         targets.append(
             DefragmentTarget(
-                member_health.member.id,
-                member_health.member.label,
-                database.file,
-                database.used,
-                host,
-                make_defrag_command(access, url, f"{ETCDCTL_TIMEOUT}s"),
-                layout.resolve(layout.jobs),
-                leadership.prepare_transfer(member_health, new_leader, lambda: (host, access))
-                if new_leader
-                else None,
-                member_health is health.leader,
+                member=member_health.member.id,
+                name=member_health.member.label,
+                file=database.file,
+                used=database.used,
+                host=host,
+                argv=make_defrag_command(access, url, f"{ETCDCTL_TIMEOUT}s"),
+                directory=layout.resolve(layout.jobs),
+                hand_over=hand_over,
+                led=member_health is health.leader,
             )
         )
     return tuple(targets)
@@ -131,7 +131,8 @@ def adapt_job_step_to_pod(step: Step) -> Step:
     """
     if not isinstance(step.action, HostJob) or not has_exec_prefix(step.argv):
         return step
-    command = HostCommand(step.argv, ETCDCTL_TIMEOUT + 30.0, repeatable=True, explain=step.action.explain)
+    timeout = ETCDCTL_TIMEOUT + ETCDCTL_EXIT_MARGIN
+    command = HostCommand(step.argv, timeout, repeatable=True, explain=step.action.explain)
     return replace(step, action=command, cancel_note="The run stops when etcdctl has finished.")
 
 
@@ -146,9 +147,10 @@ def describe_progress(targets: Sequence[DefragmentTarget], history: RunHistory) 
 
 
 def _make_leadership_step(target: DefragmentTarget, transfer: LeadershipTransfer, out_of_space: bool) -> Step:
+    condition = "" if target.led else " if needed"
     return Step(
         key=f"lead {target.member:x}",
-        title=f"Let {transfer.name} lead{'' if target.led else ' if needed'}",
+        title=f"Let {transfer.name} lead{condition}",
         explanation=f"Runs only if {target.name} is the leader by then, "
         "because all writes wait while a leader is "
         "defragmented. Moving leadership takes milliseconds.",
@@ -182,7 +184,7 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
         # The member may still be defragmenting, and starting on a second one would lose quorum.
         skippable=False,
         phase=f"Defragment {target.name}",
-        estimate=10.0 + 10.0 * target.used / (1 << 30),
+        estimate=10.0 + 10.0 * target.used / (1 << 30),  # 10 seconds, plus 10 for each GiB in use
         changes=(StepChange(f"{target.name} was defragmented"),),
     )
 
@@ -206,7 +208,7 @@ def check_can_defragment(
 
 @deferred
 def _check_defragmented(context: StepContext, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
-    """Check that the database has few free pages, and that the member votes and follows the leader."""
+    """Check that the database has few free pages, and that the member has caught up with the leader."""
     member_health = assess_cluster_health(context.view()).find_member(target.member)
     database = get_database_size(member_health) if member_health is not None else None
     if member_health is None or database is None:
@@ -214,16 +216,18 @@ def _check_defragmented(context: StepContext, target: DefragmentTarget, out_of_s
     if not is_following_leader(member_health, out_of_space=out_of_space):
         return CheckResult(
             False,
-            f"{target.name} {describe_member_state(member_health.state)} and is not following "
-            "the leader yet.",
+            f"{target.name} {describe_member_state(member_health.state)} and has not caught up yet.",
         )
     if database.is_worth_defragmenting:
         return CheckResult(False, f"The database of {target.name} has {database.description}.")
-    return CheckResult(True, f"{target.name} is now {format_size(database.file)} and follows the leader.")
+    return CheckResult(True, f"{target.name} is now {format_size(database.file)} and has caught up.")
 
 
 def is_following_leader(member_health: MemberHealth, *, out_of_space: bool) -> bool:
-    """Return whether the member votes and is close behind the leader."""
+    """Return whether the member is healthy and has caught up with the leader.
+
+    With ``out_of_space``, it only has to be voting, because the NOSPACE alarm is still raised.
+    """
     healthy = member_health.is_voting if out_of_space else member_health.is_healthy
     return (
         member_health.is_current
@@ -259,11 +263,11 @@ def make_final_check_step(targets: Sequence[DefragmentTarget]) -> Step:
             for member_health in health.members
             if not is_following_leader(member_health, out_of_space=False)
         ]
-        if lagging_names or not health.members:
-            if not lagging_names:
-                return CheckResult(False, "No member is voting and following the leader yet.")
+        if not health.members:
+            return CheckResult(False, "No member has caught up yet.")
+        if lagging_names:
             return CheckResult(
-                False, f"Waiting for {join_with_and(lagging_names)} to vote and follow the leader."
+                False, f"Waiting for {join_with_and(lagging_names)} to be healthy and catch up."
             )
         current_sizes = {
             member_health.member.id: database.file
@@ -276,13 +280,13 @@ def make_final_check_step(targets: Sequence[DefragmentTarget]) -> Step:
             if target.member in current_sizes
         ]
         return CheckResult(
-            True, f"All members vote and follow the leader. Database: {', '.join(size_changes)}."
+            True, f"All members are healthy and have caught up. Database: {', '.join(size_changes)}."
         )
 
     return Step(
         key="votes",
         title="Check that all members vote",
-        explanation="The defragmentation is complete when every member votes and has caught up "
+        explanation="The defragmentation is complete when every member is healthy and has caught up "
         "with the leader.",
         goal=Goal(check_all_members_vote, REJOIN_TIMEOUT),
     )

@@ -61,9 +61,8 @@ def decide_disk_cleanup(
         for entry in usage.directories
         if not any(_contains_path(deletable_entry, entry) for deletable_entry in deletable)
     ]
-    argv = (
-        build_remove_command(decision.layout, tuple(entry.path for entry in deletable)) if deletable else ()
-    )
+    deletable_paths = tuple(entry.path for entry in deletable)
+    argv = build_remove_command(decision.layout, deletable_paths) if deletable else ()
     return replace(
         decision, argv=argv, ours=deletable, largest=tuple(other_directories[:MAX_LISTED_DIRECTORIES])
     )
@@ -94,15 +93,19 @@ def find_superseded_data(
 
 
 def make_disk_steps(decision: RepairDecision) -> tuple[Step, ...]:
-    if decision.ours:
-        return _make_delete_step(decision, decision.ours), _make_free_space_step(decision, decision.largest)
-    return (_make_free_space_step(decision, decision.largest),)
+    free_space_step = _make_free_space_step(decision, decision.largest)
+    superseded_data = decision.ours
+    if superseded_data:
+        return _make_delete_step(decision, superseded_data), free_space_step
+    return (free_space_step,)
 
 
 def _format_usage_rows(usages: Sequence[PathSize]) -> LabelledLines:
     rows = tuple((format_size(usage.size), sanitize(usage.path)) for usage in usages[:MAX_LISTED_DIRECTORIES])
     hidden_count = len(usages) - MAX_LISTED_DIRECTORIES
-    return (*rows, ("", f"and {format_count(hidden_count, 'more')}")) if hidden_count > 0 else rows
+    if hidden_count > 0:
+        return (*rows, ("", f"and {format_count(hidden_count, 'more')}"))
+    return rows
 
 
 def _make_delete_step(decision: RepairDecision, deletable: Sequence[PathSize]) -> Step:
@@ -140,12 +143,8 @@ def _check_still_superseded(
     """Check that the data is still safe to delete: every copy off the cluster must still exist."""
     replaced_prefix = f"{decision.layout.resolve(decision.layout.data)}-replaced-"
     replaced_member_data = [usage for usage in deletable if usage.path.startswith(replaced_prefix)]
-    safe_paths = {
-        usage.path
-        for usage in find_superseded_data(
-            context.refresh_backup_listings(DISK_USAGE_TIMEOUT), decision.host, replaced_member_data
-        )
-    }
+    view = context.refresh_backup_listings(DISK_USAGE_TIMEOUT)
+    safe_paths = {usage.path for usage in find_superseded_data(view, decision.host, replaced_member_data)}
     needed_paths = [usage.path for usage in deletable if usage.path not in safe_paths]
     if needed_paths:
         return CheckResult(
@@ -178,22 +177,22 @@ def _make_free_space_step(decision: RepairDecision, largest: Sequence[PathSize])
 
 @deferred
 def _check_disk_has_space(context: StepContext, decision: RepairDecision) -> CheckResult:
+    """Check that the disk is no longer full or, if it was almost full, no longer running out of space."""
     probe = context.probe_member(decision.member, lambda progress: None)
     disk = probe.own_host.disk if probe.own_host else None
     if disk is None:
         return CheckResult(False, f"The disk of {decision.host} could not be read.")
     view = context.view()
     member_health = assess_cluster_health(view).find_member(decision.member)
-    disk_space = (
-        forecast_disk_space(view, member_health.host, disk)
-        if member_health is not None and member_health.host is not None
-        else None
-    )
+    disk_space = None
+    if member_health is not None and member_health.host is not None:
+        disk_space = forecast_disk_space(view, member_health.host, disk)
     # etcd's log may report a full disk before df does, for example with a filesystem quota.
     is_full = disk.is_full or diagnose_member(view, decision.member, probe).cause is Cause.DISK_FULL
-    if is_full or (
+    is_still_running_out = (
         decision.cause is Cause.DISK_ALMOST_FULL and disk_space is not None and disk_space.is_running_out
-    ):
+    )
+    if is_full or is_still_running_out:
         return CheckResult(
             False, f"{format_size(disk.free)} of {format_size(disk.total)} is free on {sanitize(disk.path)}."
         )

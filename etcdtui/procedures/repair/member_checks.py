@@ -1,4 +1,4 @@
-"""The checks before a member is repaired, and the check that it votes and follows the leader afterwards."""
+"""The checks before a member is repaired, and the check that it has caught up afterwards."""
 
 from __future__ import annotations
 
@@ -27,15 +27,17 @@ def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> Che
     """Check that a new probe still finds the cause that the repair was planned for."""
     probe = context.probe_member(decision.member, lambda progress: None)
     diagnosis = diagnose_member(context.view(), decision.member, probe)
-    if decision.argv and (probe.own_host is None or not probe.own_host.has_host_access):
+    has_host_access = probe.own_host is not None and probe.own_host.has_host_access
+    if decision.argv and not has_host_access:  # a command must not run on a host that could not be read
         reason = probe.own_host_problem or "Only etcd's pod was read."
         return CheckResult(False, f"The cause could not be confirmed on {decision.host}. {reason} Try again.")
-    # Only the host can distinguish these two causes, and their repair is the same.
-    if diagnosis.cause is decision.cause or (decision.cause, diagnosis.cause) == (Cause.HUNG, Cause.FROZEN):
+    # Only the host can tell a hung process from a frozen one, and their repair is the same.
+    turned_out_frozen = decision.cause is Cause.HUNG and diagnosis.cause is Cause.FROZEN
+    if diagnosis.cause is decision.cause or turned_out_frozen:
         return CheckResult(True, f"{diagnosis.headline}.")
     if diagnosis.cause is Cause.HEALTHY:
         return CheckResult(False, f"{decision.name} is healthy: no repair is needed.")
-    if (decision.cause, diagnosis.cause) == (Cause.MANIFEST_MISSING, Cause.PROCESS_EXITED):
+    if decision.cause is Cause.MANIFEST_MISSING and diagnosis.cause is Cause.PROCESS_EXITED:
         return CheckResult(
             False,
             f"The manifest is on {decision.host}, but the kubelet is not running etcd. To see why, run this "
@@ -78,7 +80,7 @@ def check_quorum_holds_without_member(context: StepContext, decision: RepairDeci
 
 
 def check_can_stop_etcd(view: ClusterView, member_id: int, cause: Cause) -> CheckResult:
-    """Check that this member's etcd can be stopped now."""
+    """Check that stopping this member's etcd now would not lose quorum."""
     members = assess_cluster_health(view).members
     other_voters = [
         member_health

@@ -69,25 +69,26 @@ class RepairRequest:
         diagnosis = diagnose_member(view, member_id, probe)
         # To the API, a kubelet that waits for its certificate looks like a stopped one.
         may_await_certificate = diagnosis.cause is Cause.KUBELET_STOPPED and diagnosis.needs_ssh
-        if (diagnosis.cause is Cause.HEALTHY or may_await_certificate) and (
-            procedure := _plan_csr_approval(context, member_health.member.name)
-        ):
-            return procedure
+        if diagnosis.cause is Cause.HEALTHY or may_await_certificate:
+            csr_procedure = _plan_csr_approval(context, member_health.member.name)
+            if csr_procedure:
+                return csr_procedure
         next_step = choose_next_step(view, assess_cluster_health(view), member_health)
         concerns_only_member = (
             next_step.member_id == member_id
             and assess_cluster_health(view).level is not HealthLevel.NO_QUORUM
         )
-        # The next step depends on the state of the other members.
+        # If the next step depends on the other members, diagnose them too and choose again.
         if not (concerns_only_member or _is_repair_of_member(next_step, member_id)):
             view = replace(view, probes={**diagnose_members(cluster).probes, member_id: probe})
             next_step = choose_next_step(view, assess_cluster_health(view), member_health)
-        if diagnosis.cause is Cause.QUOTA and _is_repair_of_member(next_step, member_id):
+        should_repair = _is_repair_of_member(next_step, member_id)
+        if should_repair and diagnosis.cause is Cause.QUOTA:
             return NospaceRequest().plan(context)
-        if diagnosis.next_leader_id is not None and _is_repair_of_member(next_step, member_id):
+        if should_repair and diagnosis.next_leader_id is not None:
             procedure = LeadershipRequest(diagnosis.next_leader_id).plan(context)
             return replace(procedure, summary=(("Cause", diagnosis.headline), *procedure.summary))
-        if not _is_repair_of_member(next_step, member_id) or member_health.host is None:
+        if not should_repair or member_health.host is None:
             raise _make_refusal(view, diagnosis, next_step)
         repair = REPAIR_BY_CAUSE[diagnosis.cause]
         host = member_health.host.name
@@ -111,9 +112,8 @@ class RepairRequest:
             ) from exc
         procedure = build(context.make_run_id(KIND), view.name, decision, diagnosis.reasons)
         quorum = member_checks.check_can_stop_etcd(view, member_id, diagnosis.cause)
-        return add_debug_pod_steps(
-            replace(procedure, summary=(*procedure.summary, ("Quorum", _format_as_clause(quorum)))), view
-        )
+        summary = (*procedure.summary, ("Quorum", _format_as_clause(quorum)))
+        return add_debug_pod_steps(replace(procedure, summary=summary), view)
 
 
 def build(
@@ -159,7 +159,7 @@ def _plan_csr_approval(context: PlanContext, node_name: str) -> Procedure | None
 
 
 def _is_repair_of_member(next_step: NextStep, member_id: int) -> bool:
-    return (next_step.kind, next_step.member_id) == (NextStepKind.REPAIR, member_id)
+    return next_step.kind == NextStepKind.REPAIR and next_step.member_id == member_id
 
 
 def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: NextStep) -> NotAllowed:

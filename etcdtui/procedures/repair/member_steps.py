@@ -1,4 +1,4 @@
-"""The repair for each cause, and the final check that the member votes and follows the leader."""
+"""The repair for each cause, and the final check that the member has caught up."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from etcdtui.procedures.engine.procedure import ClusterAccess, Goal, Step
 from etcdtui.procedures.repair import certificate_steps, clock_steps, disk_steps, member_checks, start_steps
 from etcdtui.procedures.repair.member_decision import RepairDecision
 
-CATCH_UP_TIMEOUT = 300.0  # seconds for the member to follow the leader, and for its pod to be ready
+CATCH_UP_TIMEOUT = 300.0  # seconds for the member to catch up, and for its pod to be ready
 
 
 @dataclass(frozen=True, slots=True)

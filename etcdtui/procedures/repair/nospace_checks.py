@@ -21,9 +21,8 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, format_size, join_with_and, sanitize
 
-COMPACTION_SETTLE_SECONDS = (
-    3.0  # A compaction counts as finished once no member has freed a page for this long.
-)
+# A compaction counts as finished once no member has freed a page for this long.
+COMPACTION_SETTLE_SECONDS = 3.0
 
 
 def _read_alarms_by_member(context: StepContext) -> dict[str, tuple[str, ...]]:
@@ -76,7 +75,8 @@ def check_below_quota(context: StepContext) -> CheckResult:
                 "Try again when it responds."
             )
             return CheckResult(False, message, code=Refusal.STALE_DATA)
-    if not (full_members := _describe_members_over_quota_share(members, 1.0)):
+    full_members = _describe_members_over_quota_share(members, share=1.0)
+    if not full_members:
         return CheckResult(True, "Every member is below its quota.")
     if all(
         can_delete_over_quota(member_health.status.version)
@@ -92,19 +92,16 @@ def check_below_quota(context: StepContext) -> CheckResult:
         f"{delete_command}. "
         f"{format_key(ReadKey.SPACE)} shows what is largest. "
         f"Then repair again ({format_key_hint('F', 'fix NODE')}), "
-        "because "
-        "only a new compaction frees the deleted keys.",
+        "because only a new compaction frees the deleted keys.",
         code=Refusal.DATABASE_FULL,
     )
 
 
 def make_near_quota_gate(context: StepContext) -> Gate:
     """Return a gate that warns before the alarm is disarmed, if the alarm may soon return."""
-    if not (
-        nearly_full_members := _describe_members_over_quota_share(
-            assess_cluster_health(context.view()).members, TARGET_QUOTA_RATIO
-        )
-    ):
+    members = assess_cluster_health(context.view()).members
+    nearly_full_members = _describe_members_over_quota_share(members, TARGET_QUOTA_RATIO)
+    if not nearly_full_members:
         return Gate()
     return Gate(
         GateKind.CONFIRM,
@@ -123,13 +120,14 @@ def make_near_quota_gate(context: StepContext) -> Gate:
 
 def _describe_members_over_quota_share(members: Sequence[MemberHealth], share: float) -> str:
     """Describe the members whose database takes at least this share of the quota, with both sizes."""
-    return ", ".join(
-        f"{member_health.member.label} {format_size(database.file)} of {format_size(quota)}"
-        for member_health in members
-        if (database := get_database_size(member_health))
-        and (quota := member_health.quota)
-        and database.file >= share * quota
-    )
+    descriptions = []
+    for member_health in members:
+        database = get_database_size(member_health)
+        quota = member_health.quota
+        if database and quota and database.file >= share * quota:
+            name = member_health.member.label
+            descriptions.append(f"{name} {format_size(database.file)} of {format_size(quota)}")
+    return ", ".join(descriptions)
 
 
 @deferred
@@ -157,8 +155,10 @@ class CompactionSettledCheck:
             for member_health in members
             if (database := get_database_size(member_health))
         }
+        # Start the quiet period again if a size has changed or a member is not reporting one.
         if used_bytes != self.used_bytes or len(used_bytes) < len(members):
-            self.used_bytes, self.unchanged_since = used_bytes, view.now
+            self.used_bytes = used_bytes
+            self.unchanged_since = view.now
         if view.now - self.unchanged_since < COMPACTION_SETTLE_SECONDS:
             return CheckResult(False, "The members are still freeing pages.")
         return CheckResult(True, f"Compacted to revision {format_number(self.revision)}.")

@@ -36,7 +36,8 @@ from etcdtui.text import format_size, join_with_and, sanitize
 SNAPSHOT_START_TIMEOUT = 8.0  # seconds for the snapshot to start arriving
 MEASURE_TIMEOUT = 30.0  # seconds in total; short, because the cluster is rejecting writes meanwhile
 ESTIMATED_BYTES_PER_SECOND = 30 << 20
-GAIN_LABEL, TOO_LARGE_LABEL = "Gain", "Too large"
+GAIN_LABEL = "Gain"
+TOO_LARGE_LABEL = "Too large"
 MEASURE_STEP_KEY = "measure"
 
 
@@ -56,6 +57,7 @@ class GainPrediction:
 def predict_gain(
     cluster: Measurable, view: ClusterView, clock: Callable[[], float] = time.monotonic
 ) -> GainPrediction:
+    """Measure how much space the repair will free. If that fails or takes too long, give a lower bound."""
     members = assess_cluster_health(view).members
     started = clock()
     fraction_done = 0.0
@@ -64,20 +66,16 @@ def predict_gain(
         nonlocal fraction_done
         fraction_done = max(fraction_done, min(1.0, done / max(total, 1)))
 
+    def is_too_slow() -> bool:
+        # The deadline moves with the progress, so a transfer that cannot finish in time is stopped early.
+        deadline = SNAPSHOT_START_TIMEOUT + (MEASURE_TIMEOUT - SNAPSHOT_START_TIMEOUT) * fraction_done
+        return clock() - started > deadline
+
     try:
-        # Give up early on a transfer that is too slow to finish in time.
-        space = cluster.measure_space(
-            record_progress,
-            lambda: (
-                clock() - started
-                > SNAPSHOT_START_TIMEOUT + (MEASURE_TIMEOUT - SNAPSHOT_START_TIMEOUT) * fraction_done
-            ),
-        )
+        space = cluster.measure_space(record_progress, is_too_slow)
     except EtcdTuiError as error:
-        reclaimable_bytes = min(
-            (database.gain for member_health in members if (database := get_database_size(member_health))),
-            default=0,
-        )
+        databases = [get_database_size(member_health) for member_health in members]
+        reclaimable_bytes = min((database.gain for database in databases if database), default=0)
         if isinstance(error, Cancelled):
             return GainPrediction(
                 ((GAIN_LABEL, f"at least {format_size(reclaimable_bytes)}; not measured yet"),),
@@ -113,19 +111,21 @@ def make_measure_step(database_bytes: int) -> Step:
 def add_gain_to_gate(context: StepContext, gate: Gate, minimum_gain: LabelledLines) -> Gate:
     """Return the gate with the gain that the step measured, or else with ``minimum_gain``."""
     measured = tuple((label, text) for label, text in context.get_fact(MEASURE_STEP_KEY, "gain") or ())
-    prompt = f"This will not free enough space. {gate.prompt}" if len(measured) > 1 else gate.prompt
+    is_too_little = len(measured) > 1  # the rows after the first say what to delete
+    prompt = f"This will not free enough space. {gate.prompt}" if is_too_little else gate.prompt
     return replace(gate, prompt=prompt, facts=(*(measured or minimum_gain), *gate.facts))
 
 
 @deferred_work
 def _measure_gain(context: StepContext, report: Reporter, database_bytes: int) -> CheckResult:
+    """Measure how much space the repair will free, and record it as the fact "gain"."""
     meters: dict[str, ProgressMeter] = {}
 
     def record_progress(label: str, done: int, total: int) -> None:
-        meter = meters.get(label) or meters.setdefault(
-            label, ProgressMeter(label, database_bytes, report.report_progress)
-        )
-        meter.update(min(database_bytes, database_bytes * done // max(total, 1)))
+        if label not in meters:
+            meters[label] = ProgressMeter(label, database_bytes, report.report_progress)
+        done_bytes = database_bytes * done // max(total, 1)
+        meters[label].update(min(database_bytes, done_bytes))
 
     try:
         space = context.measure_space(record_progress, report.cancelled.is_set)
@@ -133,11 +133,13 @@ def _measure_gain(context: StepContext, report: Reporter, database_bytes: int) -
         raise
     except EtcdTuiError as error:  # the repair does not depend on it
         return pass_with_warnings("", f"Not measured: {error}")
-    gain = _format_gain_rows(space, assess_cluster_health(context.view()).members)
-    return CheckResult(True, f"{GAIN_LABEL}: {gain[0][1]}.", {"gain": [list(line) for line in gain]})
+    gain_rows = _format_gain_rows(space, assess_cluster_health(context.view()).members)
+    _, gain_text = gain_rows[0]
+    return CheckResult(True, f"{GAIN_LABEL}: {gain_text}.", {"gain": [list(row) for row in gain_rows]})
 
 
 def _format_gain_rows(space: SpaceUsage, members: Sequence[MemberHealth]) -> LabelledLines:
+    """Return a row with the reclaimable space, followed by rows on what to delete if that is too little."""
     facts = [(GAIN_LABEL, describe_reclaimable_space(space, find_lowest_quota(members)))]
     if deletions := advise_deletions(space, members):
         first, *others = deletions
@@ -145,11 +147,6 @@ def _format_gain_rows(space: SpaceUsage, members: Sequence[MemberHealth]) -> Lab
         if first.command:
             facts.append(("By hand", first.command))
         if others:
-            facts.append(
-                (
-                    "Also",
-                    f"{join_with_and([sanitize(deletion.group.name) for deletion in others])}: "
-                    f"see {format_key(ReadKey.SPACE)}",
-                )
-            )
+            other_names = join_with_and([sanitize(deletion.group.name) for deletion in others])
+            facts.append(("Also", f"{other_names}: see {format_key(ReadKey.SPACE)}"))
     return tuple(facts)

@@ -61,6 +61,7 @@ KIND = "nospace"
 TEST_KEY = "etcdtui/test-write"
 INSUFFICIENT_GAIN_WARNING = "This will not free enough space. Delete what you do not need, then plan again."
 NEEDS_SSH_REASON = "it needs SSH, because this alarm prevents creating a debug pod"
+COMPACTION_TIMEOUT = 600.0  # seconds for the members to finish freeing pages
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +144,7 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
     if prediction.error:
         reasons.append(prediction.error)
     procedure = build(procedure_id, view.name, decision, tuple(reasons))
-    # These operations cannot store their progress, so they are waiting for this repair.
+    # Only warn about these operations: they cannot store their progress until the alarm is cleared.
     if disturbances := list_restart_risks(view):
         return replace(procedure, summary=(*procedure.summary, ("Caution", disturbances[0].sentence)))
     return procedure
@@ -177,6 +178,7 @@ def _describe_last_backup(view: ClusterView) -> str:
 def _decide_commands(
     view: ClusterView, cluster: ClusterAccess, members: list[MemberHealth]
 ) -> NospaceDecision:
+    """Return a decision with the etcdctl commands of the repair, and the host that runs them."""
     host, access = cluster.find_etcdctl()
     layout = cluster.get_layout(host)
     urls = [member_health.endpoint.url for member_health in members if member_health.endpoint]
@@ -202,8 +204,9 @@ def build(
     missing_safeguards = _list_missing_safeguards(decision)
     risks = (make_version_defect_risk(cluster, decision.defect),) if decision.defect else ()
     largest_database_bytes = max((target.file for target in targets), default=0)
+    measure_steps = (make_measure_step(largest_database_bytes),) if decision.measures else ()
     steps = (
-        *((make_measure_step(largest_database_bytes),) if decision.measures else ()),
+        *measure_steps,
         *make_pre_repair_backup_steps(procedure_id, cluster, decision.backup),
         *_make_compaction_steps(decision, targets, missing_safeguards),
         # Released versions recorded this step under the key "risk".
@@ -213,16 +216,16 @@ def build(
         _make_test_write_step(decision),
         defragment_steps.make_final_check_step(targets),
     )
+    member_names = join_with_and([target.name for target in targets])
+    safeguard_rows = missing_safeguards or (("Backup", decision.reused_backup or "taken first"),)
     summary = (
         *decision.gain,
         ("Alarm", f"{NOSPACE}: nothing can be written"),
-        (
-            "Database",
-            f"{format_size(largest_database_bytes)} on {join_with_and([target.name for target in targets])}",
-        ),
-        *(missing_safeguards or (("Backup", decision.reused_backup or "taken first"),)),
+        ("Database", f"{format_size(largest_database_bytes)} on {member_names}"),
+        *safeguard_rows,
         *summarise_risks(risks),
     )
+    frees_too_little = len(decision.gain) > 1  # the rows after the first say what to delete
     title = f"Clear the {NOSPACE} alarm on {cluster}"
     return Procedure(
         KIND,
@@ -234,7 +237,7 @@ def build(
         reasons,
         summary,
         lockless=not decision.locks,
-        warning=INSUFFICIENT_GAIN_WARNING if len(decision.gain) > 1 else "",
+        warning=INSUFFICIENT_GAIN_WARNING if frees_too_little else "",
         describe_changes=lambda _, history: defragment_steps.describe_progress(targets, history),
     )
 
@@ -254,6 +257,7 @@ def _make_compaction_steps(
     targets: tuple[defragment_steps.DefragmentTarget, ...],
     missing_safeguards: LabelledLines,
 ) -> tuple[Step, ...]:
+    """Return the step that compacts, and the step that waits until the members have freed their pages."""
     revision = format_number(decision.revision)
     gate = Gate(
         GateKind.CONFIRM,
@@ -269,9 +273,8 @@ def _make_compaction_steps(
     compact_step = Step(
         key="compact",
         title="Compact old revisions",
-        explanation="Kubernetes compacts every five minutes, but that needs a write, "
-        "which the alarm blocks. This is "
-        "the newest revision that every member has, so up-to-date watches are not affected.",
+        explanation="Kubernetes compacts every five minutes, but that needs a write, which the alarm "
+        "blocks. This is the newest revision that every member has, so up-to-date watches are not affected.",
         action=HostJob(
             decision.compact,
             directory=decision.directory,
@@ -289,7 +292,7 @@ def _make_compaction_steps(
             nospace_checks.check_only_nospace_raised,
         ),
         already_done=nospace_checks.check_compacted(decision.host, decision.compacted, decision.revision),
-        goal=Goal(nospace_checks.CompactionSettledCheck(decision.revision), 600.0),
+        goal=Goal(nospace_checks.CompactionSettledCheck(decision.revision), COMPACTION_TIMEOUT),
         cancel_note="etcdctl is stopped, but etcd still finishes the compaction. No key is lost.",
         skippable=False,
         estimate=30.0,

@@ -133,6 +133,7 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
             f"{decision.name} to put its manifest back."
         )
         gate = replace(gate, kind=GateKind.PHRASE, phrase=decision.name, prompt=prompt)
+    membership_checks = (member_checks.make_membership_check(decision),) if decision.listed else ()
     return _make_command_steps(
         decision,
         "manifest",
@@ -141,7 +142,7 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
         "there, and the original is kept.",
         gate,
         "etcd's static pod manifest was copied back",
-        *((member_checks.make_membership_check(decision),) if decision.listed else ()),
+        *membership_checks,
     )
 
 

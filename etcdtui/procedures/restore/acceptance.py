@@ -24,125 +24,150 @@ def list_restore_risks(
 ) -> tuple[AcceptableRisk, ...]:
     """Return all risks of restoring this backup now."""
     backup_label = format_backup_label(backup, view.now)
-    risks: list[AcceptableRisk] = []
+    risks = (
+        _find_quorum_risk(view),
+        _find_identity_risk(view, backup, backup_label),
+        _find_release_risk(view, chosen_backup.version, backup_label),
+        _find_consistency_risk(backup, backup_label),
+        _find_rehearsal_risk(backup, backup_label),
+        _find_data_loss_risk(view, backup, survivors, backup_label),
+    )
+    return tuple(risk for risk in risks if risk is not None)
+
+
+def _find_quorum_risk(view: ClusterView) -> AcceptableRisk | None:
+    """Return the risk of restoring a cluster that may still be working."""
     health = assess_cluster_health(view)
-    if health.level is not HealthLevel.NO_QUORUM:
-        quorum_unknown = health.level is HealthLevel.UNKNOWN
-        quorum_text = "It is unknown whether etcd has quorum" if quorum_unknown else "etcd has quorum"
-        risks.append(
-            AcceptableRisk(
-                QUORUM_UNKNOWN_RISK if quorum_unknown else HAS_QUORUM_RISK,
-                "Accept that quorum is unknown" if quorum_unknown else "Accept restoring a working cluster",
-                f"{quorum_text}. {health.summary} A restore reverts everything written since the backup.",
-                f"take {view.name} back",
-            )
-        )
+    if health.level is HealthLevel.NO_QUORUM:
+        return None
+    if health.level is HealthLevel.UNKNOWN:
+        key = QUORUM_UNKNOWN_RISK
+        title = "Accept that quorum is unknown"
+        quorum_text = "It is unknown whether etcd has quorum"
+    else:
+        key = HAS_QUORUM_RISK
+        title = "Accept restoring a working cluster"
+        quorum_text = "etcd has quorum"
+    return AcceptableRisk(
+        key,
+        title,
+        f"{quorum_text}. {health.summary} A restore reverts everything written since the backup.",
+        f"take {view.name} back",
+    )
+
+
+def _find_identity_risk(view: ClusterView, backup: Backup, backup_label: str) -> AcceptableRisk | None:
+    """Return a risk if the backup's manifest does not settle which cluster it is from."""
     origin = identify_origin(backup.manifest, get_cluster_identity(view))
-    if backup.manifest is not None and origin.is_foreign is None:
-        risks.append(
-            AcceptableRisk(
-                "identity",
-                "Confirm the backup's cluster",
-                f"The {backup_label} may be from another cluster, and would then destroy {view.name}. "
-                f"{origin.evidence}",
-                f"{backup.stamp} is of {view.name}",
-            )
-        )
+    if backup.manifest is None or origin.is_foreign is not None:
+        return None
+    return AcceptableRisk(
+        "identity",
+        "Confirm the backup's cluster",
+        f"The {backup_label} may be from another cluster, and would then destroy {view.name}. "
+        f"{origin.evidence}",
+        f"{backup.stamp} is of {view.name}",
+    )
+
+
+def _find_release_risk(view: ClusterView, backup_version: str, backup_label: str) -> AcceptableRisk | None:
+    """Return a risk unless the backup is known to be from the OpenShift release that the cluster runs."""
     cluster_version = view.openshift.version
-    if (
-        chosen_backup.version
-        and cluster_version
-        and _parse_minor_release(chosen_backup.version) != _parse_minor_release(cluster_version)
-    ):
-        risks.append(
-            AcceptableRisk(
+    if backup_version and cluster_version:
+        if backup_version == cluster_version:
+            return None
+        if _parse_minor_release(backup_version) != _parse_minor_release(cluster_version):
+            return AcceptableRisk(
                 "release",
                 "Accept another minor release",
-                f"The {backup_label} was taken on {chosen_backup.version}, "
-                f"but {view.name} runs {cluster_version}. OpenShift does not "
-                "support this, and the cluster may not start.",
-                f"accept {chosen_backup.version} on {cluster_version}",
+                f"The {backup_label} was taken on {backup_version}, but {view.name} runs {cluster_version}. "
+                "OpenShift does not support this, and the cluster may not start.",
+                f"accept {backup_version} on {cluster_version}",
             )
-        )
-    elif not chosen_backup.version or not cluster_version or chosen_backup.version != cluster_version:
-        backup_release_text = (
-            f"was taken on {chosen_backup.version}"
-            if chosen_backup.version
-            else "does not record its release"
-        )
-        if cluster_version:
-            cluster_release_text = f"{view.name} runs {cluster_version}"
-            phrase = f"accept {chosen_backup.version or 'unknown'} on {cluster_version}"
-        else:
-            cluster_release_text = f"the release of {view.name} is unknown"
-            phrase = f"{view.name} runs {chosen_backup.version or 'the same release'}"
-        risks.append(
-            AcceptableRisk(
-                "release",
-                "Accept another release",
-                f"The {backup_label} {backup_release_text}, and {cluster_release_text}. "
-                "OpenShift only supports restoring to the same release, so "
-                "the cluster may not start.",
-                phrase,
-            )
-        )
+    # The patch releases differ, or one of the releases is unknown.
+    backup_release_text = (
+        f"was taken on {backup_version}" if backup_version else "does not record its release"
+    )
+    if cluster_version:
+        cluster_release_text = f"{view.name} runs {cluster_version}"
+        phrase = f"accept {backup_version or 'unknown'} on {cluster_version}"
+    else:
+        cluster_release_text = f"the release of {view.name} is unknown"
+        phrase = f"{view.name} runs {backup_version or 'the same release'}"
+    return AcceptableRisk(
+        "release",
+        "Accept another release",
+        f"The {backup_label} {backup_release_text}, and {cluster_release_text}. "
+        "OpenShift only supports restoring to the same release, so the cluster may not start.",
+        phrase,
+    )
+
+
+def _find_consistency_risk(backup: Backup, backup_label: str) -> AcceptableRisk | None:
+    """Return a risk if the backup's static pods and its data may not match."""
     if backup.is_database_copy:
-        risks.append(
-            AcceptableRisk(
-                "database-copy",
-                "Accept unverified data",
-                f"The {backup_label} is a copy of etcd's database file: {DATABASE_COPY_CAVEAT}. "
-                "Its static pods may not match.",
-                f"accept unproven {backup.stamp}",
-            )
+        return AcceptableRisk(
+            "database-copy",
+            "Accept unverified data",
+            f"The {backup_label} is a copy of etcd's database file: {DATABASE_COPY_CAVEAT}. "
+            "Its static pods may not match.",
+            f"accept unproven {backup.stamp}",
         )
-    elif backup.dirty:
+    if not backup.dirty:
+        return None
+    if backup.is_pre_restore:
+        cause = "by force before a restore"
+    else:
         cause = "during a rollout, or assembled from separate files"
-        if backup.is_pre_restore:
-            cause = "by force before a restore"
-        risks.append(
-            AcceptableRisk(
-                "dirty",
-                "Accept a forced backup",
-                f"The {backup_label} was taken {cause}, so its static pods and its data may not match.",
-                f"accept {backup.stamp}",
-            )
-        )
+    return AcceptableRisk(
+        "dirty",
+        "Accept a forced backup",
+        f"The {backup_label} was taken {cause}, so its static pods and its data may not match.",
+        f"accept {backup.stamp}",
+    )
+
+
+def _find_rehearsal_risk(backup: Backup, backup_label: str) -> AcceptableRisk | None:
     rehearsal = backup.failed_rehearsal
-    if rehearsal is not None:
-        risks.append(
-            AcceptableRisk(
-                "rehearsal",
-                "Accept a failed rehearsal",
-                f"The {backup_label} failed its rehearsal: {rehearsal.message}",
-                f"restore {backup.stamp} anyway",
-            )
-        )
+    if rehearsal is None:
+        return None
+    return AcceptableRisk(
+        "rehearsal",
+        "Accept a failed rehearsal",
+        f"The {backup_label} failed its rehearsal: {rehearsal.message}",
+        f"restore {backup.stamp} anyway",
+    )
+
+
+def _find_data_loss_risk(
+    view: ClusterView, backup: Backup, survivors: tuple[Survivor, ...], backup_label: str
+) -> AcceptableRisk | None:
+    """Return a risk if a member that is still running may have newer data than the backup."""
     newest_survivor = find_newest_survivor(survivor for survivor in survivors if survivor.running)
-    if newest_survivor is not None:
-        data_gap = measure_backup_gap(
-            backup, newest_survivor, foreign=is_from_other_cluster(view, backup), now=view.now
+    if newest_survivor is None:
+        return None
+    data_gap = measure_backup_gap(
+        backup, newest_survivor, foreign=is_from_other_cluster(view, backup), now=view.now
+    )
+    if not data_gap.is_behind:
+        return None
+    lost_revisions = data_gap.revisions
+    if lost_revisions is None and data_gap.seconds is None:
+        loss_message = (
+            f"Writes on {newest_survivor.name} may be lost: "
+            f"the {backup_label} cannot be compared with its data."
         )
-        if data_gap.is_behind:
-            lost_revisions = data_gap.revisions
-            lost_text = format_revision_count(lost_revisions) if lost_revisions else "later writes"
-            loss_message = (
-                f"You will lose {lost_text} that {newest_survivor.name} has and the {backup_label} does not."
-            )
-            if lost_revisions is None and data_gap.seconds is None:
-                loss_message = (
-                    f"Writes on {newest_survivor.name} may be lost: "
-                    f"the {backup_label} cannot be compared with its data."
-                )
-            risks.append(
-                AcceptableRisk(
-                    "newer",
-                    "Accept the loss of newer data",
-                    f"{loss_message} Kubernetes itself writes new revisions every second.",
-                    f"lose {lost_revisions} revisions" if lost_revisions else "lose newer data",
-                )
-            )
-    return tuple(risks)
+    else:
+        lost_text = format_revision_count(lost_revisions) if lost_revisions else "later writes"
+        loss_message = (
+            f"You will lose {lost_text} that {newest_survivor.name} has and the {backup_label} does not."
+        )
+    return AcceptableRisk(
+        "newer",
+        "Accept the loss of newer data",
+        f"{loss_message} Kubernetes itself writes new revisions every second.",
+        f"lose {lost_revisions} revisions" if lost_revisions else "lose newer data",
+    )
 
 
 def _parse_minor_release(version: str) -> list[str]:

@@ -62,9 +62,8 @@ def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str
                 report.append(f"      undo: {change.undo}")
     if by_hand and _needs_undo(changes):
         guided_undo_advice = f"etcdtui can undo all of this step by step: {undo_hint}."
-        report.append(
-            f"  {guided_undo_advice if run.kind in RESTORE_KINDS else advise_resuming()} {MANUAL_UNDO_ADVICE}"
-        )
+        advice = guided_undo_advice if run.kind in RESTORE_KINDS else advise_resuming()
+        report.append(f"  {advice} {MANUAL_UNDO_ADVICE}")
     elif _needs_undo(changes) and run.kind in RESTORE_KINDS:
         report.append(f"  To undo the whole restore: {undo_hint}.")
     return report
@@ -78,10 +77,10 @@ def add_change_report(procedure: Procedure) -> Procedure:
 def summarise_changes(procedure: Procedure, history: RunHistory) -> str:
     """Summarise the changes of a run that ended early. The advice comes first, because the paths are long."""
     changes = procedure.list_changes(history)
-    messages = [
-        _describe_host_changes(host, host_changes) for host, host_changes in _group_by_host(changes)
-    ] or [NO_CHANGES_MESSAGE]
-    if procedure.kind not in RESTORE_KINDS:
+    messages = [_describe_host_changes(host, host_changes) for host, host_changes in _group_by_host(changes)]
+    if not messages:
+        messages = [NO_CHANGES_MESSAGE]
+    if procedure.kind not in RESTORE_KINDS:  # it is the undo of a restore
         messages.insert(0, advise_resuming())
     elif changes:
         messages.insert(0, advise_undoing() if _needs_undo(changes) else "Nothing needs to be undone.")
@@ -92,8 +91,11 @@ def _describe_host_changes(host: str, changes: list[StepChange]) -> str:
     """Describe the changes on one host. For moved files, only the new path is given."""
     certain_paths = [change.moved_to for change in changes if change.moved_to and change.is_certain]
     uncertain_paths = [change.moved_to for change in changes if change.moved_to and not change.is_certain]
-    clauses = [f"moved to {join_with_and(certain_paths)}"] if certain_paths else []
-    clauses += [f"possibly moved to {join_with_and(uncertain_paths)}"] if uncertain_paths else []
+    clauses = []
+    if certain_paths:
+        clauses.append(f"moved to {join_with_and(certain_paths)}")
+    if uncertain_paths:
+        clauses.append(f"possibly moved to {join_with_and(uncertain_paths)}")
     clauses += [change.clause for change in changes if not change.moved_to]
     location = f"On {host}" if host else "Through the API"
     return f"{location}: {'; '.join(clauses)}."
@@ -110,12 +112,10 @@ def _needs_undo(changes: Iterable[StepChange]) -> bool:
 
 def _read_changes(run: RunRecord) -> tuple[StepChange, ...] | None:
     """Return the run's changes, or None if its plan cannot be rebuilt from the record."""
+    if run.kind not in RESTORE_AND_UNDO_KINDS:
+        return ()
     try:
-        return (
-            rebuild_procedure(run).list_changes(build_history(run.entries))
-            if run.kind in RESTORE_AND_UNDO_KINDS
-            else ()
-        )
+        return rebuild_procedure(run).list_changes(build_history(run.entries))
     except NotAllowed:
         return None
 

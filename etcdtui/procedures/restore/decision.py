@@ -154,7 +154,12 @@ class RestoreTargets:
     @property
     def pods_to_stop(self) -> tuple[str, ...]:
         """The static pods that are stopped, in the documented order."""
-        return STATIC_PODS[:1] if self.etcd_only else STATIC_PODS
+        return ("etcd",) if self.etcd_only else STATIC_PODS
+
+    @property
+    def non_etcd_pods_to_stop(self) -> tuple[str, ...]:
+        """The static pods that are stopped besides etcd, in the documented order."""
+        return tuple(pod for pod in self.pods_to_stop if pod != "etcd")
 
     @property
     def file_left_in_data_dir(self) -> str:
@@ -247,7 +252,8 @@ class RestoreDecision(RestoreTargets):
     def fresh_backup_directory(self) -> str:
         """The directory of the fresh backup, on the host that takes it."""
         nodes = (self.recovery, *self.others)
-        layout = next((node for node in nodes if node.host == self.fresh.host), self.recovery).layout
+        backup_node = next((node for node in nodes if node.host == self.fresh.host), self.recovery)
+        layout = backup_node.layout
         return f"{layout.resolve(layout.backups)}/{PRE_RESTORE_PREFIX}{self.stamp}"
 
     @property

@@ -37,13 +37,15 @@ def refuse_if_restore_unfinished(runs: Iterable[RunRecord]) -> None:
 
 
 def find_newest_restore_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
-    """Return the newest restore that moved files and has not been undone."""
+    """Return the newest restore that moved files and has not been undone. ``runs`` must be newest first."""
     all_runs = list(runs)
-    undone = {_read_stamp(run) for run in all_runs if run.kind == UNDO_KIND and run.ending is Ending.DONE}
-    restores = (run for run in all_runs if run.kind in RESTORE_KINDS)
-    return next(
-        (run for run in restores if has_changes_to_undo(run) and _read_stamp(run) not in undone), None
-    )
+    undone_stamps = {
+        _read_stamp(run) for run in all_runs if run.kind == UNDO_KIND and run.ending is Ending.DONE
+    }
+    for run in all_runs:
+        if run.kind in RESTORE_KINDS and has_changes_to_undo(run) and _read_stamp(run) not in undone_stamps:
+            return run
+    return None
 
 
 def list_related_runs(run: RunRecord, runs: Iterable[RunRecord]) -> list[RunRecord]:

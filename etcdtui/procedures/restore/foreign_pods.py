@@ -20,7 +20,8 @@ MAX_NAMED_PODS = 3
 def warn_about_foreign_pods(survey: Survey, decision: RestoreTargets) -> str:
     """Return the warning for a plan, or "" if no host that runs one of the scripts has such a pod."""
     pods: list[str] = []
-    for node in (decision.recovery, *(node for node in decision.reachable_others if node.disabled)):
+    nodes_with_disable_script = [node for node in decision.reachable_others if node.disabled]
+    for node in (decision.recovery, *nodes_with_disable_script):
         report = survey.reports.get(node.host)
         if isinstance(report, HostReport):
             host_pods = list_foreign_pods(report.containers, decision.waiting_pods)

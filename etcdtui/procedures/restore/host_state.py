@@ -63,26 +63,28 @@ def read_restore_host_state(
     Raises Unreachable and its subclasses, including when the response is incomplete.
     """
     layout = node.layout
-    manifest_path_pairs = [
-        path
-        for pod in STATIC_PODS
-        for path in (node.get_manifest_path(pod), decision.get_moved_manifest_path(node, pod))
-    ]
-    if node == decision.recovery:  # pods stopped by its script
-        manifest_path_pairs += [
-            path for pod in decision.pods_to_stop[1:] for path in ("", decision.get_script_manifest_path(pod))
-        ]
+    # The script takes pairs of paths: where a manifest belongs (or ""), and where it may have been moved.
+    manifest_path_pairs: list[str] = []
+    for pod in STATIC_PODS:
+        manifest_path_pairs += [node.get_manifest_path(pod), decision.get_moved_manifest_path(node, pod)]
+    if node == decision.recovery:  # cluster-restore.sh moves these manifests itself
+        for pod in decision.non_etcd_pods_to_stop:
+            manifest_path_pairs += ["", decision.get_script_manifest_path(pod)]
     if node.disabled_manifest:
         manifest_path_pairs += ["", node.disabled_manifest]
     argv = (
-        *(*layout.sudo, "sh", "-c", _HOST_STATE_SCRIPT, "etcdtui-restore-state"),
-        *(
-            layout.resolve(layout.data),
-            decision.get_moved_data_path(node),
-            decision.safety_copy,
-            decision.moved_data,
-        ),
-        *(*manifest_path_pairs, "--", *decision.waiting_pods),
+        *layout.sudo,
+        "sh",
+        "-c",
+        _HOST_STATE_SCRIPT,
+        "etcdtui-restore-state",
+        layout.resolve(layout.data),
+        decision.get_moved_data_path(node),
+        decision.safety_copy,
+        decision.moved_data,
+        *manifest_path_pairs,
+        "--",
+        *decision.waiting_pods,
     )
     lines = query_host_state(context, node.host, argv, timeout=HOST_QUERY_TIMEOUT)
     if lines is None:
@@ -154,6 +156,7 @@ def _check_pod_stopped_in_state(
         )
         return CheckResult(False, message)
     manifest_path = decision.get_moved_manifest_path(node, pod)
+    # etcd's manifest may have been moved by disable-etcd.sh instead, which uses its own directory.
     if (
         pod == "etcd"
         and manifest_path not in state.moved_manifests
@@ -173,9 +176,8 @@ def _check_pod_stopped_in_state(
 def check_other_hosts_stopped(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the old cluster is stopped, and its data moved away, on all other reachable hosts."""
     for node in decision.reachable_others:
-        state = read_restore_host_state(
-            decision, node, context
-        )  # one query, so that all facts are from the same moment
+        # Query the host only once, so that all facts are from the same moment.
+        state = read_restore_host_state(decision, node, context)
         pod_checks = [
             _check_pod_stopped_in_state(decision, node, pod, state) for pod in decision.pods_to_stop
         ]

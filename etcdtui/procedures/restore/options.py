@@ -78,13 +78,12 @@ def build_restore_options(survey: Survey, unfinished_message: str = "") -> Resto
 
 def _make_backup_option(survey: Survey, backup: Backup, gap: BackupGap, proposed: bool) -> BackupOption:
     try:
-        chosen_backup = selection.choose_backup_files(survey.view, backup, "")
+        chosen_backup = selection.choose_backup_files(survey.view, backup, recovery_host="")
         selection.find_backup(survey.view, backup.stamp)  # refuses an ambiguous stamp
     except NotAllowed as refusal:
         return BackupOption(backup, gap, refusal)
-    return BackupOption(
-        backup, gap, None, list_restore_risks(survey.view, backup, chosen_backup, survey.survivors), proposed
-    )
+    risks = list_restore_risks(survey.view, backup, chosen_backup, survey.survivors)
+    return BackupOption(backup, gap, risks=risks, proposed=proposed)
 
 
 def list_host_options(survey: Survey, backup: Backup) -> tuple[HostOption, ...]:

@@ -78,19 +78,17 @@ def plan_restore(
     require_restore_possible(view, survey.has_pacemaker)
     selected_backup = selection.find_backup(view, backup)
     # Refuse an unsuitable backup before hosts are considered; the copy to use depends on the host.
-    selection.choose_backup_files(view, selected_backup, "")
+    selection.choose_backup_files(view, selected_backup, recovery_host="")
     candidate, reasons = selection.choose_recovery_host(survey, selected_backup, host)
-    backup_files = selection.read_version_from_snapshot(
-        view, selected_backup, selection.choose_backup_files(view, selected_backup, candidate.host.name)
-    )
+    backup_files = selection.choose_backup_files(view, selected_backup, candidate.host.name)
+    backup_files = selection.read_version_from_snapshot(view, selected_backup, backup_files)
     lost, highest_revision = selection.describe_data_loss(selected_backup, survey)
     version = view.openshift.version or backup_files.version
     require_known_member_hosts(survey)
     require_client_url(survey, candidate.host)
     stops_only_etcd = not candidate.script.traits.stops_all_pods
-    etcd_version = revision_bump.find_restore_etcd_version(
-        view, selected_backup.manifest.etcd_version if selected_backup.manifest else ""
-    )
+    backup_etcd_version = selected_backup.manifest.etcd_version if selected_backup.manifest else ""
+    etcd_version = revision_bump.find_restore_etcd_version(view, backup_etcd_version)
     bump_amount = revision_bump.compute_bump_amount(candidate.script.traits.bump, candidate.report.raft_index)
     bump, bump_message = revision_bump.decide_revision_bump(
         candidate.script.traits.bump,
@@ -142,7 +140,10 @@ def explain_why_not_recommended(advice: RestoreAdvice) -> str:
     """Return why a restore is not recommended and what to do instead, or "" if it is needed."""
     if advice.recommends_restore:
         return ""
-    return " ".join((advice.reason, *(f"{alternative.title}." for alternative in advice.alternatives[:1])))
+    if not advice.alternatives:
+        return advice.reason
+    first_alternative = advice.alternatives[0]
+    return f"{advice.reason} {first_alternative.title}."
 
 
 def refuse_if_managed_elsewhere(view: ClusterView, pacemaker: bool) -> None:
@@ -166,28 +167,24 @@ def make_control_plane_node(
     view = survey.view
     host_report = survey.reports.get(host.name, "")
     reached = host.link.problem is None and host.link.read_at is not None
+    disabled_manifest_directory = ""
+    if use_disable_script and isinstance(host_report, HostReport):
+        disabled_manifest_directory = find_disabled_manifest_directory(host_report)
     return ControlPlaneNode(
-        host.name,
-        find_node_name(view, host),
-        layout_of(host.name),
-        find_client_url(view, host),
-        reached,
-        find_disabled_manifest_directory(host_report)
-        if use_disable_script and isinstance(host_report, HostReport)
-        else "",
+        host=host.name,
+        node=find_node_name(view, host),
+        layout=layout_of(host.name),
+        client_url=find_client_url(view, host),
+        reached=reached,
+        disabled=disabled_manifest_directory,
     )
 
 
 def _find_newest_backup_stamp(host: HostView, layout: Layout) -> str:
     files = host.facts.value.backups if host.facts.value else ()
     directory = layout.resolve(layout.backups)
-    return max(
-        (
-            backup_set.stamp
-            for backup_set in group_files_into_sets(file for file in files if file.directory == directory)
-        ),
-        default="",
-    )
+    backup_sets = group_files_into_sets(file for file in files if file.directory == directory)
+    return max((backup_set.stamp for backup_set in backup_sets), default="")
 
 
 def require_restore_possible(view: ClusterView, pacemaker: bool) -> None:

@@ -65,8 +65,10 @@ class QuorumRequest:
 def plan_quorum_restore(
     survey: Survey, layout_of: LayoutLookup, *, procedure_id: str, stamp: str, host: str | None = None
 ) -> Procedure:
-    """Plan the quorum restore on ``host``, by default on the one with the newest data. ``stamp`` is part of
-    the names of moved files. Changes nothing. Raises NotAllowed."""
+    """Plan the quorum restore on ``host``, by default on the one with the newest data.
+
+    ``stamp`` becomes part of the names of moved files. Changes nothing. Raises NotAllowed.
+    """
     view = survey.view
     require_restore_possible(view, survey.has_pacemaker)
     health = assess_cluster_health(view)
@@ -95,6 +97,9 @@ def plan_quorum_restore(
         for member_data in survey.survivors
         if member_data.is_usable and member_data.position
     ]
+    endpoint_revisions = [
+        endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value
+    ]
     decision = QuorumDecision(
         cluster=view.name,
         stamp=stamp,
@@ -109,10 +114,7 @@ def plan_quorum_restore(
         moved_data=candidate.script.old_data_directory,
         lost=lost,
         data_size=host_report.data_size or 0,
-        highest_revision=max(
-            [endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value]
-            + survivor_revisions
-        ),
+        highest_revision=max(endpoint_revisions + survivor_revisions),
         accept=risks,
         api=view.api_configured,
         guard=len(view.hosts) > 1,
@@ -136,14 +138,13 @@ def _choose_recovery_host(
     suitable: list[RecoveryHostCandidate] = []
     rejections: list[str] = []
     for host in selection.find_hosts_by_name(view, requested_host):
-        result = selection.assess_host(survey, host, (0, 0))
-        if isinstance(result, RecoveryHostCandidate):
-            problem = _explain_why_unsuitable(result)
-            if not problem:
-                suitable.append(result)
-                continue
-            result = problem
-        rejections.append(f"{host.name}: {result}")
+        candidate_or_reason = selection.assess_host(survey, host, sizes=(0, 0))  # no backup is copied
+        if not isinstance(candidate_or_reason, RecoveryHostCandidate):
+            rejections.append(f"{host.name}: {candidate_or_reason}")
+        elif problem := _explain_why_unsuitable(candidate_or_reason):
+            rejections.append(f"{host.name}: {problem}")
+        else:
+            suitable.append(candidate_or_reason)
     if not suitable:
         raise NotAllowed(
             f"No host can run a quorum restore now. {'; '.join(rejections)}.",
@@ -162,6 +163,7 @@ def _choose_recovery_host(
 
 
 def _explain_why_unsuitable(candidate: RecoveryHostCandidate) -> str:
+    """Return why the host cannot run a quorum restore, or "" if it can."""
     if candidate.script.traits.stops_all_pods or not can_restore_quorum(candidate.report):
         return "it lacks quorum-restore.sh or its pod manifest"
     if candidate.survivor is not None and candidate.survivor.cannot_start:
@@ -169,7 +171,8 @@ def _explain_why_unsuitable(candidate: RecoveryHostCandidate) -> str:
     survivor = candidate.survivor
     if survivor is None or not survivor.is_usable:
         problem = survivor.error.rstrip(".") if survivor else ""
-        return f"it has no usable data from this cluster{': ' + problem if problem else ''}"
+        detail = f": {problem}" if problem else ""
+        return f"it has no usable data from this cluster{detail}"
     return ""
 
 
@@ -208,7 +211,8 @@ def _assess_data_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple[Ac
                 f"go on without {join_with_and(unreadable_members)}",
             )
         )
-    return " and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(risks)
+    loss_text = " and ".join(losses) or f"nothing: {survivor.name} has the newest data"
+    return loss_text, tuple(risks)
 
 
 def build(

@@ -43,11 +43,9 @@ def compute_bump_amount(bump: RevisionBump, raft_index: int | None) -> int:
     A script that always raises it uses 1.2 times the highest raft index in the host's revision.json, if that
     file exists.
     """
-    return (
-        DEFAULT_REVISION_BUMP
-        if bump is not RevisionBump.ALWAYS or raft_index is None
-        else raft_index * 6 // 5
-    )
+    if bump is RevisionBump.ALWAYS and raft_index is not None:
+        return raft_index * 6 // 5
+    return DEFAULT_REVISION_BUMP
 
 
 def decide_revision_bump(
@@ -104,6 +102,6 @@ def build_restore_command(decision: RestoreDecision) -> tuple[str, ...]:
 def is_bump_still_supported(decision: RestoreDecision, report: HostReport) -> bool:
     """Return whether the script still supports what the plan asks of it."""
     script_behaviour = parse_restore_script(report.script)
-    return not decision.bump or (
-        script_behaviour is not None and script_behaviour.bump is RevisionBump.ON_REQUEST
-    )
+    if not decision.bump:
+        return True
+    return script_behaviour is not None and script_behaviour.bump is RevisionBump.ON_REQUEST

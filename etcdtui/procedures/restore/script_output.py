@@ -86,8 +86,9 @@ def parse_script_progress(output: str) -> ScriptProgress:
         elif match := _WAITING_PATTERN.match(line):
             waiting_for, waited_seconds = match[1], 0
         elif waiting_for and (match := _DOTS_PATTERN.match(line)):
-            waited_seconds = len(match[1])
-            if match[2]:
+            dots, complete_marker = match.groups()
+            waited_seconds = len(dots)  # the script prints one dot per second
+            if complete_marker:
                 stopped_containers.append(waiting_for)
                 waiting_for = ""
         elif line.startswith("Moving etcd data-dir "):
@@ -104,24 +105,24 @@ def parse_script_progress(output: str) -> ScriptProgress:
         if line.endswith("do not exist") or line.endswith("does not exist") or " does not exist in " in line:
             error = sanitize(line, 200)
     return ScriptProgress(
-        tuple(moved_manifests),
-        tuple(stopped_containers),
-        waiting_for,
-        waited_seconds,
-        old_data_moved,
-        restore_pod_started,
-        tuple(started_pods),
-        error,
-        completed,
+        moved_manifests=tuple(moved_manifests),
+        stopped_containers=tuple(stopped_containers),
+        waiting_for=waiting_for,
+        waited_seconds=waited_seconds,
+        old_data_moved=old_data_moved,
+        restore_pod_started=restore_pod_started,
+        started_pods=tuple(started_pods),
+        error=error,
+        completed=completed,
     )
 
 
 def describe_script_exit(decision: RestoreTargets, script: str, exit_code: int, output: str) -> str:
     """Describe how the script exited and why: a known error, or its last line if that is not progress."""
     lines = [line for line in output.splitlines() if line.strip()]
-    last_error_line = (
-        "" if not lines or _PROGRESS_LINE_PATTERN.match(lines[-1]) else sanitize(lines[-1], 200).rstrip(".")
-    )
+    last_error_line = ""
+    if lines and not _PROGRESS_LINE_PATTERN.match(lines[-1]):
+        last_error_line = sanitize(lines[-1], 200).rstrip(".")
     cause = parse_script_progress(output).error or last_error_line
     cause_text = f": {cause}" if cause else ""
     if exit_code < 0:

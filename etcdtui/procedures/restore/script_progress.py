@@ -60,8 +60,9 @@ class _WatchedScript:
 def _report_container_wait(
     watched: _WatchedScript, context: StepContext, progress: ScriptProgress, silent_seconds: float
 ) -> JobStatus:
+    """Report how long the script has waited for a container. If that is unusually long, say why."""
     container, host = progress.waiting_for, watched.node.host
-    # It prints a dot each second, unless crictl hangs.
+    # The script prints a dot each second, unless crictl hangs.
     waited_seconds = max(float(progress.waited_seconds), silent_seconds)
     usual_seconds = get_usual_stop_seconds(container)
     status_text = (

@@ -52,9 +52,12 @@ def find_backup(view: ClusterView, stamp: str | None) -> Backup:
     NotAllowed.
     """
     if stamp is None:
-        newest = find_latest_verified_backup(view) or next(
-            (backup for backup in view.known_backups if _is_verified_with_unknown_origin(view, backup)), None
-        )
+        newest = find_latest_verified_backup(view)
+        if newest is None:
+            unknown_origin_backups = (
+                backup for backup in view.known_backups if _is_verified_with_unknown_origin(view, backup)
+            )
+            newest = next(unknown_origin_backups, None)
         if newest is None:
             raise NotAllowed(
                 f"No verified backup of {view.name} was found.",
@@ -119,16 +122,13 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
         raise NotAllowed(
             f"The {backup_label} was never verified.", _advise_verification(backup), code=Refusal.BAD_BACKUP
         )
-    copies = sorted(
-        (
-            candidate
-            for candidate in backup.copies
-            if candidate.is_verified
-            and not candidate.encrypted
-            and candidate.location.kind is not LocationKind.STORE
-        ),
-        key=lambda candidate: _rank_copy_by_distance(candidate, recovery_host),
-    )
+    copies = [
+        candidate
+        for candidate in backup.copies
+        if candidate.is_verified
+        and not candidate.encrypted
+        and candidate.location.kind is not LocationKind.STORE
+    ]
     if not copies:
         raise NotAllowed(
             f"The {backup_label} is only in {join_with_and(backup.location_labels)}. "
@@ -138,8 +138,9 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
             f"{choose_wording('d, then b, or ', '')}{format_cli_command('fetch', backup.stamp)}.",
             code=Refusal.NO_BACKUP,
         )
-    copy = copies[0]
+    copy = min(copies, key=lambda candidate: _rank_copy_by_distance(candidate, recovery_host))
     taken_at = manifest.taken_at.timestamp()
+    _, _, origin_host = manifest.host.rpartition("@")  # without the SSH user
     return ChosenBackup(
         stamp=backup.stamp,
         taken=taken_at,
@@ -151,7 +152,7 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
         resources=manifest.resources,
         host=copy.location.name if copy.location.kind is LocationKind.HOST else "",
         directory=copy.file_set.directory,
-        origin=manifest.host.rpartition("@")[2] or manifest.member or copy.location.name,
+        origin=origin_host or manifest.member or copy.location.name,
     )
 
 
@@ -195,9 +196,8 @@ def _describe_other_cluster(manifest: Manifest, view: ClusterView) -> str:
     backup_cluster, current_cluster = manifest.openshift, view.openshift
     if backup_cluster.is_different_cluster(current_cluster):
         return f"{backup_cluster}; {view.name} has the ID {current_cluster.cluster_id}"
-    return join_with_and(
-        [manifest.cluster, f"members {join_with_and([member.label for member in manifest.members])}"]
-    )
+    member_names = join_with_and([member.label for member in manifest.members])
+    return join_with_and([manifest.cluster, f"members {member_names}"])
 
 
 def _advise_if_reinstalled(view: ClusterView) -> str:
@@ -231,8 +231,10 @@ class RecoveryHostCandidate:
 def get_backup_file_sizes(backup: Backup) -> tuple[int, int]:
     """Return the verified sizes of the snapshot and the resources archive, in bytes."""
     manifest = backup.manifest
-    resources = manifest.resources if manifest else None
-    return (manifest.snapshot.size if manifest else 0), (resources.size if resources else 0)
+    if manifest is None:
+        return 0, 0
+    resources_size = manifest.resources.size if manifest.resources else 0
+    return manifest.snapshot.size, resources_size
 
 
 def find_hosts_with_copy(backup: Backup) -> frozenset[str]:
@@ -275,6 +277,7 @@ def assess_hosts(survey: Survey, backup: Backup, hosts: Iterable[HostView]) -> H
     hosts_with_copy = find_hosts_with_copy(backup)
 
     def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, int, int, int, str]:
+        """Rank a host, lowest first: not an arbiter, etcd running, newest data, has the backup, name."""
         survivor, facts = candidate.survivor, candidate.host.facts.value
         return (
             facts is not None and facts.is_arbiter,
@@ -352,7 +355,8 @@ def require_restorable_host(
     ]
     offset = _find_clock_error(view, host)
     if offset is not None:
-        problems.append(f"its clock is {abs(offset):.0f} s {'ahead' if offset > 0 else 'behind'}")
+        direction = "ahead" if offset > 0 else "behind"
+        problems.append(f"its clock is {abs(offset):.0f} s {direction}")
     if problems:
         raise NotAllowed(f"{join_with_and(problems)}.", code=Refusal.NO_HOST)
     return script
@@ -368,14 +372,16 @@ def _find_clock_error(view: ClusterView, host: HostView) -> float | None:
     if facts is None:
         return None
     offset = facts.clock_offset
-    if offset is None or facts.clock_agrees_with(0.0, 0.0, MAX_CLOCK_SKEW_SECONDS):
+    agrees_with_local_clock = offset is not None and facts.clock_agrees_with(0.0, 0.0, MAX_CLOCK_SKEW_SECONDS)
+    if offset is None or agrees_with_local_clock:
         return None
     all_other_facts = (other_host.facts.value for other_host in view.hosts if other_host.name != host.name)
     other_clocks = [other for other in all_other_facts if other and other.clock_offset is not None]
     agreeing_count = sum(
         other.clock_agrees_with(offset, facts.clock_error, MAX_CLOCK_SKEW_SECONDS) for other in other_clocks
     )
-    return offset if 2 * agreeing_count < len(other_clocks) else None
+    most_hosts_disagree = 2 * agreeing_count < len(other_clocks)
+    return offset if most_hosts_disagree else None
 
 
 def estimate_required_bytes(report: HostReport, sizes: tuple[int, int]) -> Mapping[str, int]:
@@ -389,11 +395,13 @@ def estimate_required_bytes(report: HostReport, sizes: tuple[int, int]) -> Mappi
 
     def count_bytes_to_move(location: str, size_bytes: int) -> int:
         """Return the space that a move needs, which is none within one disk."""
-        source_device, target_device = (report.disks.get(name, (0, ""))[1] for name in (location, "parent"))
+        _, source_device = report.disks.get(location, (0, ""))
+        _, target_device = report.disks.get("parent", (0, ""))
         return size_bytes if source_device != target_device else 0
 
     # When restoring a snapshot, the script also moves the present data away.
-    moved_bytes = count_bytes_to_move("data", report.other_files_size + (data_bytes if snapshot_bytes else 0))
+    present_data_bytes = data_bytes if snapshot_bytes else 0
+    moved_bytes = count_bytes_to_move("data", report.other_files_size + present_data_bytes)
     earlier_data_bytes = count_bytes_to_move("kept", report.old_data_size) if report.old_data_size else 0
     return {
         "data": snapshot_bytes + WAL_BYTES,
@@ -403,6 +411,7 @@ def estimate_required_bytes(report: HostReport, sizes: tuple[int, int]) -> Mappi
 
 
 def _list_disk_space_problems(report: HostReport, sizes: tuple[int, int]) -> list[str]:
+    """Describe each disk of the host that has too little free space for the restore."""
     required_bytes: dict[str, int] = defaultdict(int)
     free_bytes: dict[str, int] = {}
     for location, size_bytes in estimate_required_bytes(report, sizes).items():
@@ -456,8 +465,10 @@ def describe_data_loss(backup: Backup, survey: Survey) -> tuple[str, int]:
         or not has_comparable_revisions(backup, newest_survivor)
     ):
         return period_text, highest_revision
-    if newest_survivor is None or not backup.revision < survivor_revision < highest_revision:
-        return f"{format_revision_count(highest_revision - backup.revision)}: {period_text}", highest_revision
+    survivor_has_only_part = backup.revision < survivor_revision < highest_revision
+    if newest_survivor is None or not survivor_has_only_part:
+        lost_text = format_revision_count(highest_revision - backup.revision)
+        return f"{lost_text}: {period_text}", highest_revision
     survivor_text = (
         f"{format_revision_count(survivor_revision - backup.revision)} that {newest_survivor.name} has"
     )

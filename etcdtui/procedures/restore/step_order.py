@@ -44,16 +44,15 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
 
     Since OpenShift 4.18, only etcd is stopped and redeployed.
     """
-    stops_only_etcd, recovery_host = decision.etcd_only, decision.recovery.host
-    stopping = (
-        etcd_only.make_stop_etcd_steps(decision) if stops_only_etcd else make_stop_other_hosts_steps(decision)
-    )
-    bringing_up = (
-        etcd_only.make_etcd_and_api_steps(decision) if stops_only_etcd else make_bring_up_steps(decision)
-    )
-    rolling_out = (
-        etcd_only.make_etcd_rollout_steps(decision) if stops_only_etcd else make_rollout_steps(decision)
-    )
+    recovery_host = decision.recovery.host
+    if decision.etcd_only:
+        stop_steps = etcd_only.make_stop_etcd_steps(decision)
+        bring_up_steps = etcd_only.make_etcd_and_api_steps(decision)
+        rollout_steps = etcd_only.make_etcd_rollout_steps(decision)
+    else:
+        stop_steps = make_stop_other_hosts_steps(decision)
+        bring_up_steps = make_bring_up_steps(decision)
+        rollout_steps = make_rollout_steps(decision)
     phases = (
         assign_phase(
             CHECK_PHASE,
@@ -66,11 +65,11 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *make_fresh_backup_steps(decision),
         ),
         assign_phase(
-            STOP_PHASE, *make_confirm_off_steps(decision), make_wait_for_rollout_step(decision), *stopping
+            STOP_PHASE, *make_confirm_off_steps(decision), make_wait_for_rollout_step(decision), *stop_steps
         ),
         assign_phase(f"Restore etcd on {recovery_host}", *make_restore_script_steps(decision)),
-        assign_phase(BRING_UP_PHASE, *bringing_up, *make_ovn_restart_steps(decision)),
-        assign_phase(REDEPLOY_PHASE, *rolling_out),
+        assign_phase(BRING_UP_PHASE, *bring_up_steps, *make_ovn_restart_steps(decision)),
+        assign_phase(REDEPLOY_PHASE, *rollout_steps),
         assign_phase(
             VERIFY_PHASE,
             *make_final_check_steps(decision),
@@ -82,8 +81,9 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
 
 def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     """Return the steps that restore from one member's data. The script was added in OpenShift 4.18."""
+    backup_sizes = (0, 0)  # no backup is copied to the host
     host_check = check_recovery_host_unchanged(
-        decision, (0, 0), "quorum-restore.sh, certificates and disk space", can_restore_quorum
+        decision, backup_sizes, "quorum-restore.sh, certificates and disk space", can_restore_quorum
     )
     phases = (
         assign_phase(
@@ -126,7 +126,13 @@ def make_restore_procedure(
     downtime_text = f"etcd and the API of {decision.cluster}, until {decision.recovery.host} responds"
     return add_change_report(
         Procedure(
-            *(kind, procedure_id, decision.cluster, title, decision, steps, reasons),
+            kind,
+            procedure_id,
+            decision.cluster,
+            title,
+            decision,
+            steps,
+            reasons,
             summary=(("Lost", decision.lost), source_row, ("Down", downtime_text)),
             incomplete=describe_missing_nodes(decision),
             action="Start",

@@ -116,7 +116,8 @@ def find_node_name(view: ClusterView, host: HostView) -> str:
     """Return the host's node name, or the best available guess."""
     member = find_member_on_host(view, host)
     reported_hostname = host.facts.value.hostname if host.facts.value else ""
-    return host.node or (member.name if member else "") or reported_hostname or host.name
+    member_name = member.name if member else ""
+    return host.node or member_name or reported_hostname or host.name
 
 
 def find_client_url(view: ClusterView, host: HostView) -> str:

@@ -131,19 +131,19 @@ def describe_read_failure(host: HostView, error: EtcdTuiError) -> str:
 def _make_survivor(
     view: ClusterView, member_list: MemberList | None, host: HostView, data: _HostData
 ) -> Survivor:
+    """Describe the data on one host, from its running member and from its disk."""
     disk = data.on_disk
     member = find_member_on_host(view, host)
     endpoint = view.find_endpoint(member) if member else None
     status = endpoint.status.get_if_fresh(view.now, endpoint.max_age) if endpoint else None
     clock_offset = host.facts.value.clock_offset if host.facts.value else None
     position = _merge_positions(status, disk.position if disk else None)
-    listed_ids = (
-        {listed_member.id for listed_member in member_list.members if listed_member.listed}
-        if member_list
-        else set()
-    )
+    listed_ids: set[int] = set()
+    if member_list:
+        listed_ids = {listed_member.id for listed_member in member_list.members if listed_member.listed}
     stored_ids = set(position.members) if position else set()
-    foreign = bool(listed_ids and stored_ids and not listed_ids & stored_ids)
+    # The data is from another cluster if it shares no member with this one, or has another cluster ID.
+    foreign = bool(listed_ids and stored_ids and listed_ids.isdisjoint(stored_ids))
     if status is not None and member_list is not None and member_list.cluster_id and status.cluster_id:
         foreign = foreign or status.cluster_id != member_list.cluster_id
     diagnosis = get_diagnosis(view, member.id) if member and status is None else None
@@ -189,19 +189,17 @@ def _merge_positions(status: EndpointStatus | None, disk: DataPosition | None) -
 
 
 def find_member_on_host(view: ClusterView, host: HostView) -> Member | None:
-    """Return the member on a host, found by name, or else by an address that is unique among hosts and
-    members.
-    """
+    """Return the member on a host. It is found by name or, failing that, by a unique address."""
     member_list = view.members.value
     members = member_list.members if member_list else ()
-    name_holders = (member for member in members if view.is_name_owner(member))
-    member_by_name = next(
-        (member for member in name_holders if member.name and member.name in (host.node, host.name)), None
-    )
-    if member_by_name is not None or any(
+    for member in members:
+        if view.is_name_owner(member) and member.name and member.name in (host.node, host.name):
+            return member
+    is_address_shared = any(
         other_host is not host and other_host.address == host.address for other_host in view.hosts
-    ):
-        return member_by_name
+    )
+    if is_address_shared:
+        return None
     members_by_address = [
         member
         for member in members
@@ -212,9 +210,11 @@ def find_member_on_host(view: ClusterView, host: HostView) -> Member | None:
 
 def _list_members_without_host(view: ClusterView, member_list: MemberList | None) -> tuple[Survivor, ...]:
     """Return a survivor for each member whose host is unknown."""
-    hosted_ids = {member.id for host in view.hosts if (member := find_member_on_host(view, host))}
+    hosted_members = [find_member_on_host(view, host) for host in view.hosts]
+    hosted_ids = {member.id for member in hosted_members if member}
+    members = member_list.members if member_list else ()
     return tuple(
         Survivor(member.label, "", error="Its SSH host is unknown. Add it to clusters.toml.")
-        for member in (member_list.members if member_list else ())
+        for member in members
         if member.id not in hosted_ids
     )

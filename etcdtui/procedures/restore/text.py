@@ -65,8 +65,9 @@ def format_advice_lines(advice: RestoreAdvice, *, details: bool = False) -> Iter
         advice.backup_descriptions if details else advice.backup_descriptions[:MAX_LISTED_BACKUPS]
     )
     yield from (TextLine(line, indent=2) for line in listed_backups)
-    if len(listed_backups) < len(advice.backup_descriptions):
-        yield TextLine(f"{len(advice.backup_descriptions) - len(listed_backups)} older", indent=2)
+    hidden_count = len(advice.backup_descriptions) - len(listed_backups)
+    if hidden_count > 0:
+        yield TextLine(f"{hidden_count} older", indent=2)
 
 
 def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
@@ -81,10 +82,8 @@ def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
     yield TextLine()
     for number, phase in enumerate(group_into_phases(procedure.steps), 1):
         yield TextLine(f"{number:>3}  {phase.title}", LineKind.STEP)
-        yield from (
-            TextLine(f"you type: {step.gate.phrase}", LineKind.GATE, 5)
-            for step in list_steps_with_phrase(phase.steps)
-        )
+        for step in list_steps_with_phrase(phase.steps):
+            yield TextLine(f"you type: {step.gate.phrase}", LineKind.GATE, indent=5)
 
 
 def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
@@ -98,11 +97,11 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
         )
         yield TextLine(step.explanation, indent=5)
         if step.argv:
-            yield TextLine(format_step_command(step), LineKind.COMMAND, 5)
+            yield TextLine(format_step_command(step), LineKind.COMMAND, indent=5)
         if step.gate.prompt:
-            yield TextLine(f"asks: {step.gate.prompt}", LineKind.GATE, 5)
+            yield TextLine(f"asks: {step.gate.prompt}", LineKind.GATE, indent=5)
         if step.gate.phrase:
-            yield TextLine(f"you type: {step.gate.phrase}", LineKind.GATE, 5)
+            yield TextLine(f"you type: {step.gate.phrase}", LineKind.GATE, indent=5)
 
 
 def format_refusal_lines(refusal: NotAllowed) -> Iterator[TextLine]:
@@ -135,7 +134,10 @@ def format_step_command(step: Step) -> str:
     etcdtui's own scripts are not installed on the hosts, so they are shown by name and arguments.
     """
     argv = list(step.argv)
-    if "-c" in argv and "\n" in argv[argv.index("-c") + 1]:
-        name, *arguments = argv[argv.index("-c") + 2 :]
-        return f"script {name.removeprefix('etcdtui-')}: {shlex.join(arguments)}"
+    if "-c" in argv:  # sh -c SCRIPT NAME ARGUMENTS…
+        script_index = argv.index("-c") + 1
+        is_own_script = "\n" in argv[script_index]
+        if is_own_script:
+            name, *arguments = argv[script_index + 1 :]
+            return f"script {name.removeprefix('etcdtui-')}: {shlex.join(arguments)}"
     return f"$ {shlex.join(argv)}"

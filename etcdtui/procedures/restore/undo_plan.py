@@ -132,7 +132,8 @@ def plan_undo(
             code=Refusal.UNFINISHED_RUN,
         )
     decision: RestoreDecision | QuorumDecision = rebuild_procedure(run).decision
-    steps, history = make_steps_for_decision(decision), build_history(run.entries)
+    steps = make_steps_for_decision(decision)
+    history = build_history(run.entries)
     if not _has_started_moving_files(steps, history):
         raise NotAllowed(
             f"“{sanitize(run.title)}” did not stop or move anything, so there is nothing to undo.",
@@ -141,11 +142,9 @@ def plan_undo(
     undo = _make_undo_parameters(run, decision, steps, history, stamp, view)
     script_history = history.get_step(SCRIPT_STEP_KEY)
     script_job_tracked = any(job.step == SCRIPT_STEP_KEY for job in undo.open)
-    if (
-        (script_history.announced or script_history.job_started)
-        and script_history.status is None
-        and not script_job_tracked
-    ):
+    script_was_started = script_history.announced or script_history.job_started
+    # A tracked job is checked on its host below. Without one, there is no way to tell.
+    if script_was_started and script_history.status is None and not script_job_tracked:
         raise NotAllowed(
             f"The script of “{sanitize(run.title)}” may still be running on {decision.recovery.host}.",
             _WAIT_FOR_SCRIPT_HINT,
@@ -160,7 +159,7 @@ def plan_undo(
             raise NotAllowed(second_cluster_check.reason, _SECOND_CLUSTER_HINT, code=Refusal.CLUSTER_RUNS)
     if isinstance(decision, QuorumDecision):
         return build(procedure_id, run.cluster, UndoDecision(undo, quorum=decision))
-    return build(procedure_id, run.cluster, UndoDecision(undo, decision))
+    return build(procedure_id, run.cluster, UndoDecision(undo, restore=decision))
 
 
 def _has_started_moving_files(steps: Sequence[Step], history: RunHistory) -> bool:
@@ -177,6 +176,7 @@ def _make_undo_parameters(
     stamp: str,
     view: ClusterView | None,
 ) -> UndoParameters:
+    """Collect what the undo needs to know from the restore's record."""
     nodes = list_stopped_hosts(decision)
     script_start_times = [
         entry.at for entry in run.entries if entry.step == SCRIPT_STEP_KEY and entry.kind == "command"
@@ -187,12 +187,12 @@ def _make_undo_parameters(
         step.host for step in finished_steps if history.get_step(step.key).facts.get("no_data") is True
     }
     return UndoParameters(
-        stamp,
-        history.get_step(SCRIPT_STEP_KEY).has_started,
-        max(script_start_times, default=0.0),
-        list_unfinished_jobs(run.entries),
-        tuple(node.host for node in nodes if node.host in hosts_without_data),
-        tuple(node.host for node in nodes if view is None or can_move_data_out(view, node.host)),
+        stamp=stamp,
+        ran=history.get_step(SCRIPT_STEP_KEY).has_started,
+        since=max(script_start_times, default=0.0),
+        open=list_unfinished_jobs(run.entries),
+        bare=tuple(node.host for node in nodes if node.host in hosts_without_data),
+        beside=tuple(node.host for node in nodes if view is None or can_move_data_out(view, node.host)),
     )
 
 
@@ -208,9 +208,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         ("Result", f"{restore.cluster} as it was before {restore.description}"),
     )
     steps = make_undo_steps(restore, undo)
+    title = f"Undo {restore.description}"
     return add_change_report(
-        Procedure(
-            *(KIND, procedure_id, cluster, f"Undo {restore.description}", decision, steps, reasons),
-            summary=summary,
-        )
+        Procedure(KIND, procedure_id, cluster, title, decision, steps, reasons, summary=summary)
     )

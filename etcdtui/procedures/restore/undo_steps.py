@@ -80,8 +80,9 @@ def list_stopped_hosts(restore: RestoreTargets) -> tuple[ControlPlaneNode, ...]:
 
 def make_undo_steps(restore: RestoreTargets, undo: UndoParameters) -> tuple[Step, ...]:
     """Return the steps that undo ``restore``."""
-    # The recovery host is stopped in the same way as the others.
-    nodes, locations = list_stopped_hosts(restore), _collect_moved_file_locations(restore, undo)
+    nodes = list_stopped_hosts(restore)
+    locations = _collect_moved_file_locations(restore, undo)
+    # The recovery host is stopped in the same way as the others, so it is listed among them.
     undo_targets = replace(restore, stamp=undo.stamp, others=nodes, beside=undo.beside or ())
     stop_steps = [
         step
@@ -120,6 +121,7 @@ def make_undo_steps(restore: RestoreTargets, undo: UndoParameters) -> tuple[Step
 
 
 def _collect_moved_file_locations(restore: RestoreTargets, undo: UndoParameters) -> MovedFileLocations:
+    """Return where each file may be now, according to the moves that the restore's steps declare."""
     locations: dict[tuple[str, str], tuple[str, ...]] = {}
     for step in make_steps_for_decision(restore):
         if step.key == SCRIPT_STEP_KEY and not undo.ran:
@@ -172,6 +174,7 @@ def check_no_second_cluster(restore: RestoreTargets, undo: UndoParameters, view:
     Such a member would keep its data and form a second cluster.
     """
     member_list = view.members
+    # A member list from before the script ran is that of the old cluster.
     if not undo.ran or member_list.value is None or (member_list.read_at or 0.0) <= undo.since:
         return CheckResult(True, "No other member is known.")
     nodes = list_stopped_hosts(restore)
@@ -188,14 +191,14 @@ def check_no_second_cluster(restore: RestoreTargets, undo: UndoParameters, view:
             for member in extra_members
         ]
     )
-    predicate, hosts, pronoun = (
-        ("is a member", "a host", "it") if len(extra_members) == 1 else ("are members", "hosts", "they")
-    )
+    if len(extra_members) == 1:
+        predicate, hosts, pronoun = "is a member", "a host", "it"
+    else:
+        predicate, hosts, pronoun = "are members", "hosts", "they"
     return CheckResult(
         False,
         f"{names} {predicate} of the restored cluster on {hosts} that the restore did not stop, "
-        f"so {pronoun} would "
-        "form a second cluster.",
+        f"so {pronoun} would form a second cluster.",
     )
 
 
@@ -235,9 +238,10 @@ def _list_old_data_locations(
 ) -> tuple[str, ...]:
     """Return where the data from before the restore may be."""
     data_locations = locations.get((node.host, node.member_directory), ())
-    return (
-        data_locations if undo.beside is not None else data_locations[:1]
-    )  # older records know only the first
+    is_older_record = undo.beside is None
+    if is_older_record:  # those know only the first location
+        return data_locations[:1]
+    return data_locations
 
 
 @precheck(Refusal.DATA_MISSING)
@@ -249,11 +253,9 @@ def _check_old_data_exists(
     It may have been deleted by now, as the end of a restore advises.
     """
     for node in list_stopped_hosts(restore):
-        # Before the script runs, data that was not moved yet is the old data.
-        candidates = (
-            *_list_old_data_locations(node, undo, locations),
-            *(() if undo.ran else (node.member_directory,)),
-        )
+        candidates = _list_old_data_locations(node, undo, locations)
+        if not undo.ran:  # before the script runs, data that was not moved yet is the old data
+            candidates += (node.member_directory,)
         if node.host in undo.bare or find_first_complete_path(node, candidates, context):
             continue
         return CheckResult(
@@ -270,9 +272,9 @@ def _check_no_new_data(
     context: StepContext, node: ControlPlaneNode, old_data_locations: tuple[str, ...]
 ) -> CheckResult:
     """Check that no new data has appeared, because a rollout may start etcd again after it was stopped."""
-    old_data_path = find_first_complete_path(
-        node, (node.member_directory,), context
-    ) and find_first_complete_path(node, old_data_locations, context)
+    has_data = find_first_complete_path(node, (node.member_directory,), context)
+    # Data in that directory is new only if the old data is still somewhere else.
+    old_data_path = find_first_complete_path(node, old_data_locations, context) if has_data else ""
     if not old_data_path:
         return CheckResult(True, f"Nothing on {node.host} is in the way of its old data.")
     return CheckResult(
@@ -290,19 +292,17 @@ def _make_move_data_back_step(
     undo: UndoParameters,
     locations: MovedFileLocations,
 ) -> Step:
+    """Return the step that moves a host's old data back into etcd's data directory."""
     old_data_locations = _list_old_data_locations(node, undo, locations)
-    # The script starts only after the other hosts' data is moved away, so newer data there is not their old
-    # data.
-    may_not_have_moved = not undo.ran or node == restore.recovery
+    candidates = old_data_locations
+    # If the restore never moved the old data, the undo has just moved it away itself. That cannot be the
+    # case on the other hosts once the script has run, because their data is moved before it starts.
+    if not undo.ran or node == restore.recovery:
+        candidates += (undo_targets.get_moved_data_path(node),)
     # The safety copy is left out, because it remains after the data itself is moved back.
-    moved_locations = (
-        tuple(location for location in old_data_locations if location != restore.copied_data)
-        or old_data_locations
-    )
-    check_no_new_data, check_data_complete = (
-        _check_no_new_data(node, moved_locations),
-        check_path_complete(node, node.member_directory),
-    )
+    without_safety_copy = tuple(path for path in old_data_locations if path != restore.copied_data)
+    check_no_new_data = _check_no_new_data(node, without_safety_copy or old_data_locations)
+    check_data_complete = check_path_complete(node, node.member_directory)
 
     def check_data_returned(context: StepContext) -> CheckResult:
         verdict = check_no_new_data(context)
@@ -314,7 +314,7 @@ def _make_move_data_back_step(
         "With this data, it is the same member as before the restore.",
         node,
         node.member_directory,
-        (*old_data_locations, *((undo_targets.get_moved_data_path(node),) if may_not_have_moved else ())),
+        candidates,
         (_check_all_pods_stopped(undo_targets), make_host_identity_check(node), check_no_new_data),
         large=True,
     )
@@ -358,10 +358,9 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     """
     view = context.view()
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    had_failed = assess_cluster_health(view).level is not HealthLevel.HEALTHY or (
-        facts and describe_blocked_rollout(view, facts)
-    )
-    if had_failed:
+    is_unhealthy = assess_cluster_health(view).level is not HealthLevel.HEALTHY
+    cannot_settle = is_unhealthy or (facts and describe_blocked_rollout(view, facts))
+    if cannot_settle:
         return CheckResult(True, "The etcd operator is working again.")
     return check_control_plane_settled(context, resource)
 
@@ -398,8 +397,10 @@ def make_wait_for_old_cluster_step(
     def check(context: StepContext) -> CheckResult:
         health = assess_cluster_health(context.view())
         if health.quorum.has_majority:
-            if has_operator and not (operator_check := operator_wait(context)).allowed:
-                return CheckResult(False, f"{health.summary} {operator_check.reason}")
+            if has_operator:
+                operator_check = operator_wait(context)
+                if not operator_check.allowed:
+                    return CheckResult(False, f"{health.summary} {operator_check.reason}")
             return report_success(
                 context, f"{health.summary} {restore.cluster} is as it was before the restore."
             )
@@ -416,14 +417,15 @@ def make_wait_for_old_cluster_step(
             f"Restore quorum first: {format_key(WriteKey.RESTORE)} shows how",
         )
 
-    explanation = (
-        "The members reconnect with their old data."
-        if had_quorum
-        else "No quorum was known before the restore."
-    )
+    if had_quorum:
+        title = "Wait for the old quorum"
+        explanation = "The members reconnect with their old data."
+    else:
+        title = "Wait for etcd on every host"
+        explanation = "No quorum was known before the restore."
     return Step(
         key="quorum",
-        title="Wait for the old quorum" if had_quorum else "Wait for etcd on every host",
+        title=title,
         explanation=explanation,
         goal=Goal(
             check,

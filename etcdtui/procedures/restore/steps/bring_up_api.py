@@ -77,6 +77,7 @@ def make_wait_for_api_step(decision: RestoreTargets, why: str) -> Step:
 
 @deferred
 def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that the API responds. Without a kubeconfig, check its readiness on the recovery host."""
     state = read_restore_host_state(decision, decision.recovery, context)
     host = decision.recovery.host
     if "kube-apiserver" in decision.pods_to_stop and "kube-apiserver" not in state.running_containers:
@@ -139,7 +140,7 @@ def _make_kubelet_restart_step(node: ControlPlaneNode) -> Step:
         prechecks=(make_host_identity_check(node),),
         goal=Goal(
             check_kubelet_active,
-            60.0,
+            timeout=60.0,
             usual_seconds=15.0,
             alternatives=f"Read its log on {node.host} (sudo journalctl -u {unit}), or skip this.",
         ),

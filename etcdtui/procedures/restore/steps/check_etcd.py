@@ -94,8 +94,9 @@ def read_single_member_status(
         members = etcdctl.list_members(url).members
     except EtcdctlFailed as error:
         return CheckResult(False, f"etcd on {host} is not responding yet. {error.message}")
-    if [member.name for member in members] != [decision.recovery.node]:
-        if len(members) > 1 and decision.recovery.node in [member.name for member in members]:
+    member_names = [member.name for member in members]
+    if member_names != [decision.recovery.node]:
+        if len(members) > 1 and decision.recovery.node in member_names:
             return _pass_with_joined_members(decision, len(members))
         return CheckResult(
             False,
@@ -141,15 +142,18 @@ def count_restored_keys(
     key_count = _count_keys_at_revision(decision, context, access, backup_revision)
     if key_count is not None:
         return KeyCount(backup_revision, key_count, is_conclusive=True)
-    if not (decision.bump or decision.etcd_only):
+    may_be_bumped = decision.bump or decision.etcd_only
+    if not may_be_bumped:
         return None
     compacted_revision = _read_compact_revision(decision, context, access)
-    key_count = (
-        _count_keys_at_revision(decision, context, access, compacted_revision) if compacted_revision else None
-    )
-    # Other scripts may raise it by any amount, or this may be a later compaction.
+    if not compacted_revision:
+        return None
+    key_count = _count_keys_at_revision(decision, context, access, compacted_revision)
+    if key_count is None:
+        return None
+    # Other scripts may raise the revision by any amount, or this may be a later compaction.
     is_conclusive = decision.bump and compacted_revision == backup_revision + DEFAULT_REVISION_BUMP
-    return None if key_count is None else KeyCount(compacted_revision, key_count, is_conclusive)
+    return KeyCount(compacted_revision, key_count, is_conclusive)
 
 
 def _count_keys_at_revision(

@@ -39,19 +39,23 @@ def pick_sample_entries(
     """Return samples spread across ``total`` entries, including the first and, if possible, the last."""
     stride = max(1, (total - 1) // max(1, count - 1)) if total > 1 else 1
     evenly_spaced = (
-        (index, entry) for index, entry in enumerate(entries) if index % stride == 0 or index == total - 1
+        entry for index, entry in enumerate(entries) if index % stride == 0 or index == total - 1
     )
     # Keys that cannot be passed to etcdctl as an argument are skipped.
     usable = [
         entry
-        for _, entry in evenly_spaced
+        for entry in evenly_spaced
         if entry.text.isprintable() and entry.key.decode("utf-8", "replace") == entry.text
     ]
-    return usable[:count] if len(usable) <= count else [*usable[: count - 1], usable[-1]]
+    if len(usable) <= count:
+        return usable
+    last_entry = usable[-1]
+    return [*usable[: count - 1], last_entry]
 
 
 @deferred_work
 def _compare_sample_keys(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
+    """Check that sample keys have the same revision in the restored etcd as in the backup."""
     backup, host = decision.backup, decision.recovery.host
     directory = locate_local_backup(decision, context)
     with SnapshotReader(directory / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
@@ -80,7 +84,8 @@ def _compare_sample_keys(context: StepContext, report: Reporter, decision: Resto
             return CheckResult(False, difference)
         if difference:
             differences.append(difference)
-        report.log(difference or f"{name}  revision {entry.revision[0]}")
+        backup_revision, _ = entry.revision
+        report.log(difference or f"{name}  revision {backup_revision}")
     if len(differences) == len(sample_entries):
         return CheckResult(False, f"None of the sampled keys matches the backup. {differences[0]}")
     changed_note = f"; {len(differences)} may have changed since the restore" if differences else ""
@@ -97,9 +102,10 @@ def _describe_key_mismatch(entry: LiveKey, revision: int | None, host: str) -> s
     name = sanitize(entry.text, 200)
     if revision is None:
         return f"{name} is in the backup, but not in etcd on {host}."
-    if revision != entry.revision[0]:
+    backup_revision, _ = entry.revision
+    if revision != backup_revision:
         return (
-            f"{name} was last changed at revision {format_number(entry.revision[0])} in the backup, but at "
+            f"{name} was last changed at revision {format_number(backup_revision)} in the backup, but at "
             f"{format_number(revision)} in etcd on {host}. This is not the backup's data."
         )
     return ""

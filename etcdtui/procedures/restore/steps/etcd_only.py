@@ -66,6 +66,7 @@ ETCD_STOP_TIMEOUT = 120.0  # seconds
 # A redeployment is requested after this long without a new revision.
 ROLLOUT_STALL_SECONDS = 300.0
 POLL_INTERVAL_SECONDS = 2.0
+MAX_REPORTED_OPERATORS = 4
 
 
 # -- the other hosts
@@ -73,12 +74,10 @@ POLL_INTERVAL_SECONDS = 2.0
 
 def make_stop_etcd_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that stop only etcd on all other hosts, one at a time."""
-    steps = (
-        step
-        for node in decision.reachable_others
-        for step in (_make_stop_etcd_step(decision, node), make_move_data_step(decision, node))
-    )
-    return (make_confirm_stop_step(decision, "etcd, and with it the API,"), *steps)
+    steps = [make_confirm_stop_step(decision, "etcd, and with it the API,")]
+    for node in decision.reachable_others:
+        steps += [_make_stop_etcd_step(decision, node), make_move_data_step(decision, node)]
+    return tuple(steps)
 
 
 def _make_stop_etcd_step(decision: RestoreTargets, node: ControlPlaneNode) -> Step:
@@ -143,16 +142,19 @@ def make_api_and_node_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 
 
 def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
+    """Return the steps that wait for the etcd redeployment, for the members and for stable operators."""
     if not decision.api:
         return (_make_manual_wait_step(decision),)
     powered_off_hosts = join_with_and([node.host for node in decision.powered_off_others])
+    explanation = "The operator starts it by itself, and is asked to if it has not within 5 minutes."
+    if powered_off_hosts:
+        explanation += f" The run does not wait for {powered_off_hosts}."
     # While a host is off, the rollout finishes only after its Node is deleted.
     installed_check = None if decision.powered_off_others else partial(check_installed, decision)
     redeploy_step = Step(
         key="redeploy etcd",
         title="Wait for the etcd redeployment",
-        explanation="The operator starts it by itself, and is asked to if it has not within 5 minutes."
-        + (f" The run does not wait for {powered_off_hosts}." if powered_off_hosts else ""),
+        explanation=explanation,
         action=LocalWork(
             _wait_for_revision(decision),
             argv=oc_command.build_oc_command(
@@ -231,26 +233,24 @@ def _check_revision_created(
 
 
 def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
-    if (
-        not decision.powered_off_others
-        and not (settled := check_control_plane_settled(context, resource)).allowed
-    ):
-        return settled
-    # While a host is off, operators such as that of the control plane machine set are not available.
-    unstable = [
-        f"{sanitize(operator.name)} {problem}: {sanitize(operator.message, 160)}."
-        for operator in parse_operators(context.get_api_client().get_list(OPERATORS_PATH))
-        if (problem := describe_operator_problem(decision, operator))
-        and (not decision.powered_off_others or operator.name in platform.CONTROL_PLANE_OPERATORS)
-    ]
+    """Check that all operators are stable. While a host is off, only those of the control plane count."""
+    has_hosts_off = bool(decision.powered_off_others)
+    if not has_hosts_off:
+        settled = check_control_plane_settled(context, resource)
+        if not settled.allowed:
+            return settled
+    unstable = []
+    for operator in parse_operators(context.get_api_client().get_list(OPERATORS_PATH)):
+        # While a host is off, operators such as that of the control plane machine set are not available.
+        must_be_stable = not has_hosts_off or operator.name in platform.CONTROL_PLANE_OPERATORS
+        problem = describe_operator_problem(decision, operator)
+        if problem and must_be_stable:
+            unstable.append(f"{sanitize(operator.name)} {problem}: {sanitize(operator.message, 160)}.")
     if unstable:
-        return CheckResult(False, sanitize(" ".join(unstable[:4]), 600))
-    return CheckResult(
-        True,
-        "The control plane's operators are available."
-        if decision.powered_off_others
-        else "All operators are stable.",
-    )
+        return CheckResult(False, sanitize(" ".join(unstable[:MAX_REPORTED_OPERATORS]), 600))
+    if has_hosts_off:
+        return CheckResult(True, "The control plane's operators are available.")
+    return CheckResult(True, "All operators are stable.")
 
 
 def _make_manual_wait_step(decision: RestoreTargets) -> Step:

@@ -34,7 +34,8 @@ def make_failure_diagnoser(
     def diagnose_failure(context: StepContext, exit_code: int, output: str) -> Failure:
         progress = parse_script_progress(output)
         exit_message = describe_script_exit(decision, script, exit_code, output)
-        if exit_code >= 0 and not progress.moved_manifests and not progress.old_data_moved:
+        has_exit_code = exit_code >= 0  # it is negative if the script disappeared
+        if has_exit_code and not progress.moved_manifests and not progress.old_data_moved:
             return Failure(f"{exit_message} It did not change anything.")
         try:
             state = read_restore_host_state(decision, decision.recovery, context)
@@ -63,22 +64,19 @@ def make_failure_diagnoser(
 def report_state_after_cancel(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Report the state of the recovery host after the script was cancelled."""
     progress = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY))
-    running_text = _describe_running_containers(
-        decision, read_restore_host_state(decision, decision.recovery, context)
-    )
+    state = read_restore_host_state(decision, decision.recovery, context)
+    running_text = _describe_running_containers(decision, state)
     return CheckResult(False, f"{progress.message} {running_text} {advise_undo()}")
 
 
 @deferred
 def check_restored_etcd_started(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Check whether an earlier attempt started the restored etcd, in which case the script must not run
-    again.
-    """
-    started = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY)).restore_pod_started
-    if started and has_restored_etcd_manifest(
-        decision, read_restore_host_state(decision, decision.recovery, context)
-    ):
-        return CheckResult(True, f"The restored etcd was already started on {decision.recovery.host}.")
+    """Check whether an earlier attempt started the restored etcd. If so, the script must not run again."""
+    progress = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY))
+    if progress.restore_pod_started:
+        state = read_restore_host_state(decision, decision.recovery, context)
+        if has_restored_etcd_manifest(decision, state):
+            return CheckResult(True, f"The restored etcd was already started on {decision.recovery.host}.")
     return CheckResult(False, "The script has not started a restored etcd yet.")
 
 
@@ -102,4 +100,5 @@ def _describe_running_containers(decision: RestoreTargets, state: RestoreHostSta
             f"{join_with_and(state.running_containers)} {verb} still running on "
             f"{host}{format_crictl_lines(state, state.running_containers)}."
         )
-    return f"{'No etcd container' if decision.etcd_only else 'Nothing'} is running on {host} now."
+    subject = "No etcd container" if decision.etcd_only else "Nothing"
+    return f"{subject} is running on {host} now."

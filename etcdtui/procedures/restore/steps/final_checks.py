@@ -114,9 +114,8 @@ class _RecoveryHostAccess:
         return self.context.runner(host)
 
     def find_etcdctl(self, avoid: str = "") -> tuple[str, ClientAccess]:
-        return self.decision.recovery.host, find_recovery_etcd_access(
-            self.decision, self.context
-        ).with_container_lookup
+        access = find_recovery_etcd_access(self.decision, self.context)
+        return self.decision.recovery.host, access.with_container_lookup
 
 
 # -- cluster health
@@ -142,9 +141,10 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
 @deferred
 def _check_members_healthy(context: StepContext, decision: RestoreTargets) -> CheckResult:
     health = assess_cluster_health(context.view())
-    missing_members = get_expected_node_names(decision) - {
+    healthy_names = {
         member_health.member.name for member_health in health.members if member_health.is_healthy
     }
+    missing_members = get_expected_node_names(decision) - healthy_names
     # Fewer voters than nodes is accepted: hosts that are off join later, and the report mentions them.
     if not health.all_voters_healthy or missing_members:
         return CheckResult(False, f"The cluster is not healthy yet: {health.summary}")
@@ -153,6 +153,7 @@ def _check_members_healthy(context: StepContext, decision: RestoreTargets) -> Ch
 
 @deferred
 def _check_cluster_healthy(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check the members, the alarms, the pods and operators, and that all members have the same keys."""
     members_check = _check_members_healthy(decision)(context)
     if not members_check.allowed:
         return members_check
@@ -197,12 +198,13 @@ def describe_unready_pods_and_operators(decision: RestoreTargets, view: ClusterV
             unready_pods.append(f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none")
     if unready_pods:
         return f"etcd pods not ready: {join_with_and(unready_pods)}."
-    unstable_operators = [
-        f"{operator.name} {problem}"
-        for operator in facts.operators
-        if operator.name in CONTROL_PLANE_OPERATORS
-        and (problem := describe_operator_problem(decision, operator))
-    ]
+    unstable_operators = []
+    for operator in facts.operators:
+        if operator.name not in CONTROL_PLANE_OPERATORS:
+            continue
+        problem = describe_operator_problem(decision, operator)
+        if problem:
+            unstable_operators.append(f"{operator.name} {problem}")
     return f"Operators are not stable: {join_with_and(unstable_operators)}." if unstable_operators else ""
 
 
@@ -210,24 +212,25 @@ def describe_unready_pods_and_operators(decision: RestoreTargets, view: ClusterV
 
 
 def _make_test_write(decision: RestoreTargets) -> Work:
+    """Return the work that writes, reads and deletes a test key on the recovery host."""
     key, value = f"{TEST_KEY_PREFIX}{decision.stamp}", decision.stamp
 
     def write_read_delete(context: StepContext, report: Reporter) -> CheckResult:
         access = find_recovery_etcd_access(decision, context)
         host, url = decision.recovery.host, decision.recovery.client_url
         etcdctl = EtcdctlClient(context.runner(host), access)
-        for args in (("put", key, value), ("get", key, "--keys-only"), ("del", key)):
+        for verb, *args in (("put", key, value), ("get", key, "--keys-only"), ("del", key)):
             try:
                 response = etcdctl.request_json(
-                    f"run “{args[0]} {key}”", *args, url=url, command_timeout="10s"
+                    f"run “{verb} {key}”", verb, *args, url=url, command_timeout="10s"
                 )
             except EtcdctlFailed as error:
                 return CheckResult(False, error.message)
-            count_field = {"get": "count", "del": "deleted"}.get(args[0], "")
-            if count_field and response.get(count_field) != 1:
-                problem = "was not found there" if args[0] == "get" else "could not be deleted"
-                return CheckResult(False, f"{key} was written on {host}, but {problem}.")
-            report.log(f"{args[0]} {key}")
+            if verb == "get" and response.get("count") != 1:
+                return CheckResult(False, f"{key} was written on {host}, but was not found there.")
+            if verb == "del" and response.get("deleted") != 1:
+                return CheckResult(False, f"{key} was written on {host}, but could not be deleted.")
+            report.log(f"{verb} {key}")
         return CheckResult(True, f"{key} was written, read and deleted on {host}.")
 
     return write_read_delete
@@ -277,11 +280,12 @@ def _make_restart_clients_gate(context: StepContext, decision: RestoreTargets, *
     if not watch_risk.clients_may_be_stale:
         return Gate()
     clients = list_clients_to_restart(decision, context)
+    client_rows = [(name.capitalize(), instructions) for name, instructions in clients.items()]
     reason_rows = (("Why", f"{watch_risk.summary}: {watch_risk.explanation}"),) if ends_run else ()
     return Gate(
         GateKind.CONFIRM,
         prompt="Restart these clients: they may still hold the state from before the restore.",
-        facts=(*((name.capitalize(), instructions) for name, instructions in clients.items()), *reason_rows),
+        facts=(*client_rows, *reason_rows),
         action="Done",
     )
 
@@ -291,15 +295,13 @@ def describe_missing_nodes(decision: RestoreTargets) -> str:
     count = len(decision.powered_off_others)
     if not count:
         return ""
-    return f"{format_count(count, 'control plane node')} {'is' if count == 1 else 'are'} missing"
+    verb = "is" if count == 1 else "are"
+    return f"{format_count(count, 'control plane node')} {verb} missing"
 
 
 def report_remaining_tasks(decision: RestoreTargets, view: ClusterView, *advice: str) -> dict[str, Any]:
     """Return the last step's facts, with the remaining tasks. An earlier step covered stale watches."""
-    old_data_locations = [f"{sanitize(decision.safety_copy)} on {decision.recovery.host}"]
-    old_data_locations += [
-        f"{decision.get_moved_data_path(node)} on {node.host}" for node in decision.reachable_others
-    ]
+    old_data_locations = _list_old_data_locations(decision)
     later_tasks = (
         *advice,
         f"After a few days of healthy operation, delete the old data: {join_with_and(old_data_locations)}",
@@ -307,6 +309,15 @@ def report_remaining_tasks(decision: RestoreTargets, view: ClusterView, *advice:
     if rebuild_steps := _list_rebuild_steps(decision, view):
         return {NEXT_STEPS_FACT: [*rebuild_steps, *later_tasks]}
     return build_open_item_facts(view, *later_tasks)
+
+
+def _list_old_data_locations(decision: RestoreTargets) -> list[str]:
+    """List where the restore keeps each host's old data, as "PATH on HOST"."""
+    on_recovery_host = f"{sanitize(decision.safety_copy)} on {decision.recovery.host}"
+    on_other_hosts = [
+        f"{decision.get_moved_data_path(node)} on {node.host}" for node in decision.reachable_others
+    ]
+    return [on_recovery_host, *on_other_hosts]
 
 
 def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str]:
@@ -330,7 +341,8 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
     steps = [describe_restore_pod(node, kind).next_step for node, kind in find_restore_pods(view).items()]
     for missing_node in missing_hosts:
         node = facts.find_node(missing_node.node) if facts else None
-        if facts is None or (node is not None and not node.ready):
+        may_have_stale_node = facts is None or (node is not None and not node.ready)
+        if may_have_stale_node:
             command = format_node_deletion_command(facts, missing_node.node)
             steps.append(
                 f"Delete {missing_node.host} before rebuilding it, or the operator will wait for it: "
@@ -367,12 +379,9 @@ def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list
             f"{watch_risk.summary}: {watch_risk.explanation}. Restart clients with stale watches: "
             f"{clients_text}."
         )
+    old_data_text = ", ".join(_list_old_data_locations(decision))
     tasks.append(
-        f"The old data is kept: {sanitize(decision.safety_copy)} on {decision.recovery.host}"
-        + "".join(
-            f", {decision.get_moved_data_path(node)} on {node.host}" for node in decision.reachable_others
-        )
-        + ". Delete it once the cluster has been healthy for a few days."
+        f"The old data is kept: {old_data_text}. Delete it once the cluster has been healthy for a few days."
     )
     tasks.extend(
         describe_mounted_data(node.host, node.layout)

@@ -21,6 +21,7 @@ from etcdtui.shell import load_script
 from etcdtui.text import join_with_and
 
 _START_PODS_SCRIPT = load_script("restore/start_pods")
+MANIFEST_CHECK_TIMEOUT = 10.0  # seconds
 
 
 def make_start_pods_step(decision: RestoreTargets) -> Step:
@@ -28,20 +29,27 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
 
     It neither prompts nor runs a command if every manifest exists, which is the usual case.
     """
-    recovery, host = decision.recovery, decision.recovery.host
+    recovery = decision.recovery
+    host = recovery.host
     manifests_directory = recovery.layout.resolve(recovery.layout.manifests)
-    pods = decision.pods_to_stop[1:]
+    manifest_names = [f"{pod}-pod.yaml" for pod in decision.non_etcd_pods_to_stop]
+    copy_command = (
+        *recovery.layout.sudo,
+        "sh",
+        "-c",
+        _START_PODS_SCRIPT,
+        "etcdtui-start",
+        decision.moved_manifests,
+        manifests_directory,
+        *manifest_names,
+    )
     return Step(
         key="manifests",
         title="Start the other pods",
         explanation=f"Some releases of the script leave their manifests in {decision.moved_manifests}.",
-        action=HostCommand(
-            (
-                *(*recovery.layout.sudo, "sh", "-c", _START_PODS_SCRIPT, "etcdtui-start"),
-                *(decision.moved_manifests, manifests_directory, *(f"{pod}-pod.yaml" for pod in pods)),
-            )
-        ),
+        action=HostCommand(copy_command),
         host=host,
+        # The plan shows ``gate``. When the step is reached, ``make_gate`` names the missing manifests.
         gate=Gate(GateKind.CONFIRM, prompt="You are asked only if a manifest is missing."),
         make_gate=lambda context: _make_copy_back_gate(
             decision, read_restore_host_state(decision, recovery, context)
@@ -50,7 +58,7 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
         already_done=check_manifests_present(decision),
         goal=Goal(
             check_manifests_present(decision),
-            10.0,
+            MANIFEST_CHECK_TIMEOUT,
             alternatives=f"Compare {manifests_directory} with {decision.moved_manifests} on {host}, "
             "and copy what is missing.",
         ),
@@ -61,10 +69,11 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
 
 def _make_copy_back_gate(decision: RestoreTargets, state: RestoreHostState) -> Gate:
     missing = list_unstarted_pods(decision, state)
+    manifests_text = "its manifest" if len(missing) == 1 else "their manifests"
     return Gate(
         GateKind.CONFIRM,
-        prompt=f"The script did not start {join_with_and(missing)}. Copy "
-        f"{'its manifest' if len(missing) == 1 else 'their manifests'} back on {decision.recovery.host}?",
+        prompt=f"The script did not start {join_with_and(missing)}. "
+        f"Copy {manifests_text} back on {decision.recovery.host}?",
     )
 
 
@@ -72,7 +81,7 @@ def list_unstarted_pods(decision: RestoreTargets, state: RestoreHostState) -> li
     """List the pods that the script stopped but did not restart."""
     return [
         pod
-        for pod in decision.pods_to_stop[1:]
+        for pod in decision.non_etcd_pods_to_stop
         if decision.recovery.get_manifest_path(pod) not in state.manifests
     ]
 
@@ -85,7 +94,7 @@ def check_manifests_present(context: StepContext, decision: RestoreTargets) -> C
     host = decision.recovery.host
     if not missing:
         return CheckResult(
-            True, f"The manifests of {join_with_and(decision.pods_to_stop[1:])} are present on {host}."
+            True, f"The manifests of {join_with_and(decision.non_etcd_pods_to_stop)} are present on {host}."
         )
     lost_pods = [
         pod for pod in missing if decision.get_script_manifest_path(pod) not in state.moved_manifests

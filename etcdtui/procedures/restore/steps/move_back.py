@@ -61,7 +61,8 @@ def make_move_back_step(
     complete_check = check_path_complete(node, target)
     partial_path = get_partial_copy_path(target)
     argv = (*node.layout.sudo, "sh", "-c", _MOVE_BACK_SCRIPT, "etcdtui-put-back", target, *candidates)
-    job = HostJob(argv, node.layout.resolve(node.layout.jobs), ProgressFiles(f"{partial_path}/snap", "db"))
+    progress_files = ProgressFiles(f"{partial_path}/snap", "db")
+    job = HostJob(argv, directory=node.layout.resolve(node.layout.jobs), progress_files=progress_files)
     return Step(
         key=key,
         title=title,
@@ -70,7 +71,7 @@ def make_move_back_step(
         host=node.host,
         prechecks=prechecks,
         already_done=complete_check,
-        goal=Goal(complete_check, 10.0 if large else 30.0),
+        goal=Goal(complete_check, timeout=10.0 if large else 30.0),
         cancel_note="What was moved back stays there; the rest can be moved back later.",
         skippable=False,
         estimate=10.0 if large else 5.0,

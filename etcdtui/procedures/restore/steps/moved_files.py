@@ -27,10 +27,18 @@ def make_move_change(
     its location as the fact ``{"paths": [location]}``, so that the run's report can name it.
     """
     destination = locations[-1]
-    flags = ("-n", "-T") if undo_order == UNDO_ORDER_DATA else ("-n",)
+    is_directory = undo_order == UNDO_ORDER_DATA
+    # With -T, mv does not move the directory into one that already exists.
+    flags = ("-n", "-T") if is_directory else ("-n",)
     undo = shlex.join((*node.layout.sudo, "mv", *flags, "--", destination, path))
     return StepChange(
-        description, undo, node.host, destination, undo_order=undo_order, path=path, undo_sources=locations
+        description,
+        undo=undo,
+        host=node.host,
+        moved_to=destination,
+        undo_order=undo_order,
+        path=path,
+        undo_sources=locations,
     )
 
 
@@ -80,9 +88,10 @@ def make_disable_etcd_reporter(node: ControlPlaneNode, earlier_destination: str)
         locations = [node.disabled_manifest, earlier_destination]
         if history.state is StepState.DONE:
             locations = [location for location in locations if location in history.moved_paths]
-        return [
-            replace(make_manifest_move_change(node, "etcd", destination), is_certain=history.succeeded)
-            for destination in locations[:1]
-        ]
+        if not locations:
+            return []
+        likeliest_location = locations[0]
+        change = make_manifest_move_change(node, "etcd", likeliest_location)
+        return [replace(change, is_certain=history.succeeded)]
 
     return list_changes

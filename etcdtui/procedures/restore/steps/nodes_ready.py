@@ -81,6 +81,8 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 
 
 def _add_approval_changes(step: Step, estimate: float = 10.0) -> Step:
+    """Return the approval step with a time estimate, and with the changes that it declares and reports."""
+
     def list_changes(history: StepHistory) -> tuple[StepChange, ...]:
         detail = sanitize(history.message).rstrip(".") or "see its step"
         return (StepChange(f"certificate requests may have been approved: {detail}"),)
@@ -117,6 +119,7 @@ def _describe_pending_requests(context: StepContext, approver: CsrApprover) -> s
 
 
 def _make_ready_or_requesting_check(decision: RestoreTargets, approver: CsrApprover) -> Check:
+    """Return a check that passes once the nodes are Ready, or there is a request that can be approved."""
     check_ready = _check_nodes_ready(decision, approver)
 
     def check(context: StepContext) -> CheckResult:
@@ -139,6 +142,5 @@ def _check_nodes_ready(context: StepContext, decision: RestoreTargets, approver:
         return CheckResult(False, f"Not Ready: {join_with_and(unready)}.{pending_text}")
     names = sorted(node.node for node in (decision.recovery, *decision.reachable_others))
     verb = "are" if len(names) > 1 else "is"
-    return CheckResult(
-        True, f"{join_with_and(names)} {verb} Ready.{pending_text or ' No requests are pending.'}"
-    )
+    requests_text = pending_text or " No requests are pending."
+    return CheckResult(True, f"{join_with_and(names)} {verb} Ready.{requests_text}")

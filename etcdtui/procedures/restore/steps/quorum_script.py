@@ -89,7 +89,7 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
             check_pod_stopped(decision, recovery, "etcd"),
             _check_survivor_data(decision),
         ),
-        goal=Goal(check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME), 1.0),
+        goal=Goal(check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME), timeout=1.0),
         already_done=check_restored_etcd_started(decision),
         cancel_note=describe_script_cancellation(),
         skippable=False,
@@ -114,10 +114,9 @@ def _check_survivor_data(context: StepContext, decision: QuorumDecision) -> Chec
             code=Refusal.FILE_CHANGED,
         )
     runner, sudo = context.runner(recovery.host), recovery.layout.sudo
+    data_directory = recovery.layout.resolve(recovery.layout.data)
     try:
-        position = read_database_position(
-            runner, sudo, recovery.layout.resolve(recovery.layout.data)
-        ).position
+        position = read_database_position(runner, sudo, data_directory).position
     except EtcdTuiError as exc:
         return CheckResult(
             False,
@@ -149,6 +148,7 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
                 f"etcd on {host} is at revision {format_number(status.revision)}, but its data was at "
                 f"{format_number(decision.revision)}. This is not the same data.",
             )
+        # Every risk of a quorum restore is a loss of data.
         loss_message = f"Lost: {decision.lost.rstrip('.')}." if decision.accept else "No data is lost."
         return CheckResult(
             True,

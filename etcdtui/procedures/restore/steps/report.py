@@ -66,7 +66,8 @@ def _make_new_backup_steps(procedure_id: str, decision: RestoreDecision) -> tupl
 
 def _adapt_backup_step(step: Step, decision: RestoreDecision) -> Step:
     """Return the backup step with the changes and the time estimate that apply in a restore."""
-    recovery, upload_seconds = decision.recovery, decision.upload_bytes / UPLOAD_BYTES_PER_SECOND
+    recovery = decision.recovery
+    upload_seconds = decision.upload_bytes / UPLOAD_BYTES_PER_SECOND
     match step.key:
         case "take":
             directory = recovery.layout.resolve(recovery.layout.backups)
@@ -100,6 +101,7 @@ def _make_report_step(decision: RestoreDecision) -> Step:
 
 @deferred_work
 def _write_report(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
+    """Log the report and save it to a file. The step passes even if the file cannot be written."""
     view = context.refresh_view(REFRESH_TIMEOUT)
     lines = list(_format_report_lines(decision, view, context))
     for line in lines:
@@ -125,6 +127,7 @@ def _format_time_with_zone(timestamp: float) -> str:
 
 
 def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: StepContext) -> Iterator[str]:
+    """Yield the lines of the report, in Markdown."""
     backup, recovery = decision.backup, decision.recovery
     yield f"# {sanitize(decision.cluster)} was restored to {backup.when}"
     yield ""
@@ -141,9 +144,8 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield f"- {assess_cluster_health(view).summary}"
     members = view.members.value
     if members is not None:
-        yield (
-            f"- members: {join_with_and([f'{member.label} ({member.hex_id})' for member in members.members])}"
-        )
+        member_labels = [f"{member.label} ({member.hex_id})" for member in members.members]
+        yield f"- members: {join_with_and(member_labels)}"
     yield ""
     yield "## What is kept"
     yield ""

@@ -114,6 +114,7 @@ def _make_ovn_node_step(decision: RestoreDecision, node: ControlPlaneNode) -> St
 
 
 def _make_node_restart_work(node: ControlPlaneNode) -> Work:
+    """Return the work that removes a node's OVN databases, restarts Open vSwitch and recreates its pod."""
     argv = ovn.build_reset_command(node.layout)
 
     def restart_ovn_on_node(context: StepContext, report: Reporter) -> CheckResult:
@@ -138,9 +139,8 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
     """
 
     def list_pods() -> tuple[ovn.OvnPod, ...]:
-        return ovn.parse_pods(
-            retry_while_unreachable(report, lambda: context.get_api_client().get_list(ovn.PODS_PATH)), app
-        )
+        items = retry_while_unreachable(report, lambda: context.get_api_client().get_list(ovn.PODS_PATH))
+        return ovn.parse_pods(items, app)
 
     nodes_text = f" on {join_with_and(sorted(nodes))}"
     old_pods = [pod for pod in list_pods() if pod.node in nodes or app == ovn.CONTROL_PLANE_APP]
@@ -192,8 +192,9 @@ def check_workers_restarted(context: StepContext, decision: RestoreDecision) -> 
     if network_check.allowed:
         return network_check
     node_objects = context.get_api_client().get_list(NODES_PATH)
-    control_plane_nodes = {node.name for node in parse_nodes(node_objects)}
-    workers = {str((item.get("metadata") or {}).get("name")) for item in node_objects} - control_plane_nodes
+    control_plane_nodes = {node.name for node in parse_nodes(node_objects)}  # it skips worker nodes
+    all_nodes = {str((item.get("metadata") or {}).get("name")) for item in node_objects}
+    workers = all_nodes - control_plane_nodes
     pods = ovn.parse_pods(context.get_api_client().get_list(ovn.PODS_PATH), ovn.NODE_APP)
     restarted_nodes = {pod.node for pod in pods if pod.ready and pod.created > decision.backup.taken}
     remaining_workers = sorted(workers - restarted_nodes)
@@ -226,7 +227,8 @@ def _read_network_type(decision: RestoreDecision, context: StepContext) -> str:
     """
     if decision.api:
         return ovn.get_network_type(context.get_api_client().get(ovn.NETWORK_PATH))
-    access, endpoints = find_recovery_etcd_access(decision, context), (decision.recovery.client_url,)
+    access = find_recovery_etcd_access(decision, context)
+    endpoints = (decision.recovery.client_url,)
     argv = make_etcdctl_command(
         access, "get", ovn.NETWORK_KEY, "--print-value-only", endpoints=endpoints, timeout="10s"
     )
@@ -245,12 +247,8 @@ def _make_manual_ovn_step(decision: RestoreDecision) -> Step:
             f"{_RESTART_REASON} No kubeconfig is configured. "
             "Run the command where oc and ssh can reach the nodes."
         )
-        argv: tuple[str, ...] = (
-            "sh",
-            "-c",
-            f"{delete_pods_command}; "
-            f"{ovn.format_manual_cleanup_command(f'{node_names} {ovn.WORKER_NODES_EXPRESSION}')}",
-        )
+        cleanup_command = ovn.format_manual_cleanup_command(f"{node_names} {ovn.WORKER_NODES_EXPRESSION}")
+        argv: tuple[str, ...] = ("sh", "-c", f"{delete_pods_command}; {cleanup_command}")
     else:
         explanation = (
             f"{_RESTART_REASON} Before the other members join, "

@@ -66,18 +66,16 @@ def wrap_with_guard_steps(decision: RestoreTargets, *steps: Step) -> tuple[Step,
     """Return ``steps``, with the quorum guard turned off before and on after them if it would block them."""
     if not decision.turns_guard_off:
         return steps
-    # Releases up to 37de8766 planned an etcd-only restore without these steps, and it could not finish.
-    guard_off_step, guard_on_step = (
-        replace(step, added_on_resume=decision.etcd_only)
-        for step in (
-            _make_guard_off_step(decision),
-            replace(
-                make_enable_guard_step(RESTORED_OVERRIDES_PLACEHOLDER),
-                skip_if=_check_guard_stays_off(decision),
-            ),
-        )
+    guard_off_step = _make_guard_off_step(decision)
+    guard_on_step = replace(
+        make_enable_guard_step(RESTORED_OVERRIDES_PLACEHOLDER), skip_if=_check_guard_stays_off(decision)
     )
-    return (guard_off_step, *steps, guard_on_step)
+    # Releases up to 37de8766 planned an etcd-only restore without these steps, and it could not finish.
+    return (
+        replace(guard_off_step, added_on_resume=decision.etcd_only),
+        *steps,
+        replace(guard_on_step, added_on_resume=decision.etcd_only),
+    )
 
 
 def make_wait_for_members_step(decision: RestoreTargets) -> Step:
@@ -85,10 +83,10 @@ def make_wait_for_members_step(decision: RestoreTargets) -> Step:
     explanation = "The operator adds them one at a time."
     if not decision.reachable_others:  # no other member will join
         title = f"Check the member on {decision.recovery.host}"
-        explanation = (
-            "It is the only "
-            f"member{' until the other hosts are rebuilt' if decision.powered_off_others else ''}."
-        )
+        if decision.powered_off_others:
+            explanation = "It is the only member until the other hosts are rebuilt."
+        else:
+            explanation = "It is the only member."
     return Step(
         key="members",
         title=title,
@@ -140,6 +138,7 @@ def _check_all_vote(context: StepContext) -> CheckResult:
 
 @deferred
 def _check_guard_stays_off(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Pass if the quorum guard must stay off, because a host that is off has yet to be rebuilt."""
     if not decision.powered_off_others or _check_all_vote()(context).allowed:
         return CheckResult(False, "No host is left to be rebuilt.")
     hosts = join_with_and([node.host for node in decision.powered_off_others])
@@ -148,7 +147,7 @@ def _check_guard_stays_off(context: StepContext, decision: RestoreTargets) -> Ch
 
 def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
     path = operators.OPERATOR_PATHS[operator_name]
-    # The reason contains the previous revision, so that a resumed run knows it.
+    # The redeployment reason contains the previous revision, so that a resumed run knows it.
     displayed_patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION")
     return Step(
         key=f"redeploy {operator_name}",
@@ -226,9 +225,8 @@ def _check_redeployed(
     # Nodes without a pod come first. Then the installer waits for the host that is off until its Node is
     # deleted.
     updated = {node.name for node in rollout.nodes if node.current > previous_revision}
-    return CheckResult(
-        {reached_node.node for reached_node in decision.reachable_others} <= updated, rollout.description
-    )
+    stopped_names = {reached_node.node for reached_node in decision.reachable_others}
+    return CheckResult(stopped_names <= updated, rollout.description)
 
 
 def check_installed(
@@ -241,6 +239,7 @@ def check_installed(
 
 
 def make_members_joined_check(decision: RestoreTargets) -> Check:
+    """Return a check that every host that the restore reached has a healthy voting member."""
     expected_names = get_expected_node_names(decision)
 
     def check(context: StepContext) -> CheckResult:
@@ -295,11 +294,8 @@ def _make_manual_redeploy_step(decision: RestoreTargets) -> Step:
 
 
 def format_redeploy_command(decision: RestoreTargets, path: str) -> str:
-    return shlex.join(
-        oc_command.build_oc_command(
-            "patch", path, operators.build_redeployment_patch(f"recovery-{decision.stamp}")
-        )
-    )
+    patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}")
+    return shlex.join(oc_command.build_oc_command("patch", path, patch))
 
 
 def make_manual_task(decision: RestoreTargets, *commands: str) -> ManualTask:
@@ -310,7 +306,8 @@ def make_manual_task(decision: RestoreTargets, *commands: str) -> ManualTask:
         commands_before.append(GUARD_OFF_COMMAND)
         if not decision.powered_off_others:
             commands_after.append(GUARD_ON_COMMAND)
-    return ManualTask(tuple(map(ManualCommand, (*commands_before, *commands, *commands_after))))
+    all_commands = (*commands_before, *commands, *commands_after)
+    return ManualTask(tuple(ManualCommand(command) for command in all_commands))
 
 
 def choose_manual_task_prompt(decision: RestoreTargets, question: str) -> str:

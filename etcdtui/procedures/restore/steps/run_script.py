@@ -110,7 +110,8 @@ def make_copy_to_host_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that stop etcd on the recovery host and copy its data."""
     recovery, host = decision.recovery, decision.recovery.host
-    data_directory, safety_copy_path = recovery.layout.resolve(recovery.layout.data), decision.safety_copy
+    data_directory = recovery.layout.resolve(recovery.layout.data)
+    safety_copy_path = decision.safety_copy
     args = (
         "sh",
         "-c",
@@ -137,7 +138,7 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             host=host,
             prechecks=(make_host_identity_check(recovery), check_pod_stopped(decision, recovery, "etcd")),
             already_done=check_safety_copy(decision),
-            goal=Goal(check_safety_copy(decision), 10.0),
+            goal=Goal(check_safety_copy(decision), timeout=10.0),
             cancel_note=f"The copy stops; {data_directory} stays as it is.",
             skippable=False,
             estimate=5.0 + decision.data_size / COPY_BYTES_PER_SECOND,
@@ -177,7 +178,7 @@ def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
             ),
             already_done=check_restored_etcd_started(decision),
             cancel_note=describe_script_cancellation(),
-            goal=Goal(check_script_completed(decision, "cluster-restore.sh"), 1.0),
+            goal=Goal(check_script_completed(decision, "cluster-restore.sh"), timeout=1.0),
             skippable=False,
             estimate=estimate_script_seconds(decision),
             changes=list_script_changes(decision),
@@ -195,8 +196,8 @@ def _make_current_restore_gate(context: StepContext, decision: RestoreDecision) 
 def _make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = None) -> Gate:
     """Return the gate before the script. Without ``now``, as in the plan, the backup's age is left out."""
     backup = decision.backup
-    seconds = None if now is None else compute_backup_age(backup.taken or None, now)
-    backup_age = "" if seconds is None else f"{format_duration(seconds)} old, "
+    age_seconds = None if now is None else compute_backup_age(backup.taken or None, now)
+    backup_age = "" if age_seconds is None else f"{format_duration(age_seconds)} old, "
     return Gate(
         GateKind.PHRASE,
         decision.phrase,
@@ -216,16 +217,16 @@ def _make_restore_gate(decision: RestoreDecision, lost: str, now: float | None =
 def locate_local_backup(decision: RestoreDecision, context: StepContext) -> Path:
     """Return the local directory of the backup's files, where they are now or will be after the download."""
     backup = decision.backup
-    return (
-        context.backup_locations.get_backup_directory(backup.local_directory_name)
-        if backup.host
-        else Path(backup.directory)
-    )
+    if backup.host:
+        return context.backup_locations.get_backup_directory(backup.local_directory_name)
+    return Path(backup.directory)
 
 
 @deferred_work
 def _verify_backup_again(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
-    backup, directory = decision.backup, locate_local_backup(decision, context)
+    """Download the backup if it is on a host, then verify its files, their checksums and their cluster."""
+    backup = decision.backup
+    directory = locate_local_backup(decision, context)
     if backup.host:
         download_from_host(
             context.runner(backup.host),
@@ -259,9 +260,8 @@ def _verify_backup_again(context: StepContext, report: Reporter, decision: Resto
         return CheckResult(False, f"The SHA-256 of the files in {directory} does not match the manifest.")
     origin = identify_origin(snapshot_result.facts, RunningCluster(openshift=context.view().openshift))
     if origin.is_foreign:
-        correct_stored_manifest(
-            directory / backup.snapshot.name, snapshot_result
-        )  # so that no other plan uses it
+        # Correct its manifest, so that no other plan uses this backup.
+        correct_stored_manifest(directory / backup.snapshot.name, snapshot_result)
         return CheckResult(False, f"{backup.snapshot.name} will not be restored. {origin.evidence}")
     return CheckResult(True, f"{snapshot_result.format_verdict(get_hint_style())} {resources_result.verdict}")
 
@@ -270,11 +270,12 @@ def _verify_backup_again(context: StepContext, report: Reporter, decision: Resto
 def _copy_backup_to_recovery_host(
     context: StepContext, report: Reporter, decision: RestoreDecision
 ) -> CheckResult:
+    """Copy the backup's two files into the restore directory on the recovery host, and check them."""
     backup, recovery = decision.backup, decision.recovery
     runner = context.runner(recovery.host)
     sudo = recovery.layout.sudo
     directory = locate_local_backup(decision, context)
-    if backup.host == recovery.host:
+    if backup.host == recovery.host:  # the files are on that host already, so copy them there first
         for file in backup.files:
             args = (
                 "sh",
@@ -291,9 +292,7 @@ def _copy_backup_to_recovery_host(
 
 @precheck(Refusal.FILE_CHANGED)
 def check_restore_directory(context: StepContext, decision: RestoreDecision) -> CheckResult:
-    """Check that the directory on the recovery host holds the two verified files, unchanged, and nothing
-    else.
-    """
+    """Check that the restore directory holds the two verified files, unchanged, and nothing else."""
     recovery, host = decision.recovery, decision.recovery.host
     runner, sudo = context.runner(host), recovery.layout.sudo
     result = runner.run(

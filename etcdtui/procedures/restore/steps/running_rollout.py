@@ -32,17 +32,19 @@ def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
         explanation="An installer of the etcd operator would start a stopped member again.",
         goal=Goal(
             _check_no_rollout(decision),
-            PROMPT_AFTER_SECONDS,
-            USUAL_WAIT_SECONDS,
-            "Keep waiting. If the rollout is stuck, skip this; etcdtui still checks for a running installer.",
+            timeout=PROMPT_AFTER_SECONDS,
+            usual_seconds=USUAL_WAIT_SECONDS,
+            alternatives="Keep waiting. If the rollout is stuck, skip this; "
+            "etcdtui still checks for a running installer.",
         ),
         added_later=True,
     )
 
 
 def _list_hosts_in_stop_order(decision: RestoreTargets) -> list[ControlPlaneNode]:
-    """List the hosts in the order in which they are stopped. In an undo, the others include the recovery
-    host.
+    """List the hosts in the order in which they are stopped.
+
+    Each is listed once, although in an undo the other hosts include the recovery host.
     """
     return list(dict.fromkeys((*decision.reachable_others, decision.recovery)))
 
@@ -52,8 +54,8 @@ def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckRe
     hosts = _list_hosts_in_stop_order(decision)
     try:
         pending = _describe_rollout(context.view(), hosts) or _describe_installers(context, decision, hosts)
-    # Waiting would not help. The checks before each stop will refuse.
     except Unreachable as error:
+        # Waiting would not help. The checks before each stop will refuse.
         return CheckResult(True, f"etcdtui checks for installers again before each stop. {error.message}")
     return CheckResult(
         not pending,
@@ -73,7 +75,8 @@ def check_no_installer(
     hosts = _list_hosts_in_stop_order(decision)
     if host is not None and context.get_fact(WAIT_STEP_KEY, WAS_IDLE_FACT):
         # A rollout that waits for an already stopped host would never finish.
-        rollout = _describe_rollout(context.view(), hosts[hosts.index(host) :])
+        hosts_still_to_stop = hosts[hosts.index(host) :]
+        rollout = _describe_rollout(context.view(), hosts_still_to_stop)
         if rollout:
             return refuse_during_rollout(
                 f"{rollout} It could start etcd again, so it must finish first. If it is stuck, abandon this "

@@ -24,10 +24,13 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
 from etcdtui.text import format_size, sanitize
 
-FRESH_BACKUP_STEP_KEY, CONTINUE_WITHOUT_STEP_KEY = "fresh", "without"
+FRESH_BACKUP_STEP_KEY = "fresh"
+CONTINUE_WITHOUT_STEP_KEY = "without"
 BACKUP_TIMEOUT = 900  # seconds; a snapshot from a hung member would never finish
 REFRESH_TIMEOUT = 10.0  # seconds for querying every source again
 RESERVE_BYTES = 64 << 20  # free space required beyond the snapshot
+BACKUP_BYTES_PER_SECOND = 50 << 20  # for time estimates
+TIMED_OUT_EXIT_CODE = 124  # of the timeout command
 
 _TAKE_BACKUP_SCRIPT = load_script("restore/take_backup")
 
@@ -51,12 +54,17 @@ def choose_fresh_backup_host(survey: Survey) -> FreshBackup:
 
 def make_fresh_backup_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     step = _make_fresh_backup_step(decision)
-    return (step, _make_continue_without_backup_step()) if isinstance(step.action, HostJob) else (step,)
+    is_backup_planned = isinstance(step.action, HostJob)
+    if is_backup_planned:
+        return (step, _make_continue_without_backup_step())
+    return (step,)
 
 
 def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
+    """Return the step that takes the fresh backup. If no host can take one, the step is always skipped."""
     title = "Back up the current state"
-    fresh, node = decision.fresh, _find_fresh_backup_node(decision)
+    fresh = decision.fresh
+    node = _find_fresh_backup_node(decision)
     if node is None:
         explanation = "It may be needed if the restore fails."
         result = CheckResult(True, fresh.why or "No etcd member responds.")
@@ -91,9 +99,9 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
         host=node.host,
         prechecks=(make_host_identity_check(node),),
         skip_if=_check_backup_impossible(decision, node),
-        goal=Goal(check_fresh_backup_taken(decision, node), 10.0),
+        goal=Goal(check_fresh_backup_taken(decision, node), timeout=10.0),
         cancel_note=f"The script stops. What it left in {directory} is not a usable backup.",
-        estimate=10.0 + fresh.size / (50 << 20),
+        estimate=10.0 + fresh.size / BACKUP_BYTES_PER_SECOND,
         changes=(StepChange(f"a fresh backup is in {directory}", host=node.host),),
         derive_changes=lambda history: (_make_fresh_backup_change(node, directory, history),),
     )
@@ -111,11 +119,11 @@ def _make_continue_without_backup_step() -> Step:
     """
 
     def check_prompt_not_needed(context: StepContext) -> CheckResult:
-        was_passed_over = context.get_fact(FRESH_BACKUP_STEP_KEY, "not_needed") is True
-        return CheckResult(
-            not was_passed_over,
-            "none was tried." if was_passed_over else "it was taken, or skipped with a reason.",
-        )
+        # This fact is recorded when the step's ``skip_if`` passes, that is, if no backup was possible.
+        was_impossible = context.get_fact(FRESH_BACKUP_STEP_KEY, "not_needed") is True
+        if was_impossible:
+            return CheckResult(False, "none was tried.")
+        return CheckResult(True, "it was taken, or skipped with a reason.")
 
     def make_gate(context: StepContext) -> Gate:
         return Gate(
@@ -154,10 +162,12 @@ def _check_backup_impossible(
         host_report = fetch_host_report(context, host) if host is not None else None
     except EtcdTuiError as exc:
         return CheckResult(True, f"{node.host} cannot be checked: {exc.message} {consequence}")
-    free_bytes = host_report.disks.get("folder", (0, ""))[0] if host_report is not None else 0
+    free_bytes = 0
+    if host_report is not None:
+        free_bytes, _ = host_report.disks.get("folder", (0, ""))
     required_bytes = decision.fresh.size + RESERVE_BYTES
     if node == decision.recovery:
-        # The restore itself has priority.
+        # Leave enough space for the restore itself, which has priority.
         required_bytes += decision.backup.size + decision.data_size + decision.backup.snapshot.size
     if free_bytes < required_bytes:
         directory = decision.fresh_backup_directory
@@ -203,7 +213,7 @@ def _make_failure_explainer(node: ControlPlaneNode) -> Callable[[int, str], str]
     def explain_failure(exit_code: int, output: str) -> str:
         prefix = f"No fresh backup could be taken on {node.host}: "
         advice = " Nothing has been stopped. Try again, or skip it: the data on every host is kept."
-        if exit_code == 124:
+        if exit_code == TIMED_OUT_EXIT_CODE:
             return f"{prefix}it did not finish within {BACKUP_TIMEOUT // 60} min.{advice}"
         reason = sanitize(stderr_causes.find_last_error_line(output), 200) or "the script printed nothing"
         return f"{prefix}{reason} (exit code {exit_code}).{advice}"

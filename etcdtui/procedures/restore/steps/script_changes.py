@@ -1,10 +1,8 @@
-"""The changes that OpenShift's restore scripts make on the recovery host, as expected and as found in their
-output.
-"""
+"""The changes that OpenShift's restore scripts make on the recovery host: expected ones and actual ones."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import replace
 
 from etcdtui.guidance.current_hints import format_key
@@ -46,7 +44,8 @@ def list_script_changes(decision: RestoreTargets) -> tuple[StepChange, ...]:
                 undo_sources=locations,
             ),
         )
-    return (_make_old_data_change(decision), *_iter_manifest_changes(decision))
+    manifest_changes = [_make_old_manifest_change(decision, pod) for pod in decision.non_etcd_pods_to_stop]
+    return (_make_old_data_change(decision), *manifest_changes)
 
 
 def _make_old_data_change(decision: RestoreTargets) -> StepChange:
@@ -56,26 +55,29 @@ def _make_old_data_change(decision: RestoreTargets) -> StepChange:
     )
 
 
-def _iter_manifest_changes(decision: RestoreTargets) -> Iterator[StepChange]:
-    for pod in decision.pods_to_stop:
-        if pod != "etcd":  # etcd's manifest is moved before the script runs
-            destination = decision.get_script_manifest_path(pod)
-            yield make_manifest_move_change(decision.recovery, pod, destination, f"the old manifest of {pod}")
+def _make_old_manifest_change(decision: RestoreTargets, pod: str) -> StepChange:
+    """Declare the script's move of a pod's manifest. etcd's manifest is moved before the script runs."""
+    destination = decision.get_script_manifest_path(pod)
+    return make_manifest_move_change(decision.recovery, pod, destination, f"the old manifest of {pod}")
 
 
 def make_script_change_reporter(decision: RestoreTargets) -> ChangesFromHistory:
     """Return a function that reports the script's changes, as far as its output shows them."""
 
     def list_changes(history: StepHistory) -> Iterable[StepChange]:
-        progress, host = parse_script_progress(history.all_output), decision.recovery.host
-        script_label = f"the script {decision.script_path.rpartition('/')[2]}"
-        if not history.statuses or (history.announced and history.status is None):
+        progress = parse_script_progress(history.all_output)
+        host = decision.recovery.host
+        _, _, script_name = decision.script_path.rpartition("/")
+        script_label = f"the script {script_name}"
+        has_no_exit_code = not history.statuses or (history.announced and history.status is None)
+        if has_no_exit_code:
             yield _make_still_running_change(decision, script_label)
             return
         succeeded = 0 in history.statuses
         moved_files = succeeded or bool(progress.moved_manifests) or progress.old_data_moved
         outcome = "was run" if succeeded else f"exited with code {history.statuses[-1]}"
         if moved_files:
+            # Turn the sentence into a clause, without its capital letter and full stop.
             detail = f": {progress.message[0].lower()}{progress.message[1:-1]}"
         else:
             detail = ", without changing anything"
@@ -102,17 +104,16 @@ def _make_still_running_change(decision: RestoreTargets, script_label: str) -> S
 def _iter_moves_from_progress(
     decision: RestoreTargets, progress: ScriptProgress, *, succeeded: bool
 ) -> Iterable[StepChange]:
+    """Yield the moves that the script made. A move is certain only if the script's output shows it."""
     if isinstance(decision, QuorumDecision):
         yield from list_script_changes(decision)
         return
     if succeeded or progress.old_data_moved:
         yield replace(_make_old_data_change(decision), is_certain=progress.old_data_moved)
-    for pod, change in zip(
-        (name for name in decision.pods_to_stop if name != "etcd"),
-        _iter_manifest_changes(decision),
-        strict=True,
-    ):
-        yield replace(change, is_certain=progress.old_data_moved or pod in progress.moved_manifests)
+    for pod in decision.non_etcd_pods_to_stop:
+        # The script moves the old data only after it has moved all manifests.
+        is_certain = progress.old_data_moved or pod in progress.moved_manifests
+        yield replace(_make_old_manifest_change(decision, pod), is_certain=is_certain)
 
 
 def describe_script_cancellation() -> str:

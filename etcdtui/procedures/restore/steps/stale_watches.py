@@ -1,6 +1,4 @@
-"""Detects whether API clients have stale watches, by comparing revisions and testing a watch from before the
-restore.
-"""
+"""Detects whether API clients have stale watches, by comparing revisions and testing an old watch."""
 
 from __future__ import annotations
 
@@ -54,9 +52,9 @@ class StaleWatchRisk:
         if not self.clients_may_be_stale:
             if self.was_bumped and self.watch_result is WatchResult.GONE:
                 return f"{self.watch_message}, so clients relist"
-            return CLIENTS_UP_TO_DATE_NOTE + (
-                f"; {self.watch_message}" if self.watch_result is WatchResult.UNTRIED else ""
-            )
+            if self.watch_result is WatchResult.UNTRIED:
+                return f"{CLIENTS_UP_TO_DATE_NOTE}; {self.watch_message}"
+            return CLIENTS_UP_TO_DATE_NOTE
         if self.was_bumped:
             return f"it was raised above that, but {self.watch_message}, so clients do not relist"
         if self.start_revision > self.highest_revision:
@@ -73,10 +71,12 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
 
     This uses facts recorded by earlier steps, because rollouts eventually write past every old revision.
     """
-    start_revision, copied_revision = (context.get_fact(key, "revision") or 0 for key in ("etcd", "safe"))
+    start_revision = context.get_fact("etcd", "revision") or 0
+    copied_revision = context.get_fact("safe", "revision") or 0  # of the safety copy
     highest_revision = get_highest_revision_before_restore(decision, context)
     if isinstance(decision, RestoreDecision):
-        restored_revision, nothing_lost = decision.backup.revision, False
+        restored_revision = decision.backup.revision
+        nothing_lost = False
     else:  # A survivor's data is complete if it is the newest.
         restored_revision = copied_revision or decision.highest_revision
         nothing_lost = 0 < highest_revision <= restored_revision and not decision.accept
@@ -87,14 +87,15 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     watch_result = WatchResult[recorded_result] if recorded_result else None
     step_message = context.get_step_message(WATCH_STEP_KEY)
     watch_message = f"{step_message[:1].lower()}{step_message[1:].rstrip('.')}" if watch_result else ""
-    clients_will_relist = was_bumped and not (watch_result is not None and watch_result.missed_relist)
+    missed_relist = watch_result is not None and watch_result.missed_relist
+    clients_will_relist = was_bumped and not missed_relist
     return StaleWatchRisk(
-        start_revision,
-        highest_revision,
-        not (clients_will_relist or nothing_lost),
-        was_bumped,
-        watch_result,
-        watch_message,
+        start_revision=start_revision,
+        highest_revision=highest_revision,
+        clients_may_be_stale=not (clients_will_relist or nothing_lost),
+        was_bumped=was_bumped,
+        watch_result=watch_result,
+        watch_message=watch_message,
     )
 
 
@@ -133,6 +134,7 @@ def _make_watch_result_facts(result: WatchResult) -> dict[str, str]:
 
 @deferred_work
 def _test_old_watch(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
+    """Start a watch from the highest revision before the restore, and record how the API responds."""
     highest_revision = assess_stale_watches(decision, context).highest_revision
     if not highest_revision:
         reason = "no earlier revision is known"

@@ -74,12 +74,10 @@ def make_confirm_off_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 
 def make_stop_other_hosts_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that stop all other hosts, one at a time."""
-    steps = (
-        step
-        for node in decision.reachable_others
-        for step in make_stop_host_steps(decision, node, *list_stop_checks(decision, node))
-    )
-    return (make_confirm_stop_step(decision, "etcd and the API"), *steps)
+    steps = [make_confirm_stop_step(decision, "etcd and the API")]
+    for node in decision.reachable_others:
+        steps += make_stop_host_steps(decision, node, *list_stop_checks(decision, node))
+    return tuple(steps)
 
 
 def format_affected_hosts(decision: RestoreTargets) -> str:
@@ -147,11 +145,11 @@ def check_quorum_still_lost(
             "Quorum was lost when this was planned, but its state is unknown now: "
             f"{health.summary} Check the cluster, then plan again.",
         )
+    subject = "nothing more" if stopping_started else "nothing"
     return CheckResult(
         False,
-        f"Quorum has returned, so nothing {'more ' if stopping_started else ''}will be stopped. "
-        f"{health.summary} Plan "
-        "again if a restore is still needed.",
+        f"Quorum has returned, so {subject} will be stopped. "
+        f"{health.summary} Plan again if a restore is still needed.",
     )
 
 
@@ -165,7 +163,8 @@ def make_can_stop_check(decision: RestoreTargets, node: ControlPlaneNode) -> Che
     After a crash and a resume, hours may have passed since the confirmation, and the cluster may be working
     again.
     """
-    is_first_host = node.host == (*decision.reachable_others, decision.recovery)[0].host
+    hosts_in_stop_order = (*decision.reachable_others, decision.recovery)
+    is_first_host = node.host == hosts_in_stop_order[0].host
     check_quorum_lost = check_quorum_still_lost(decision, stopping_started=not is_first_host)
 
     def check(context: StepContext) -> CheckResult:
@@ -198,12 +197,14 @@ def make_move_data_step(
     decision: RestoreTargets, node: ControlPlaneNode, why: str = EMPTY_DATA_DIR_REASON
 ) -> Step:
     """Return the step that moves the data away, once nothing is using it."""
-    destination, location_note, later_destination = decision.get_moved_data_path(node), "", ""
-    if node.host not in decision.beside:
+    destination = decision.get_moved_data_path(node)
+    location_note = ""
+    later_destination = ""
+    stays_inside_data_directory = node.host not in decision.beside
+    if stays_inside_data_directory:
         location_note = f" {describe_mounted_data(node.host, node.layout)}"
-        later_destination = node.layout.build_old_data_path(
-            f"restore-{decision.stamp}"
-        )  # where :leftovers moves it
+        # The :leftovers command may move it there later.
+        later_destination = node.layout.build_old_data_path(f"restore-{decision.stamp}")
     return Step(
         key=f"aside {node.host}",
         title=f"Move the data of {node.host}",
