@@ -183,8 +183,11 @@ class NotAllowed(EtcdTuiError):
         code: Refusal = Refusal.UNSPECIFIED,
         next_step: NextStep | None = None,
     ) -> None:
-        super().__init__(message, hint or (next_step.message if next_step else ""))
-        self.code, self.next_step = code, next_step
+        if not hint and next_step:
+            hint = next_step.message
+        super().__init__(message, hint)
+        self.code = code
+        self.next_step = next_step
 
 
 class NothingToDo(NotAllowed):

@@ -74,7 +74,7 @@ class ProgressMeter:
 
     def __init__(self, name: str, total: int, on_progress: TransferCallback | None) -> None:
         self._name, self._total, self._on_progress = name, total, on_progress
-        self._samples: deque[tuple[float, int]] = deque()
+        self._samples: deque[tuple[float, int]] = deque()  # the time and the bytes done, oldest first
         self._last_report_time = 0.0
 
     def update(self, done: int, note: str = "") -> None:
@@ -86,7 +86,10 @@ class ProgressMeter:
             return
         self._last_report_time = now
         self._samples.append((now, done))
-        while len(self._samples) > 2 and now - self._samples[0][0] > _RATE_WINDOW_SECONDS:
+        while len(self._samples) > 2:
+            oldest_time, _ = self._samples[0]
+            if now - oldest_time <= _RATE_WINDOW_SECONDS:
+                break
             self._samples.popleft()
         if self._on_progress is None:
             return
@@ -103,13 +106,17 @@ class PartialFile:
     """
 
     def __init__(self, target: Path) -> None:
-        self.target, self.part_path = target, target.with_name(target.name + PART_SUFFIX)
+        self.target = target
+        self.part_path = target.with_name(target.name + PART_SUFFIX)
         self._writeback_offset = 0
         with translate_os_errors(f"{self.part_path} cannot be written"):
             self._fd = self._open()
         self.length = os.fstat(self._fd).st_size
 
     def _open(self) -> int:
+        """Open and lock the ``.part`` file, and return its descriptor. Retry if it is renamed in the
+        meantime.
+        """
         while True:
             fd = os.open(self.part_path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
             try:
@@ -160,7 +167,8 @@ class PartialFile:
         with translate_os_errors(f"{self.part_path} cannot be read"):
             os.ftruncate(self._fd, length)
             os.lseek(self._fd, 0, os.SEEK_SET)
-            self.length, self._writeback_offset = length, length
+            self.length = length
+            self._writeback_offset = length
             remaining = length
             while remaining and (block := os.read(self._fd, min(BLOCK_BYTES, remaining))):
                 digest.update(block)
@@ -189,7 +197,7 @@ class PartialFile:
 
     def discard(self) -> None:
         """Delete the ``.part`` file."""
-        self.length = 0
+        self.length = 0  # close() deletes an empty file
         with translate_os_errors(f"{self.part_path} cannot be removed"):
             self.close()
 
@@ -204,6 +212,7 @@ class PartialFile:
                 raise make_file_exists_error(self.target) from exc
             except OSError as exc:
                 if exc.errno not in _LINK_UNSUPPORTED_ERRNOS:
+                    # This file system has no hard links, so check the name and then rename.
                     raise
                 if os.path.lexists(self.target):
                     raise make_file_exists_error(self.target) from exc
@@ -245,8 +254,7 @@ def ensure_private_directory(directory: Path) -> None:
     if mode & 0o077:
         raise NotAllowed(
             f"{directory} is accessible to others (mode {mode:o}), "
-            "but a backup contains all of the cluster's "
-            "secrets.",
+            "but a backup contains all of the cluster's secrets.",
             f"Choose another directory, or run: chmod 700 {directory}",
             code=Refusal.UNSAFE_FILE,
         )

@@ -17,6 +17,9 @@ _TRAILING_COMMAND_PATTERN = re.compile(
     r"(?<=: )etcdtui(?: --\w+ (?:'[^']*'|\S+))*(?: (?:'[^']*'|[\w.:/-]+)){1,4}$"
 )
 PROGRESS_BAR_WIDTH = 16  # columns
+MIN_WRAP_WIDTH = 40  # columns
+MIN_TEXT_WIDTH = 20  # columns that the indentation of a continuation line must leave free
+_ERASE_LINE = "\r\x1b[K"
 
 
 def wrap_for_terminal(line: str, stream: TextIO | None = None, *, column: int = 0) -> str:
@@ -29,11 +32,18 @@ def wrap_for_terminal(line: str, stream: TextIO | None = None, *, column: int = 
     if len(line) <= width or not is_terminal(sys.stdout if stream is None else stream):
         return line
     prefix = _LINE_PREFIX_PATTERN.match(line)
-    indent = " " * min(column or (prefix.end() if prefix else 0), max(0, width - 20))
+    text_column = column or (prefix.end() if prefix else 0)
+    indent = " " * min(text_column, max(0, width - MIN_TEXT_WIDTH))
+    # The spaces of a trailing command become NUL characters for a moment, so that it is not broken up.
     line = _TRAILING_COMMAND_PATTERN.sub(lambda command: command[0].replace(" ", "\0"), line)
-    return textwrap.fill(
-        line, max(width, 40), subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
-    ).replace("\0", " ")
+    wrapped = textwrap.fill(
+        line,
+        max(width, MIN_WRAP_WIDTH),
+        subsequent_indent=indent,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
+    return wrapped.replace("\0", " ")
 
 
 def truncate_to_terminal(line: str, reserved_columns: int = 0) -> str:
@@ -43,7 +53,8 @@ def truncate_to_terminal(line: str, reserved_columns: int = 0) -> str:
     """
     available_width = shutil.get_terminal_size().columns - 1 - reserved_columns
     for end, character in enumerate(line):
-        available_width -= 2 if unicodedata.east_asian_width(character) in "WF" else 1
+        is_wide = unicodedata.east_asian_width(character) in ("W", "F")
+        available_width -= 2 if is_wide else 1
         if available_width < 0:
             return f"{line[: max(0, end - 1)]}…"
     return line
@@ -55,7 +66,8 @@ def format_progress_bar(done: int, total: int) -> str:
     from rich.console import Console
 
     segments = Console(width=PROGRESS_BAR_WIDTH).render(Bar(total, 0, done))
-    return f"▕{''.join(segment.text for segment in segments).rstrip(chr(10))}▏"
+    bar = "".join(segment.text for segment in segments).rstrip("\n")
+    return f"▕{bar}▏"
 
 
 def is_terminal(stream: TextIO | None) -> bool:
@@ -88,15 +100,13 @@ class StatusLine:
 
     def update(self, line: str) -> None:
         if is_terminal(self._stream) and os.environ.get("TERM") != "dumb":
-            print_line(f"\r\x1b[K{truncate_to_terminal(line)}", self._stream, end="")
+            print_line(f"{_ERASE_LINE}{truncate_to_terminal(line)}", self._stream, end="")
             self._is_showing = True
 
     def print_permanent(self, line: str, *, no_wrap: bool = False) -> None:
         """Print a line that stays on the screen. Set ``no_wrap`` for a command, which must not be wrapped."""
-        print_line(
-            self._take_erase_sequence() + (line if no_wrap else wrap_for_terminal(line, self._stream)),
-            self._stream,
-        )
+        text = line if no_wrap else wrap_for_terminal(line, self._stream)
+        print_line(self._take_erase_sequence() + text, self._stream)
 
     def clear(self) -> None:
         """Remove the status line."""
@@ -104,7 +114,9 @@ class StatusLine:
             print_line(erase_sequence, self._stream, end="")
 
     def _take_erase_sequence(self) -> str:
-        erase_sequence, self._is_showing = ("\r\x1b[K" if self._is_showing else ""), False
+        """Return the sequence that erases the status line, if one is showing, and mark it as erased."""
+        erase_sequence = _ERASE_LINE if self._is_showing else ""
+        self._is_showing = False
         return erase_sequence
 
 

@@ -35,9 +35,9 @@ def _sanitize_character(character: str) -> str:
     category = unicodedata.category(character)
     if category == "Cf":  # invisible, and some reverse the direction of the following text
         return ""
-    if category == "Cc":
+    if category == "Cc":  # a control character
         return f"\\x{ord(character):02x}"
-    if category in {"Cs", "Co", "Cn", "Zl", "Zp"}:
+    if category in {"Cs", "Co", "Cn", "Zl", "Zp"}:  # surrogate, private, unassigned, line or paragraph break
         return "\ufffd"
     return character
 
@@ -49,9 +49,9 @@ def format_size(byte_count: float | None) -> str:
     import humanize
 
     with_decimal = humanize.naturalsize(byte_count, gnu=True)
-    return (
-        with_decimal if len(with_decimal) < 5 else humanize.naturalsize(byte_count, gnu=True, format="%.0f")
-    )
+    if len(with_decimal) < 5:  # 1.2G keeps its decimal, 92.0M does not
+        return with_decimal
+    return humanize.naturalsize(byte_count, gnu=True, format="%.0f")
 
 
 def format_milliseconds(seconds: float | None) -> str:
@@ -59,7 +59,7 @@ def format_milliseconds(seconds: float | None) -> str:
     if seconds is None:
         return "–"
     value = seconds * 1000
-    return f"{value:.1f}" if value < 99.95 else f"{value:.0f}"
+    return f"{value:.1f}" if value < 99.95 else f"{value:.0f}"  # 99.95 would round to 100.0
 
 
 def format_duration(seconds: float | None) -> str:
@@ -98,7 +98,9 @@ def describe_exception(exc: BaseException, default: str = "") -> str:
 
 def format_count(number: int, singular: str, plural: str | None = None) -> str:
     """Format a number with its noun, such as "1 voter" or "2 voters"."""
-    return f"{number} {singular if number == 1 else plural or singular + 's'}"
+    if number == 1:
+        return f"{number} {singular}"
+    return f"{number} {plural or singular + 's'}"
 
 
 def join_with_and(items: Sequence[str]) -> str:
@@ -120,12 +122,10 @@ def format_shell_command(argv: Sequence[str]) -> str:
     parts: list[str] = []
     remaining = list(argv)
     while remaining:
-        is_shell_script = (
-            remaining[0].rpartition("/")[2] in _SHELLS and len(remaining) > 3 and remaining[1] == "-c"
-        )
-        if is_shell_script and "\n" in remaining[2]:
-            parts += [remaining[0], f"[script {remaining[3]}]"]
-            remaining = remaining[4:]
-        else:
-            parts.append(shlex.quote(remaining.pop(0)))
+        match remaining:
+            case [shell, "-c", script, name, *rest] if shell.rpartition("/")[2] in _SHELLS and "\n" in script:
+                parts += [shell, f"[script {name}]"]
+                remaining = rest
+            case _:
+                parts.append(shlex.quote(remaining.pop(0)))
     return " ".join(parts)

@@ -65,9 +65,8 @@ def find_marked_processes(marker: str, directory: str = "") -> list[int]:
     The lab's SSH sessions and rehearsals leave such processes behind. With ``directory``, return only those
     whose home is below it.
     """
-    return find_processes_with_variable(
-        f"{MARKER_VARIABLE}={marker}", f"HOME={directory}/" if directory else ""
-    )
+    home_prefix = f"HOME={directory}/" if directory else ""
+    return find_processes_with_variable(f"{MARKER_VARIABLE}={marker}", home_prefix)
 
 
 def find_processes_with_variable(variable: str, prefix: str = "") -> list[int]:
@@ -134,7 +133,9 @@ def _list_processes() -> Iterator[tuple[int, int, str]]:
             yield int(pid), int(parent), state
         return
     for process_id, stat in _read_proc_files("stat"):
-        state, parent = stat.rpartition(b")")[2].decode().split()[:2]
+        # The format is "PID (command) state parent ...", and the command may itself contain parentheses.
+        _, _, after_command = stat.rpartition(b")")
+        state, parent = after_command.decode().split()[:2]
         yield process_id, int(parent), state
 
 

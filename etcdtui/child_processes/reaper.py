@@ -21,6 +21,7 @@ from typing import TextIO
 from etcdtui.child_processes import processes
 
 LATE_CHILD_TIMEOUT = 60.0  # seconds to keep looking for a child that holds the tether
+KILL_TIMEOUT = 3.0  # seconds to wait for killed processes to exit
 
 
 class Reaper:
@@ -98,6 +99,7 @@ def run_reaper(pipe: TextIO, tether: int) -> None:
     deadline = time.monotonic() + LATE_CHILD_TIMEOUT
     tether_poll = select.poll()
     tether_poll.register(tether, select.POLLIN)
+    # The tether becomes readable when the last process that inherited it has exited.
     while not tether_poll.poll(50) and time.monotonic() < deadline:
         _kill_processes(set(), markers)
     for path in paths:
@@ -112,10 +114,11 @@ def _kill_processes(group_leaders: set[int], markers: set[str]) -> None:
     for group in group_leaders:
         processes.signal_group(group, signal.SIGKILL)
     processes.signal_all((pid for pid in pids if pid != os.getpid()), signal.SIGKILL)
-    processes.wait_for_exit(pids, 3.0)
+    processes.wait_for_exit(pids, KILL_TIMEOUT)
 
 
 def _remove_path(path: Path) -> None:
+    """Remove a file or a directory tree, retrying for up to five seconds."""
     for _ in range(50):
         with contextlib.suppress(OSError):
             if path.is_dir() and not path.is_symlink():

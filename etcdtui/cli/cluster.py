@@ -23,13 +23,20 @@ if TYPE_CHECKING:
 
 
 def _load_config(options: argparse.Namespace) -> Config:
+    """Load the clusters from the first source that applies.
+
+    The sources are --config, the other flags that select a cluster, the default clusters.toml, and the
+    default kubeconfig.
+    """
     from etcdtui.config import clusters
     from etcdtui.config.user import get_config_path
 
     flags = vars(options)
-    source_flags = [flag for flag in ("config", "ssh", "kubeconfig") if flag in flags]
-    if "config" in source_flags and len(source_flags) > 1:
-        raise ConfigError(f"--config and --{source_flags[1]} both select a cluster. Use only one of them.")
+    conflicting_flags = [flag for flag in ("ssh", "kubeconfig") if flag in flags]
+    if "config" in flags and conflicting_flags:
+        raise ConfigError(
+            f"--config and --{conflicting_flags[0]} both select a cluster. Use only one of them."
+        )
     if "config" in flags and "context" in flags:
         raise ConfigError(
             "--context selects a kubeconfig context and cannot be used with --config.",
@@ -57,6 +64,10 @@ def _load_config(options: argparse.Namespace) -> Config:
 
 
 def _select_by_flags(flags: dict[str, Any]) -> ClusterConfig:
+    """Return the cluster that --ssh, --kubeconfig and --context select.
+
+    It is read-only if clusters.toml exists but cannot be read.
+    """
     from etcdtui.config.selection import select_context, select_host
     from etcdtui.config.user import get_config_path
 
@@ -65,9 +76,8 @@ def _select_by_flags(flags: dict[str, Any]) -> ClusterConfig:
     if "ssh" not in flags:
         selected = select_context(kubeconfig, context, configured)
     else:
-        # The context is in oc's default kubeconfig
         if kubeconfig is None and context is not None:
-            kubeconfig = ""
+            kubeconfig = ""  # look for the context in oc's default kubeconfig
         selected = select_host(flags["ssh"], kubeconfig, context, configured)
     if problem is None:
         return selected
@@ -83,7 +93,8 @@ def read_configured_clusters(path: Path) -> tuple[tuple[ClusterConfig, ...], str
     from etcdtui.config.clusters import load_config
 
     try:
-        return (load_config(path).clusters if os.path.exists(path) else ()), None
+        clusters = load_config(path).clusters if os.path.exists(path) else ()
+        return clusters, None
     except ConfigError as error:
         return (), f"{error} Until the file is fixed or removed, all clusters are opened read-only."
 
@@ -93,6 +104,7 @@ def _select_cluster(config: Config, name: str | None) -> ClusterConfig:
 
     if config.path is not None:
         return select_configured_cluster(config.get_cluster(name), config.clusters)
+    # Without a file, the flags selected exactly one cluster, which also answers to its former names.
     only_cluster = config.get_cluster(None)
     return only_cluster if name in only_cluster.former_names else config.get_cluster(name)
 
@@ -124,9 +136,7 @@ def list_backup_directories(options: argparse.Namespace) -> SearchDirectories:
     ]
     try:
         config = _load_config(options)
-        names = (
-            [flags["cluster"]] if "cluster" in flags else [candidate.name for candidate in config.clusters]
-        )
+        names = [flags["cluster"]] if "cluster" in flags else [cluster.name for cluster in config.clusters]
         clusters = [_select_cluster(config, name) for name in names]
     except ConfigError:
         if selecting_flags:
@@ -140,7 +150,8 @@ def list_backup_directories(options: argparse.Namespace) -> SearchDirectories:
             for directory in list_shared_directories(candidate, load_saved_inventory(candidate))
         )
         return (*dict.fromkeys(directories), *shared_dirs)
-    directories += sorted(path for path in get_backups_directory("").parent.glob("*") if path.is_dir())
+    backups_root = get_backups_directory("").parent  # it has one directory for each cluster
+    directories += sorted(path for path in backups_root.glob("*") if path.is_dir())
     return tuple(dict.fromkeys(directories))
 
 

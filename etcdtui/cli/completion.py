@@ -39,6 +39,7 @@ def _print_script(commands: Commands, shell: str) -> int:
 
 
 def _add_value_completions(parser: argparse.ArgumentParser, file_completion: object) -> None:
+    """Tell shtab how to complete topics, lab actions and paths, in ``parser`` and all its subcommands."""
     from etcdtui.lab.faults.actions import ACTIONS
     from etcdtui.manual.pages import FORMER_TOPICS, list_pages
 

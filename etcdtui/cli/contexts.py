@@ -50,9 +50,8 @@ class Contexts:
     def list_entries(self) -> tuple[list[MenuEntry], list[str]]:
         """Return the clusters, and an error message for each file that could not be read."""
         targets, problems = self._find_targets()
-        return [
-            MenuEntry(name, target.origin, name == self.current) for name, target in targets.items()
-        ], problems
+        entries = [MenuEntry(name, target.origin, name == self.current) for name, target in targets.items()]
+        return entries, problems
 
     def prepare(self, name: str) -> None:
         """Prepare the cluster for ``switch_to`` without connecting to it. Raises EtcdTuiError."""
@@ -64,13 +63,16 @@ class Contexts:
 
     def switch_to(self, name: str) -> Cluster:
         """Make the prepared cluster the current one and return it."""
-        cluster, self._prepared, self.current = self._prepared[name], {}, name
+        cluster = self._prepared[name]
+        self._prepared = {}
+        self.current = name
         return cluster
 
     def _apply_read_only(self, config: ClusterConfig) -> ClusterConfig:
         return replace(config, read_only=True) if self._read_only else config
 
     def _find_targets(self) -> tuple[dict[str, _Target], list[str]]:
+        """Return the available clusters by name, and an error message for each unreadable file."""
         configured, problem = read_configured_clusters(self._config_path)
         problems = [problem] if problem else []
         servers: dict[str, KubeconfigServer] = {}
@@ -81,7 +83,7 @@ class Contexts:
         targets: dict[str, _Target] = {}
 
         def add_target(kind: str, name: str, target: _Target) -> None:
-            while name in targets:
+            while name in targets:  # prefix the name until it is unique
                 name = f"{kind}/{name}"
             targets[name] = target
 
@@ -92,21 +94,15 @@ class Contexts:
             config = select_listed_context(self._kubeconfig, name, configured)
             return replace(config, read_only=True) if problem else config
 
-        if not (
-            self._initial_is_from_file
-            and any(cluster_config.name == self._initial_config.name for cluster_config in configured)
-        ):
+        configured_names = {cluster_config.name for cluster_config in configured}
+        is_initial_listed = self._initial_is_from_file and self._initial_config.name in configured_names
+        if not is_initial_listed:
             add_target("", self._initial_config.name, _Target("as started", self._configure_initial_cluster))
         for cluster_config in configured:
-            add_target(
-                "config",
-                cluster_config.name,
-                _Target(
-                    self._config_path.name, partial(select_configured_cluster, cluster_config, configured)
-                ),
-            )
+            configure = partial(select_configured_cluster, cluster_config, configured)
+            add_target("config", cluster_config.name, _Target(self._config_path.name, configure))
         for name, server in servers.items():
-            origin = urlsplit(server.url).netloc.rpartition("@")[2]
+            _, _, origin = urlsplit(server.url).netloc.rpartition("@")  # without any credentials
             add_target("context", name, _Target(origin, partial(configure_context, name)))
         return targets, problems
 

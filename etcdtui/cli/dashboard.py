@@ -43,7 +43,8 @@ def _run_with_context_switching(options: argparse.Namespace, config: ClusterConf
     def make_app(cluster: Cluster) -> EtcdTui:
         return EtcdTui(cluster, Operations(cluster, get_state_directory()), contexts=contexts)
 
-    contexts, cluster = Contexts(options, config), make_cluster(config)
+    contexts = Contexts(options, config)
+    cluster = make_cluster(config)
     while True:
         app = _run_app(cluster, make_app, mouse=not options.no_mouse)
         if app.return_code or app.next_context is None:

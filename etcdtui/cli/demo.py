@@ -22,7 +22,7 @@ DEFAULT_NODE_COUNT = 3
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
-    """Add the ``demo`` command, and the ``run_lab_command`` command, which parses its own arguments."""
+    """Add the ``demo`` command, and the ``lab`` command, which parses its own arguments."""
     demo = commands.add_parser(
         "demo",
         description="Start a simulated OpenShift control plane with real etcd on this machine, and open "
@@ -81,6 +81,7 @@ def _run_demo_command(options: argparse.Namespace) -> int:
 
 
 def _run_demo(options: argparse.Namespace) -> int:
+    """Start a lab, take a first backup of it, and open the dashboard with the fault menu."""
     from dataclasses import replace
 
     from etcdtui.config.user import get_state_directory
@@ -91,7 +92,8 @@ def _run_demo(options: argparse.Namespace) -> int:
         raise ConfigError(
             "The demo's dashboard needs a terminal.", "To start only the cluster, run: etcdtui lab up DIR"
         )
-    with start_lab(options, DEFAULT_NODE_COUNT if options.nodes is None else options.nodes) as (lab, cluster):
+    node_count = DEFAULT_NODE_COUNT if options.nodes is None else options.nodes
+    with start_lab(options, node_count) as (lab, cluster):
         if vars(options).get("read_only"):
             cluster = replace(cluster, read_only=True)
         print("taking and verifying a backup")

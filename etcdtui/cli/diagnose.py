@@ -45,6 +45,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_diagnose_command(options: argparse.Namespace) -> int:
+    """Diagnose the selected members, print the diagnoses with problems first, and return the exit code."""
     from etcdtui.model.cluster.member_state import build_member_rows
     from etcdtui.model.cluster.probe import MemberProbeResult
     from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
@@ -68,16 +69,19 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
             if bottleneck.confidence is not Confidence.UNSURE
         }
         # A slow cluster is slow to answer probes, so skip them if the profile explains every symptom.
-        if not explained_ids or not all(
+        is_explained_by_profile = bool(explained_ids) and all(
             row.is_healthy or row.member.id in explained_ids for row in build_member_rows(view)
-        ):
+        )
+        if not is_explained_by_profile:
             view = diagnose_members(
                 cluster, extra_ids=[member.id for member in members], on_error=print_probe_error
             )
     finally:
         cluster.close()
+    # A member that was not probed is diagnosed with an empty probe result.
     empty_probe = MemberProbeResult(started_at=view.profile.at if view.profile else view.now, duration=0.0)
-    view = replace(view, probes={**{member.id: empty_probe for member in members}, **view.probes})
+    empty_probes = {member.id: empty_probe for member in members}
+    view = replace(view, probes={**empty_probes, **view.probes})
     diagnoses = [diagnose_member(view, member.id, view.probes[member.id]) for member in members]
     diagnoses = [_mark_unsure_if_unmeasured(view, diagnosis) for diagnosis in diagnoses]
     diagnoses.sort(
@@ -88,28 +92,25 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
         )
     )
     if options.json:
-        print(
-            json.dumps(
-                {
-                    "cluster": view.name,
-                    "diagnoses": [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses],
-                },
-                indent=2,
-            )
-        )
+        diagnoses_json = [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses]
+        print(json.dumps({"cluster": view.name, "diagnoses": diagnoses_json}, indent=2))
     else:
-        for line in (line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)):
-            print(wrap_for_terminal(sanitize(line, 1000)))
-    if any(
-        diagnosis.has_problem and diagnosis.cause not in (Cause.STILL_PROBING, Cause.CANNOT_PROBE)
-        for diagnosis in diagnoses
-    ):
+        for diagnosis in diagnoses:
+            for line in _format_diagnosis(view, diagnosis):
+                print(wrap_for_terminal(sanitize(line, 1000)))
+    return _choose_exit_code(diagnoses)
+
+
+def _choose_exit_code(diagnoses: list[DiagnosisReport]) -> int:
+    """Return 1 if a problem was found, 3 if the state of a member is unknown, and 0 otherwise."""
+    from etcdtui.model.diagnosis.report import Cause, Confidence
+
+    inconclusive_causes = (Cause.STILL_PROBING, Cause.CANNOT_PROBE)
+    if any(diagnosis.has_problem and diagnosis.cause not in inconclusive_causes for diagnosis in diagnoses):
         return EXIT_PARTIAL
-    return (
-        EXIT_UNKNOWN
-        if any(diagnosis.has_problem or diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses)
-        else EXIT_OK
-    )
+    if any(diagnosis.has_problem or diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses):
+        return EXIT_UNKNOWN
+    return EXIT_OK
 
 
 def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) -> DiagnosisReport:
@@ -126,6 +127,7 @@ def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) ->
 
 
 def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
+    """Return what to do about the diagnosed member, or "" if it has no problem."""
     from etcdtui.guidance.next_step import NextStepKind
     from etcdtui.model.advice.next_step import choose_next_step
     from etcdtui.model.cluster.health import assess_cluster_health
@@ -138,14 +140,9 @@ def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
     if diagnosis.cause in CLIENT_LOAD_CAUSES and view.audit is None:
         return format_default_step(diagnosis.cause, get_hint_style())
     next_step = choose_next_step(view, health, row)
-    if (
-        next_step.kind is NextStepKind.REPAIR
-        and (member_to_repair := health.find_member(next_step.member_id or 0)) is row
-    ):
-        return (
-            f"{diagnosis.step}. To see the plan, run: "
-            f"{format_cli_command('fix', member_to_repair.member.label, '--dry-run')}"
-        )
+    if next_step.kind is NextStepKind.REPAIR and health.find_member(next_step.member_id or 0) is row:
+        command = format_cli_command("fix", row.member.label, "--dry-run")
+        return f"{diagnosis.step}. To see the plan, run: {command}"
     return next_step.message
 
 
@@ -167,11 +164,10 @@ def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator
     from etcdtui.model.diagnosis.causes import Confidence
 
     if not diagnosis.has_problem:
-        yield (
-            f"? {diagnosis.headline}: {diagnosis.reasons[0]}"
-            if diagnosis.confidence is Confidence.UNSURE
-            else f"● {diagnosis.headline}"
-        )
+        if diagnosis.confidence is Confidence.UNSURE:
+            yield f"? {diagnosis.headline}: {diagnosis.reasons[0]}"
+        else:
+            yield f"● {diagnosis.headline}"
         return
     yield f"✗ {diagnosis.headline} ({diagnosis.confidence})"
     yield f"  → {_describe_next_step(view, diagnosis)}"

@@ -54,15 +54,15 @@ def _run_doctor_command(options: argparse.Namespace) -> int:
     config = load_cluster_config(options)
     # Read-only, because it would otherwise delete leftover debug pods.
     cluster = make_cluster(replace(config, read_only=True))
-    ticker = StatusLine(sys.stderr)
-    ticker.update(f"Checking {sanitize(config.name, 60)}…")
+    status_line = StatusLine(sys.stderr)
+    status_line.update(f"Checking {sanitize(config.name, 60)}…")
     cluster.start()
     try:
         raw_results = run_all_checks(cluster, config, get_state_directory())
         view = cluster.view()
     finally:
         cluster.close()
-        ticker.clear()
+        status_line.clear()
     results = [_add_cluster_options(result, options) for result in raw_results]
     exit_code = choose_exit_code(results)
     if options.json:
@@ -86,26 +86,28 @@ def _run_doctor_command(options: argparse.Namespace) -> int:
 def _add_cluster_options(result: DoctorResult, options: argparse.Namespace) -> DoctorResult:
     """Make the suggested commands target the cluster that was checked, not the default one."""
     cluster_options = list_cluster_options(options)
-    commands = (
-        command + cluster_options if command[0] == "etcdtui" and command[1:2] != ("help",) else command
-        for command in result.commands
-    )
+    commands: list[tuple[str, ...]] = []
+    for command in result.commands:
+        accepts_cluster_options = command[0] == "etcdtui" and command[:2] != ("etcdtui", "help")
+        commands.append(command + cluster_options if accepts_cluster_options else command)
     return replace(result, commands=tuple(commands))
 
 
 def format_results(cluster: str, results: Sequence[DoctorResult], hosts: Collection[str]) -> Iterator[str]:
+    """Yield the lines of the report: each result with its details, remedy and commands, then the totals."""
     for result in results:
         covers_all_hosts = len(hosts) > 1 and set(result.subjects) == set(hosts)
         subject = f"All {len(hosts)} hosts" if covers_all_hosts else join_with_and(result.subjects)
         message = sanitize(f"{subject}: {result.message}" if subject else result.message)
         prefix = f"{_SYMBOLS[result.state]} {result.topic:<10}"
+        # Wrap the message as if it were indented, then put the prefix in place of the first indent.
         yield prefix + wrap_for_terminal(_INDENT + message).removeprefix(_INDENT)
         hidden_count = len(result.details) - MAX_DETAIL_LINES
-        notes = [
-            *result.details[:MAX_DETAIL_LINES],
-            f"and {hidden_count} more: see --json" if hidden_count > 0 else "",
-        ]
-        yield from (wrap_for_terminal(_INDENT + sanitize(note)) for note in (*notes, result.remedy) if note)
+        notes = list(result.details[:MAX_DETAIL_LINES])
+        if hidden_count > 0:
+            notes.append(f"and {hidden_count} more: see --json")
+        notes.append(result.remedy)
+        yield from (wrap_for_terminal(_INDENT + sanitize(note)) for note in notes if note)
         yield from (f"{_INDENT}  {sanitize(shlex.join(command), 4000)}" for command in result.commands)
         if result.blocked:
             yield wrap_for_terminal(f"{_INDENT}Skipped as a result: {', '.join(result.blocked)}.")

@@ -88,6 +88,7 @@ class _Extraction:
 
 
 def _run_extract_command(options: argparse.Namespace) -> int:
+    """Verify the backup, write the selected objects, report what was left out, and return the exit code."""
     from etcdtui.etcd.snapshot.verify import verify_snapshot
     from etcdtui.openshift.objects.backup_objects import read_objects
 
@@ -110,10 +111,8 @@ def _run_extract_command(options: argparse.Namespace) -> int:
         )
         extraction = _render_objects(objects, options.output, options.with_secrets)
     if extraction.documents:
-        _write_output(
-            _join_documents([text for _, _, text in sorted(extraction.documents)], options.output),
-            options.file,
-        )
+        texts = [text for _, _, text in sorted(extraction.documents)]
+        _write_output(_join_documents(texts, options.output), options.file)
     for note in _list_notes(extraction, options):
         print_line(f"etcdtui: {sanitize(note, 2000)}", sys.stderr)
     return EXIT_COMPLETE if extraction.documents and not extraction.omissions else EXIT_INCOMPLETE
@@ -123,12 +122,15 @@ def is_selected(name: ObjectName, selector: str, namespace: str) -> bool:
     """Return whether the object matches the namespace and the selector, which is ``KIND[.GROUP][/NAME]`` or
     empty.
     """
-    if (namespace and name.namespace != namespace) or (name.kind in _INTERNAL_KINDS and not name.group):
+    if namespace and name.namespace != namespace:
+        return False
+    if name.kind in _INTERNAL_KINDS and not name.group:
         return False
     return not selector or name.matches(selector)
 
 
 def _check_output_is_safe(file: Path | None, with_secrets: bool) -> None:
+    """Refuse to overwrite a file, or to write secrets to a standard output that is redirected to a file."""
     if file is not None and os.path.lexists(file):
         raise make_file_exists_error(file)
     with suppress(OSError):  # a stream without a file descriptor is not a file
@@ -141,6 +143,7 @@ def _check_output_is_safe(file: Path | None, with_secrets: bool) -> None:
 
 
 def _render_objects(objects: Iterable[StoredObject], output_format: str, with_secrets: bool) -> _Extraction:
+    """Render each object as YAML or JSON, and record what was masked or left out."""
     from etcdtui.openshift.objects.manifest import dump_yaml, mask_secrets, strip_server_fields
 
     extraction = _Extraction()
@@ -155,9 +158,14 @@ def _render_objects(objects: Iterable[StoredObject], output_format: str, with_se
             extraction.omissions.setdefault(omission, []).append(stored.name)
         manifest = strip_server_fields(stored.body)
         printable = manifest if with_secrets else mask_secrets(manifest)
-        extraction.masked_count += printable != manifest
-        extraction.owned_count += bool(manifest["metadata"].get("ownerReferences"))
-        rank = (*_KINDS_APPLIED_FIRST, stored.name.kind).index(stored.name.kind)
+        if printable != manifest:
+            extraction.masked_count += 1
+        if manifest["metadata"].get("ownerReferences"):
+            extraction.owned_count += 1
+        if stored.name.kind in _KINDS_APPLIED_FIRST:
+            rank = _KINDS_APPLIED_FIRST.index(stored.name.kind)
+        else:
+            rank = len(_KINDS_APPLIED_FIRST)
         text = dump_yaml(printable) if output_format == "yaml" else json.dumps(printable, indent=2) + "\n"
         extraction.documents.append((rank, stored.key, text))
     return extraction
@@ -169,7 +177,8 @@ def _join_documents(documents: list[str], output_format: str) -> bytes:
     JSON objects are not wrapped in a List, because oc validates a List more strictly than the server does and
     rejects objects that the server itself printed.
     """
-    return ("---\n" if output_format == "yaml" else "").join(documents).encode()
+    separator = "---\n" if output_format == "yaml" else ""
+    return separator.join(documents).encode()
 
 
 def _write_output(content: bytes, file: Path | None) -> None:
@@ -190,6 +199,7 @@ def _write_output(content: bytes, file: Path | None) -> None:
 
 
 def _list_notes(extraction: _Extraction, options: argparse.Namespace) -> Iterator[str]:
+    """Yield the notes for standard error: what was written, masked or left out."""
     if not (extraction.documents or extraction.omissions):
         in_namespace = f" in the namespace {options.namespace}" if options.namespace else ""
         yield (
@@ -208,9 +218,10 @@ def _list_notes(extraction: _Extraction, options: argparse.Namespace) -> Iterato
     if extraction.owned_count:
         yield (
             f"Found {format_count(extraction.owned_count, 'object')} with ownerReferences. Once applied, "
-            "such an object "
-            "is deleted by Kubernetes if its owner is gone or was recreated."
+            "such an object is deleted by Kubernetes if its owner is gone or was recreated."
         )
     for omission, names in extraction.omissions.items():
-        more = f" and {len(names) - MAX_NAMES_PER_MESSAGE} more" if len(names) > MAX_NAMES_PER_MESSAGE else ""
-        yield f"{', '.join(map(str, names[:MAX_NAMES_PER_MESSAGE]))}{more}. {omission}"
+        listed_names = ", ".join(map(str, names[:MAX_NAMES_PER_MESSAGE]))
+        hidden_count = len(names) - MAX_NAMES_PER_MESSAGE
+        more = f" and {hidden_count} more" if hidden_count > 0 else ""
+        yield f"{listed_names}{more}. {omission}"

@@ -33,6 +33,7 @@ def _claim_runs_under_former_names(options: argparse.Namespace) -> None:
     with suppress(ConfigError):  # the journal also has clusters that can no longer be opened
         config = load_cluster_config(options)
         members = load_saved_inventory(config).members
+        # Listing the runs claims those that match.
         ClusterJournal(get_state_directory() / "journal", config, lambda: members).list_runs()
 
 
@@ -44,13 +45,14 @@ def _run_journal_command(options: argparse.Namespace) -> int:
     journal = Journal(get_state_directory() / "journal")
     if "cluster" in options:
         _claim_runs_under_former_names(options)
-    column = 0
+    wrap_column = 0
     for line in format_journal(
         journal, options.id, cluster=vars(options).get("cluster"), as_json=options.json
     ):
         if options.json or options.id:
             print(line)
         else:
-            column = column or max(0, line.find("WHAT"))
-            print(wrap_for_terminal(line, column=column))
+            if not wrap_column and "WHAT" in line:  # the header: long rows wrap under this column
+                wrap_column = line.index("WHAT")
+            print(wrap_for_terminal(line, column=wrap_column))
     return 0

@@ -29,6 +29,7 @@ from etcdtui.text import describe_exception, sanitize
 MAX_LOG_BYTES = 5 * 2**20  # for the log and for its one rotated copy
 REPEAT_INTERVAL = 600.0  # seconds before the same line is logged again
 MAX_TRACKED_SUBJECTS = 2000  # subjects whose last line is remembered
+MIN_SECRET_LENGTH = 8  # shorter values of environment variables are not redacted
 
 # Messages of other exceptions may quote what was parsed, or a response with its headers.
 _SAFE_TO_LOG = (EtcdTuiError, OSError, AttributeError, NameError, ImportError, ArithmeticError, IndexError)
@@ -48,9 +49,8 @@ def log_to_file(path: Path, args: Sequence[str]) -> Iterator[None]:
     """Log to ``path`` inside the block, including uncaught exceptions in threads. Raises ConfigError."""
     try:
         # Resolve the path so that rotation renames the file and not a link to it, such as /dev/stderr.
-        handler = _PrivateFileHandler(
-            path.resolve() if path.is_file() else path, "a", MAX_LOG_BYTES, backupCount=1
-        )
+        log_path = path.resolve() if path.is_file() else path
+        handler = _PrivateFileHandler(log_path, "a", MAX_LOG_BYTES, backupCount=1)
     except OSError as error:
         raise ConfigError(
             f"The log {sanitize(str(path))} cannot be written: {describe_exception(error)}.",
@@ -58,12 +58,12 @@ def log_to_file(path: Path, args: Sequence[str]) -> Iterator[None]:
         ) from error
     handler.setFormatter(_RedactingFormatter("%(asctime)s %(process)d %(levelname)s %(module)s: %(message)s"))
     handler.addFilter(_RepeatFilter())
-    previous_hook, previous_level = threading.excepthook, log.level
+    previous_hook = threading.excepthook
+    previous_level = log.level
 
     def log_thread_failure(failure: threading.ExceptHookArgs) -> None:
-        log.error(
-            "thread %s failed", failure.thread.name if failure.thread else "", exc_info=failure.exc_value
-        )
+        thread_name = failure.thread.name if failure.thread else ""
+        log.error("thread %s failed", thread_name, exc_info=failure.exc_value)
         previous_hook(failure)
 
     threading.excepthook = log_thread_failure
@@ -116,16 +116,20 @@ class _RepeatFilter(logging.Filter):
         self._last: dict[str, tuple[str, float]] = {}
 
     def filter(self, record: logging.LogRecord) -> bool:
-        line = _NUMBER_PATTERN.sub("#", record.getMessage()) + str(
-            record.exc_info[0] if record.exc_info else ""
-        )
-        subject = f"{record.name} {_NUMBER_PATTERN.sub('#', getattr(record, 'about', line))}"
+        # Numbers are masked, so that lines that differ only in a duration or an offset count as repeats.
+        line = _NUMBER_PATTERN.sub("#", record.getMessage())
+        if record.exc_info:
+            exception_type, _, _ = record.exc_info
+            line += str(exception_type)
+        about = _NUMBER_PATTERN.sub("#", getattr(record, "about", line))
+        subject = f"{record.name} {about}"
         with self._lock:
             last_line, logged_at = self._last.get(subject, ("", 0.0))
             if last_line == line and record.created - logged_at < REPEAT_INTERVAL:
                 return False
             if len(self._last) >= MAX_TRACKED_SUBJECTS:
-                del self._last[next(iter(self._last))]
+                oldest_subject = next(iter(self._last))
+                del self._last[oldest_subject]
             self._last[subject] = line, record.created
         return True
 
@@ -134,10 +138,12 @@ class _RedactingFormatter(logging.Formatter):
     """Formats a record as one line plus its traceback, without secrets or terminal control characters."""
 
     def format(self, record: logging.LogRecord) -> str:
-        record.message, record.asctime = record.getMessage(), self.formatTime(record)
+        record.message = record.getMessage()
+        record.asctime = self.formatTime(record)
         lines = [sanitize(_redact_secrets(self.formatMessage(record)), 4000)]
         if record.exc_info:
-            trace = _redact_secrets("".join(_format_traceback(record.exc_info[1])))
+            _, error, _ = record.exc_info
+            trace = _redact_secrets("".join(_format_traceback(error)))
             lines += [f"  {sanitize(line, 4000)}" for line in trace.splitlines()]
         return "\n".join(lines)
 
@@ -148,7 +154,8 @@ def _format_traceback(error: BaseException | None) -> Iterator[str]:
     while error is not None and error not in visited:
         yield "Caused by:\n" if visited else "Traceback (most recent call last):\n"
         yield from traceback.format_tb(error.__traceback__)
-        yield f"{type(error).__name__}{f': {error}' if isinstance(error, _SAFE_TO_LOG) else ''}\n"
+        detail = f": {error}" if isinstance(error, _SAFE_TO_LOG) else ""
+        yield f"{type(error).__name__}{detail}\n"
         visited.append(error)
         # Textual wraps the error of a worker.
         inner = error.__cause__ or error.__context__ or getattr(error, "error", None)
@@ -157,6 +164,6 @@ def _format_traceback(error: BaseException | None) -> Iterator[str]:
 
 def _redact_secrets(text: str) -> str:
     for name, value in os.environ.items():
-        if len(value) >= 8 and _SECRET_NAME_PATTERN.search(name):
+        if len(value) >= MIN_SECRET_LENGTH and _SECRET_NAME_PATTERN.search(name):
             text = text.replace(value, "…")
     return _TOKEN_PATTERN.sub("…", redact_secrets(text))

@@ -36,6 +36,7 @@ from etcdtui.guidance.current_hints import use_hint_style
 from etcdtui.terminal_output import print_line, print_wrapped, silence_stream
 from etcdtui.text import sanitize
 
+EXIT_INTERRUPTED = 130  # the exit code that shells use for Ctrl-C
 EXIT_BROKEN_PIPE = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
 COMMANDS: Mapping[str, tuple[str, str]] = {
     "status": ("status", "show the cluster's health, members and findings"),
@@ -74,22 +75,15 @@ logging.getLogger("etcdtui").addHandler(logging.NullHandler())
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the command line and return the exit code."""
     args = list(sys.argv[1:] if argv is None else argv)
-    for name in ("stdout", "stderr"):
-        if getattr(sys, name) is None:  # closed before the start
-            setattr(sys, name, open(os.devnull, "w", encoding="utf-8"))  # noqa: SIM115
-        stream = getattr(sys, name)
-        if isinstance(stream, io.TextIOWrapper):
-            # a character that the terminal lacks must not prevent the output
-            stream.reconfigure(errors="replace")
+    _prepare_output_streams()
     if args[:1] == ["lab"]:
         from etcdtui.cli.demo import run_lab_command
 
         # The main parser would mistake the lab's first option for one of its own.
         log_parser = Parser("etcdtui lab", add_help=False, allow_abbrev=False)
         add_log_option(log_parser)
-        options, lab_args = argparse.ArgumentParser.parse_known_args(
-            log_parser, args[1:]
-        )  # the rest is unchecked
+        # Call argparse's own method, because ours would reject the lab's options as unknown.
+        options, lab_args = argparse.ArgumentParser.parse_known_args(log_parser, args[1:])
         vars(options).update(run=run_lab_command, error_exit_code=EXIT_ERROR, lab_args=lab_args)
     else:
         options = build_parser(args).parse_args(args)
@@ -100,13 +94,26 @@ def main(argv: Sequence[str] | None = None) -> int:
     return exit_code
 
 
+def _prepare_output_streams() -> None:
+    """Make standard output and standard error safe to print to."""
+    for name in ("stdout", "stderr"):
+        if getattr(sys, name) is None:  # it was closed before etcdtui started
+            setattr(sys, name, open(os.devnull, "w", encoding="utf-8"))  # noqa: SIM115
+        stream = getattr(sys, name)
+        if isinstance(stream, io.TextIOWrapper):
+            # A character that the terminal lacks must not prevent the output.
+            stream.reconfigure(errors="replace")
+
+
 def _run_command(options: argparse.Namespace, args: Sequence[str], cleanup: ExitStack) -> int:
+    """Run the selected command, and turn any exception into a message and an exit code."""
     command: Callable[[argparse.Namespace], int] = options.run
     try:
-        if path := vars(options).get("log_file") or os.environ.get(LOG_FILE_VARIABLE):
+        log_path = vars(options).get("log_file") or os.environ.get(LOG_FILE_VARIABLE)
+        if log_path:
             from etcdtui.cli.log_file import log_to_file
 
-            cleanup.enter_context(log_to_file(parse_local_path(str(path)), args))
+            cleanup.enter_context(log_to_file(parse_local_path(str(log_path)), args))
         exit_code = command(options)
         sys.stdout.flush()
         return exit_code
@@ -116,7 +123,7 @@ def _run_command(options: argparse.Namespace, args: Sequence[str], cleanup: Exit
         print_wrapped(f"etcdtui: {sanitize(str(error), 4000)} {log_hint}".rstrip(), sys.stderr)
         return EXIT_USAGE if isinstance(error, ConfigError) else options.error_exit_code
     except KeyboardInterrupt:
-        return 130
+        return EXIT_INTERRUPTED
     except Exception as error:
         if isinstance(error, BrokenPipeError) and _find_stdout_error():
             return EXIT_BROKEN_PIPE
@@ -165,8 +172,9 @@ def build_parser(args: Collection[str] = COMMANDS) -> Parser:
     add_log_option(parser)
     parser.set_defaults(run=dashboard.run_dashboard, error_exit_code=EXIT_ERROR)
     commands = Commands(parser, {name: summary for name, (_, summary) in COMMANDS.items()}, build_parser)
-    needed_modules = {COMMANDS[arg][0] for arg in args if arg in COMMANDS}
-    for module, names in groupby(COMMANDS, lambda name: COMMANDS[name][0]):
+    module_by_command = {name: module for name, (module, _) in COMMANDS.items()}
+    needed_modules = {module_by_command[arg] for arg in args if arg in COMMANDS}
+    for module, names in groupby(COMMANDS, lambda name: module_by_command[name]):
         if module in needed_modules:
             import_module(f"etcdtui.cli.{module}").register(commands, shared_options)
         else:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
-    """Add the ``check_maintenance`` command."""
+    """Add the ``maintenance`` command."""
     command = commands.add_parser(
         "maintenance",
         parents=[shared.cluster, shared.json],

@@ -49,6 +49,7 @@ class Parser(argparse.ArgumentParser):
         self.exit(EXIT_USAGE, f"{self.prog}: {message}\n")
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> tuple[Any, list[str]]:
+        """Parse the arguments, and reject unknown options with a suggestion."""
         if self.commands:  # argparse would mistake the value of an unknown option for a command
             arguments = sys.argv[1:] if args is None else args
             self._check_options(takewhile(lambda argument: argument not in self.commands, arguments))
@@ -67,12 +68,9 @@ class Parser(argparse.ArgumentParser):
         """Reject the first unknown option. An abbreviation of a known option is accepted."""
         options = self._option_string_actions
         for argument in arguments:
-            name = argument.partition("=")[0]
-            if (
-                len(name) > 1
-                and name.startswith("-")
-                and not any(option.startswith(name) for option in options)
-            ):
+            name, _, _ = argument.partition("=")
+            is_option = name.startswith("-") and name != "-"
+            if is_option and not any(option.startswith(name) for option in options):
                 self._reject_unknown("option", name, options)
 
     def _check_value(self, action: argparse.Action, value: Any) -> None:
@@ -186,14 +184,17 @@ def suggest_log_file() -> str:
 def list_cluster_options(options: argparse.Namespace) -> tuple[str, ...]:
     """Return the options that selected the cluster, so that a suggested command can target the same one."""
     flags = vars(options)
-    names = (name for name in ("config", "cluster", "ssh", "kubeconfig", "context") if name in flags)
-    return tuple(argument for name in names for argument in (f"--{name}", str(flags[name])))
+    arguments: list[str] = []
+    for name in ("config", "cluster", "ssh", "kubeconfig", "context"):
+        if name in flags:
+            arguments += [f"--{name}", str(flags[name])]
+    return tuple(arguments)
 
 
 def make_shared_options() -> SharedOptions:
     cluster, json, events, metrics, keep = (Parser(add_help=False) for _ in range(5))
     group = cluster.add_argument_group("cluster selection")
-    suppress = argparse.SUPPRESS
+    suppress = argparse.SUPPRESS  # an option that is not given stays out of the parsed namespace
     group.add_argument(
         "--config", type=parse_local_path, metavar="FILE", default=suppress, help="use this clusters.toml"
     )

@@ -129,17 +129,19 @@ def plan_and_run(
             cluster.wait(has_enough_metrics, METRICS_WAIT_TIMEOUT)
         try:
             procedure = operations.plan(make_request(cluster))
+        except NothingToDo as outcome:
+            _print_nothing_to_do(outcome, as_json)
+            return EXIT_OK
         except NotAllowed as refusal:
-            if isinstance(refusal, NothingToDo):
-                _print_nothing_to_do(refusal, as_json)
-                return EXIT_OK
             print_refusal(refusal, as_json)
             return EXIT_FAILED
-        if dry_run or not yes:
+        if dry_run:
             print_plan(procedure, as_json=as_json)
-            if not dry_run:
-                print_wrapped("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
-            return EXIT_OK if dry_run else EXIT_PARTIAL
+            return EXIT_OK
+        if not yes:
+            print_plan(procedure, as_json=as_json)
+            print_wrapped("etcdtui: nothing was run. Add --yes to run this plan.", sys.stderr)
+            return EXIT_PARTIAL
         return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
 

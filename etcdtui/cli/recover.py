@@ -14,6 +14,7 @@ from etcdtui.errors import ConfigError
 from etcdtui.terminal_output import print_wrapped
 
 if TYPE_CHECKING:
+    from etcdtui.model.cluster.view import ClusterView
     from etcdtui.monitoring import Cluster
     from etcdtui.procedures.planning import PlanRequest
 
@@ -56,7 +57,8 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_recover_command(options: argparse.Namespace) -> int:
-    if not options.namespace and not options.wanted.partition("/")[2]:
+    _, _, object_name = options.wanted.partition("/")
+    if not options.namespace and not object_name:
         raise ConfigError("Nothing was selected to recover.", "Specify a namespace with -n, or a KIND/NAME.")
 
     def make_request(cluster: Cluster) -> PlanRequest:
@@ -90,14 +92,9 @@ def _resolve_backup_stamp(cluster: Cluster, backup: str) -> str:
         backup, directory = adopt_backup(backup, cluster.view(), cluster.backup_locations.directory)
         print_wrapped(f"Copied to {directory} and verified.", sys.stderr)
         cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
-    cluster.wait(
-        lambda view: (
-            are_locations_listed(view)
-            or any(
-                known_backup.stamp == backup and known_backup.find_copy(LOCAL_MACHINE)
-                for known_backup in view.known_backups
-            )
-        ),
-        LIST_LOCATIONS_TIMEOUT,
-    )
+
+    def is_on_this_machine(view: ClusterView) -> bool:
+        return any(known.stamp == backup and known.find_copy(LOCAL_MACHINE) for known in view.known_backups)
+
+    cluster.wait(lambda view: are_locations_listed(view) or is_on_this_machine(view), LIST_LOCATIONS_TIMEOUT)
     return backup

@@ -102,7 +102,7 @@ def show_restore_plan(
     from etcdtui.stores.search import STAMP_PATTERN
 
     with open_cluster(config) as (cluster, operations):
-        backup_error = None
+        backup_error = None  # reported later, together with the advice
         try:
             if backup and not STAMP_PATTERN.fullmatch(backup) and os.path.exists(os.path.expanduser(backup)):
                 backup, directory = adopt_backup(backup, cluster.view(), cluster.backup_locations.directory)
@@ -145,13 +145,15 @@ def _print_plan(advice: RestoreAdvice, procedure: Procedure, *, steps: bool) -> 
         format_plan_lines,
     )
 
-    lines = (
-        format_full_plan_lines(procedure, advice)
-        if steps
-        else (*format_advice_lines(advice), TextLine(), *format_plan_lines(procedure))
-    )
+    if steps:
+        lines = list(format_full_plan_lines(procedure, advice))
+    else:
+        lines = [*format_advice_lines(advice), TextLine(), *format_plan_lines(procedure)]
     for line in lines:
-        print(line.printable if line.kind is LineKind.COMMAND else wrap_for_terminal(line.printable))
+        if line.kind is LineKind.COMMAND:
+            print(line.printable)  # not wrapped, so that it can be copied
+        else:
+            print(wrap_for_terminal(line.printable))
     if not steps:
         print("\nAdd --steps to see every step and its command.")
 

@@ -24,7 +24,7 @@ EXIT_SEVERAL_INTERRUPTED = 3
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
-    """Add the ``resume_procedure`` command."""
+    """Add the ``resume`` command."""
     command = commands.add_parser(
         "resume",
         parents=[shared.cluster, shared.events],
@@ -76,6 +76,7 @@ def resume_procedure(
     """
     with open_cluster(config) as (_, operations):
         try:
+            # An adopted run that cannot be resumed needs nothing more.
             if run_id and adopt and operations.adopt(run_id) and not operations.can_resume(run_id):
                 print_wrapped(
                     f"etcdtui: run {sanitize(run_id)} now belongs to {sanitize(config.name)}.", sys.stderr
@@ -83,10 +84,10 @@ def resume_procedure(
                 if as_json:
                     _print_interruptions((), config.name, as_json)
                 return EXIT_OK
-            interrupted = (
-                [operations.get_interruption(run_id)] if run_id else operations.list_interrupted_runs()
-            )
-            if not run_id:
+            if run_id:
+                interrupted = [operations.get_interruption(run_id)]
+            else:
+                interrupted = list(operations.list_interrupted_runs())
                 for unattributed_run in operations.list_unattributed_runs():
                     print_wrapped(f"etcdtui: {unattributed_run.message}", sys.stderr)
             if len(interrupted) != 1:

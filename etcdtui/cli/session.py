@@ -101,11 +101,9 @@ def find_member(view: ClusterView, node: str) -> Member:
     node_by_host = {host.name: host.node for host in view.hosts}
     names = {node, node_by_host.get(node, "")} - {""}
     for member in members:
-        if (
-            node in (member.hex_id, member.address)
-            or node == member.label != member.name
-            or (member.name in names and view.is_name_owner(member))
-        ):
+        matches_id_or_address = node in (member.hex_id, member.address)
+        matches_label = node == member.label and member.label != member.name
+        if matches_id_or_address or matches_label or (member.name in names and view.is_name_owner(member)):
             return member
     known_names = join_with_and(sorted(member.label for member in members))
     raise ConfigError(
@@ -124,15 +122,14 @@ def run_to_completion(
     console = Console(procedure, yes=yes, as_json=as_json, verbose=verbose)
     finished = run_headless(console, operations.run)
     if finished.ending is Ending.DONE:
-        # Declining to prune old backups is not a failure.
+        # Declining to prune old backups (the step with the key "thin") is not a failure.
         harmless_skips = {"thin"}.intersection(console.declined)
         if procedure.kind in _KINDS_WITH_OPTIONAL_BACKUP:
             harmless_skips |= set(console.unnecessary)
-        return (
-            EXIT_PARTIAL
-            if set(console.skipped) - harmless_skips or finished.incomplete != procedure.incomplete
-            else EXIT_OK
-        )
+        has_skipped_work = bool(set(console.skipped) - harmless_skips)
+        if has_skipped_work or finished.incomplete != procedure.incomplete:
+            return EXIT_PARTIAL
+        return EXIT_OK
     if operations.can_resume(procedure.id):
         print_wrapped(
             f"etcdtui: To continue it, run: {format_cli_command('resume', procedure.id)}", sys.stderr
@@ -159,11 +156,10 @@ def check_names(kind: str, requested: Iterable[str], known_names: Sequence[str])
     for name in requested:
         if name not in known_names:
             label = kind if len(known_names) == 1 else f"{kind}s"
-            choices = (
-                f"Known {label}: {join_with_and(list(map(sanitize, known_names)))}"
-                if known_names
-                else "None is configured"
-            )
+            if known_names:
+                choices = f"Known {label}: {join_with_and([sanitize(known) for known in known_names])}"
+            else:
+                choices = "None is configured"
             raise ConfigError(
                 f"There is no {kind} {sanitize(name)}. {choices}.",
                 f"Choose another {kind}, or omit the option.",

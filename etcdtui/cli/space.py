@@ -55,13 +55,16 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 class _ProgressLine(ReadProgress):
     def __init__(self) -> None:
         super().__init__()
-        self.ticker, self._printed_at = StatusLine(sys.stderr), 0.0
+        self.status_line = StatusLine(sys.stderr)
+        self._printed_at = 0.0
 
     def update(self, label: str, done: int = 0, total: int = 0) -> None:
-        if (now := time.monotonic()) - self._printed_at >= PROGRESS_INTERVAL and is_terminal(sys.stderr):
+        now = time.monotonic()
+        if now - self._printed_at >= PROGRESS_INTERVAL and is_terminal(sys.stderr):
             self._printed_at = now
             percent = min(100, done * 100 // max(total, 1))
-            self.ticker.update(f"  {format_progress_bar(percent, 100)} {percent} % of {sanitize(label, 60)}")
+            bar = format_progress_bar(percent, 100)
+            self.status_line.update(f"  {bar} {percent} % of {sanitize(label, 60)}")
 
 
 def _run_space_command(options: argparse.Namespace) -> int:
@@ -69,16 +72,16 @@ def _run_space_command(options: argparse.Namespace) -> int:
     try:
         report = _make_report(options, progress)
     finally:
-        progress.ticker.clear()
-    print(
-        json.dumps(space_report_to_json(report), indent=2)
-        if options.json
-        else "\n".join(format_space_report(report))
-    )
+        progress.status_line.clear()
+    if options.json:
+        print(json.dumps(space_report_to_json(report), indent=2))
+    else:
+        print("\n".join(format_space_report(report)))
     return 0
 
 
 def _make_report(options: argparse.Namespace, progress: ReadProgress) -> SpaceReport:
+    """Measure the backup or the running cluster, and add the growth since the baseline, if there is one."""
     # Measure the baseline first, so that a mistyped name fails before the cluster is put under load.
     baseline = _measure_backup(options.since, options, progress) if options.since is not None else None
     if options.backup is not None:

@@ -60,6 +60,7 @@ def _has_saved_hosts(cluster: str) -> bool:
 
 
 def _run_status_command(options: argparse.Namespace) -> int:
+    """Wait for a confirmed verdict, diagnose the members, print the status, and return the health level."""
     from etcdtui.cli.status_text import format_status, status_to_json
     from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
     from etcdtui.model.cluster.measurements.slowness import needs_profiling
@@ -74,7 +75,8 @@ def _run_status_command(options: argparse.Namespace) -> int:
     )
 
     config = load_cluster_config(options)
-    timeout, etcd_timeout = options.timeout or DEFAULT_TIMEOUT, options.timeout or ETCD_CONNECT_TIMEOUT
+    timeout = options.timeout or DEFAULT_TIMEOUT
+    etcd_timeout = options.timeout or ETCD_CONNECT_TIMEOUT
     if not (config.hosts or config.kubeconfig is not None or _has_saved_hosts(config.inventory_name)):
         name = sanitize(config.name)
         hint = f"Add one of them under [clusters.{name}] in clusters.toml."
@@ -84,7 +86,8 @@ def _run_status_command(options: argparse.Namespace) -> int:
     cluster.start()
     try:
         wait_for_sources(cluster, timeout, etcd_timeout)
-        cluster.wait(are_locations_listed, min(STORES_GRACE_SECONDS, options.timeout or STORES_GRACE_SECONDS))
+        stores_timeout = min(STORES_GRACE_SECONDS, options.timeout or STORES_GRACE_SECONDS)
+        cluster.wait(are_locations_listed, stores_timeout)
         cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
         view = cluster.wait(
             lambda latest_view: (

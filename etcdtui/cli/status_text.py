@@ -17,6 +17,8 @@ from etcdtui.model.findings.headline import choose_status_label
 from etcdtui.model.sources.readings import Reading
 
 SCHEMA_VERSION = 1
+MIN_NAME_WIDTH = 24  # columns
+MIN_STATE_WIDTH = 10
 SEVERITY_SYMBOLS = {Severity.CRITICAL: "✗", Severity.WARNING: "▲", Severity.ADVICE: "·", Severity.GOOD: "●"}
 
 
@@ -27,6 +29,7 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
     """
     leader = health.leader
     api = view.api.value
+    last_verified = find_latest_verified_backup(view)
     return {
         "schema": SCHEMA_VERSION,
         "cluster": view.name,
@@ -64,9 +67,7 @@ def status_to_json(view: ClusterView, health: ClusterHealth, findings: tuple[Fin
             if not location_view.location.is_host
         ],
         "known_backups": [_backup_to_json(backup, view) for backup in view.known_backups],
-        "last_proven": _backup_to_json(last_verified, view)
-        if (last_verified := find_latest_verified_backup(view))
-        else None,
+        "last_proven": _backup_to_json(last_verified, view) if last_verified else None,
         "findings": [
             {
                 "code": finding.code,
@@ -91,26 +92,26 @@ def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Find
         voters = f"etcd operator: {count} available"
     else:
         voters = f"{count} healthy, {describe_fault_tolerance(view, quorum)}"
-    yield f"{text.sanitize(view.name)}: {choose_status_label(health, findings)[0]}, {voters}"
+    label, _ = choose_status_label(health, findings)
+    yield f"{text.sanitize(view.name)}: {label}, {voters}"
     yield f"  {text.sanitize(health.summary)}"
     api_only_hosts = [text.sanitize(host.name, 60) for host in view.hosts if _is_reached_via_api(host)]
     if api_only_hosts:
         yield f"  Reachable only through the API: {text.join_with_and(api_only_hosts)}."
     names = [text.sanitize(row.member.label, 60) for row in health.members]
-    name_width = max(24, *map(len, names)) if names else 24
-    state_width = max([10, *(len(row.state.value) for row in health.members)])
+    name_width = max([MIN_NAME_WIDTH, *map(len, names)])
+    state_width = max([MIN_STATE_WIDTH, *(len(row.state.value) for row in health.members)])
     if names:
         yield (
             f"  {'MEMBER':<{name_width}} {'STATE':<{state_width}} {'ROLE':<9} {'VERSION':<8} "
             f"{'DB':>6} LATENCY"
         )
     for name, row in zip(names, health.members, strict=True):
-        status = row.status
+        version = row.status.version if row.status else "–"
+        db_size = text.format_size(row.status.db_size if row.status else None)
         yield (
             f"  {name:<{name_width}} {row.state.value:<{state_width}} {row.role or '–':<9} "
-            f"{status.version if status else '–':<8} "
-            f"{text.format_size(status.db_size if status else None):>6} "
-            f"{_format_latency(row)}"
+            f"{version:<8} {db_size:>6} {_format_latency(row)}"
         )
     for finding in findings:
         yield f"  {SEVERITY_SYMBOLS[finding.severity]} {text.sanitize(finding.summary)}"
@@ -125,11 +126,12 @@ def format_status(view: ClusterView, health: ClusterHealth, findings: tuple[Find
 def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
     status = row.status
     endpoint = row.endpoint
+    diagnosis = get_diagnosis(view, row.member.id)
     return {
         "id": row.member.hex_id,
         "name": row.member.name,
         "state": row.state.value,
-        "cause": diagnosis.cause if (diagnosis := get_diagnosis(view, row.member.id)) else None,
+        "cause": diagnosis.cause if diagnosis else None,
         "role": row.role or None,
         "learner": row.member.learner,
         "client_urls": list(row.member.client_urls),

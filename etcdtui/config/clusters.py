@@ -91,7 +91,7 @@ class ClusterConfig:
     other_directories: tuple[Path, ...] = ()
 
     def __post_init__(self) -> None:
-        if not self.backups.directory.parts:
+        if not self.backups.directory.parts:  # an empty Path means that no directory was configured
             with_default = replace(self.backups, directory=get_backups_directory(self.name))
             object.__setattr__(self, "backups", with_default)
 
@@ -107,7 +107,8 @@ class ClusterConfig:
     @property
     def former_directories(self) -> tuple[Path, ...]:
         """Local directories where this cluster's backups may be mixed with others. They are never pruned."""
-        directories = [*map(get_backups_directory, (self.name, *self.former_names)), *self.other_directories]
+        directories = [get_backups_directory(name) for name in (self.name, *self.former_names)]
+        directories += self.other_directories
         if self.api_cluster not in ("", UNIDENTIFIED):
             directories.append(_get_separate_backup_directory(self.api_cluster))
         return tuple(path for path in dict.fromkeys(directories) if path != self.backups.directory)
@@ -154,11 +155,9 @@ def make_config_from_kubeconfig(kubeconfig: str | None, context: str | None, **c
         # Pin the context, or `oc config use-context` would switch clusters under this name.
         context = selected_context
     else:
-        name = qualify_name(
-            selected_context or LEGACY_DEFAULT_NAME,
-            selected_context,
-            *map(os.path.realpath, list_kubeconfig_files(kubeconfig)),
-        )
+        # The server is unknown, so the context and the kubeconfig files have to identify the cluster.
+        real_paths = [os.path.realpath(file) for file in list_kubeconfig_files(kubeconfig)]
+        name = qualify_name(selected_context or LEGACY_DEFAULT_NAME, selected_context, *real_paths)
     cluster = ClusterConfig(
         name,
         discover=True,
@@ -196,8 +195,8 @@ def load_config(path: Path) -> Config:
         ) from exc
     except tomllib.TOMLDecodeError as exc:
         raise ConfigError(f"{path} is not valid TOML: {exc}.", describe_paste_artifact(text)) from exc
-    # The only other cause: Python does not parse integers of more than 4300 digits.
     except ValueError as exc:
+        # The only remaining cause is that Python does not parse integers of more than 4300 digits.
         raise ConfigError(
             f"{path} contains a number with thousands of digits.", "Remove it. No key needs such a value."
         ) from exc
@@ -232,16 +231,16 @@ def make_config_from_ssh(target: str, **changes: Any) -> Config:
 def _parse_ssh_target(target: str, origin: str, layout: Layout) -> ConfiguredHost:
     """Parse a host that is written like an ssh argument. ``origin`` says in errors where it was written."""
     user, _, rest = target.removeprefix("ssh://").rpartition("@")
-    address, port = rest, None
     if rest.startswith("["):
-        address, closing_bracket, after_bracket = rest[1:].partition("]")
+        address, closing_bracket, after_bracket = rest.removeprefix("[").partition("]")
         port_text = after_bracket.removeprefix(":")
         if not closing_bracket:
             raise ConfigError(f"{origin} is missing a closing bracket.", "Write it as core@[fd00::1].")
-    else:
-        address, _, port_text = rest.partition(":") if rest.count(":") == 1 else (rest, "", "")
-    if port_text:
-        port = parse_port(port_text, origin)
+    elif rest.count(":") == 1:
+        address, _, port_text = rest.partition(":")
+    else:  # a name or a bare IPv6 address, without a port
+        address, port_text = rest, ""
+    port = parse_port(port_text, origin) if port_text else None
     if not address or address.startswith("-") or len(address.split()) != 1:
         raise ConfigError(f"{origin} has no valid host name.", "Write it as core@masternode1.")
     return ConfiguredHost(address, address, port, user or None, layout)
@@ -302,6 +301,7 @@ def _parse_host(value: Any, layout: Layout, path: Path, header: str) -> Configur
 
 
 def _parse_layout(base: Layout, table: ConfigTable) -> Layout:
+    """Return ``base`` with the paths and the sudo command that the table overrides."""
     table.reject_unknown_keys({*PATH_FIELDS, "sudo"})
     changes: dict[str, Any] = {key: table.get_string(key) for key in table.values if key != "sudo"}
     for key, value in changes.items():

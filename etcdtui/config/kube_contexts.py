@@ -86,18 +86,22 @@ def list_former_names(server: KubeconfigServer, context: str) -> tuple[str, ...]
             default_servers = read_contexts(None).servers
             contexts += [
                 name
-                for name in default_servers
-                if derive_cluster_name(default_servers[name]) == derive_cluster_name(server)
+                for name, default_server in default_servers.items()
+                if derive_cluster_name(default_server) == derive_cluster_name(server)
             ]
     host = urlsplit(server.url).hostname or ""
-    return tuple(dict.fromkeys(filter(None, (host.removeprefix("api."), *contexts, LEGACY_DEFAULT_NAME))))
+    names = [host.removeprefix("api."), *contexts, LEGACY_DEFAULT_NAME]
+    return tuple(dict.fromkeys(name for name in names if name))
 
 
 def find_released_name(kubeconfig: str | None, context: str | None) -> str:
     """Return the name that earlier versions, which read only the first file, derived from these flags."""
     files = list_kubeconfig_files(kubeconfig)
-    server = find_server(files[0], context)[1] if files else KubeconfigServer()
-    return (urlsplit(server.url).hostname or "").removeprefix("api.") or context or LEGACY_DEFAULT_NAME
+    server = KubeconfigServer()
+    if files:
+        _, server = find_server(files[0], context)
+    host = urlsplit(server.url).hostname or ""
+    return host.removeprefix("api.") or context or LEGACY_DEFAULT_NAME
 
 
 @lru_cache(maxsize=16)
@@ -110,10 +114,11 @@ def _parse_yaml(text: str) -> Any:
 
 def _parse_server(entry: Any, file: Path) -> KubeconfigServer:
     cluster = entry["cluster"]
+    _, _, proxy = str(cluster.get("proxy-url") or "").rpartition("@")  # without any credentials
     return KubeconfigServer(
         url=urlsplit(str(cluster.get("server") or "")).geturl().rstrip("/"),
         ca_digest=_digest_authority(cluster, file.parent),
-        proxy=str(cluster.get("proxy-url") or "").rpartition("@")[2],
+        proxy=proxy,
         entry=f"{os.path.realpath(file)}:{entry['name']}",
     )
 

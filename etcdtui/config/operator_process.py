@@ -9,6 +9,8 @@ from pathlib import Path
 
 from etcdtui.config.user import get_user_name
 
+_START_TIME_INDEX = 19  # of starttime in /proc/PID/stat, counted from the field after the command
+
 
 @dataclass(frozen=True, slots=True)
 class OperatorProcess:
@@ -31,7 +33,9 @@ class OperatorProcess:
         """Whether the process still runs; None if it was on another machine."""
         if self.host != socket.gethostname():
             return None
-        return read_process_start_time(self.pid) == self.started if self.started else _is_pid_in_use(self.pid)
+        if self.started:
+            return read_process_start_time(self.pid) == self.started
+        return _is_pid_in_use(self.pid)
 
 
 def get_current_process() -> OperatorProcess:
@@ -46,12 +50,16 @@ def read_process_start_time(pid: int) -> str:
     Start times can only be compared on the same machine.
     """
     try:
-        fields = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2]
+        stat = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace")
         boot_id = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
     except OSError:
         return ""
-    state, ticks = fields.split()[0], fields.split()[19]
-    return "" if state in "ZX" else f"{boot_id}/{ticks}"
+    _, _, after_command = stat.rpartition(")")
+    fields = after_command.split()
+    state, start_ticks = fields[0], fields[_START_TIME_INDEX]
+    if state in "ZX":  # a zombie, or a process that is being removed
+        return ""
+    return f"{boot_id}/{start_ticks}"
 
 
 def _is_pid_in_use(pid: int) -> bool:
@@ -61,6 +69,6 @@ def _is_pid_in_use(pid: int) -> bool:
         os.kill(pid, 0)
     except (OverflowError, ProcessLookupError):
         return False
-    except OSError:
+    except OSError:  # it exists, but belongs to another user
         return True
     return True

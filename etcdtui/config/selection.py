@@ -43,7 +43,9 @@ def select_context(
 ) -> ClusterConfig:
     """Return the cluster that these flags select, named after the configured one with the same server."""
     config, entry = _match_context(kubeconfig, context, configured)
-    return _adopt_entry_name(entry, config, configured) if entry else _avoid_name_clash(config, configured)
+    if entry is None:
+        return _avoid_name_clash(config, configured)
+    return _adopt_entry_name(entry, config, configured)
 
 
 def select_listed_context(
@@ -78,7 +80,8 @@ def _match_context(
     config = replace(config, read_only=any(entry.read_only for entry in same_endpoint))
     matches = [entry for entry in same_endpoint if _is_same_cluster(entry, server)]
     same_context = [entry for entry in matches if entry.context == config.context]
-    return config, next(iter(same_context or matches), None)
+    candidates = same_context or matches
+    return config, candidates[0] if candidates else None
 
 
 def select_host(
@@ -128,9 +131,7 @@ def _adopt_entry_name(
 
 
 def _avoid_name_clash(config: ClusterConfig, configured: Sequence[ClusterConfig]) -> ClusterConfig:
-    """Rename the cluster if clusters.toml has one of the same name, because nothing shows that they are the
-    same.
-    """
+    """Rename the cluster if clusters.toml has one of the same name, which may be a different cluster."""
     namesakes = [
         other
         for other in configured
@@ -170,10 +171,12 @@ def _find_by_endpoint(server: KubeconfigServer, configured: Sequence[ClusterConf
 
 
 def _find_server_of(config: ClusterConfig) -> KubeconfigServer:
-    return find_server(config.kubeconfig, config.context)[1]
+    _, server = find_server(config.kubeconfig, config.context)
+    return server
 
 
 def _is_same_cluster(config: ClusterConfig, server: KubeconfigServer) -> bool:
+    """Return whether the clusters.toml entry ``config`` is certain to be the cluster behind ``server``."""
     same_name = derive_cluster_name(_find_server_of(config)) == derive_cluster_name(server)
     return same_name and server.identifies_cluster and _is_pinned(config)
 
@@ -184,10 +187,9 @@ def _is_pinned(config: ClusterConfig) -> bool:
         return False
     if config.context:
         return True
-    return (
-        len({derive_cluster_name(server) for server in read_contexts(config.kubeconfig).servers.values()})
-        == 1
-    )
+    servers = read_contexts(config.kubeconfig).servers.values()
+    cluster_names = {derive_cluster_name(server) for server in servers}
+    return len(cluster_names) == 1
 
 
 def _has_host(config: ClusterConfig, host: ConfiguredHost) -> bool:

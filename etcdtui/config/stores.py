@@ -93,12 +93,14 @@ def _parse_store(table: ConfigTable) -> StoreConfig:
 
 def _parse_settings(kind: str, schema: Any, table: ConfigTable) -> StoreSettings:
     """Parse each field according to its type. A missing field keeps its default."""
-    types, values = get_type_hints(schema), {}
+    types = get_type_hints(schema)
+    values: dict[str, Any] = {}
     for field in fields(schema):
         if field.default is MISSING and not table.get_string(field.name):
             raise ConfigError(f"{table.location} has no {field.name}.", f"A store of kind {kind} needs one.")
-        type_ = next(iter(get_args(types[field.name])), types[field.name])  # unwrap `T | None`
-        value = _READERS_BY_TYPE[type_](table, field.name)
+        type_args = get_args(types[field.name])
+        field_type = type_args[0] if type_args else types[field.name]  # the T of `T | None`
+        value = _READERS_BY_TYPE[field_type](table, field.name)
         if value is not None:
             values[field.name] = value
     settings: StoreSettings = schema(**values)
@@ -106,6 +108,7 @@ def _parse_settings(kind: str, schema: Any, table: ConfigTable) -> StoreSettings
 
 
 def _parse_encryption(table: ConfigTable) -> Encryption | None:
+    """Parse a store's age_* keys. Return None if the store is not encrypted."""
     recipients = table.get_string_list("age_recipients", '["age1…"]')
     recipients_file = table.get_path("age_recipients_file")
     identity = table.get_path("age_identity")
@@ -121,6 +124,7 @@ def _parse_encryption(table: ConfigTable) -> Encryption | None:
 
 
 def _parse_mount_point(table: ConfigTable, key: str) -> Path | None:
+    """Return the required mount point: the given directory, the store's path for true, or None for false."""
     value = table.values.get(key, False)
     if isinstance(value, bool):
         return table.get_absolute_path("path") if value else None
@@ -153,6 +157,5 @@ def _parse_retention_rule(table: ConfigTable) -> RetentionRule:
     last, daily, weekly, monthly = (
         int(table.get_number(key, integer=True) or 0) for key in ("last", "daily", "weekly", "monthly")
     )
-    return RetentionRule(
-        last or None, table.get_number("days", integer=False) or None, daily, weekly, monthly
-    )
+    days = table.get_number("days", integer=False)
+    return RetentionRule(last or None, days or None, daily, weekly, monthly)

@@ -25,7 +25,8 @@ class ConfigTable:
         if not isinstance(values, dict):
             raise ConfigError(f"{header} in {path} must be a table.")
         self.values: dict[str, Any] = values
-        self.path, self.header = path, header
+        self.path = path
+        self.header = header
 
     @property
     def location(self) -> str:
@@ -113,7 +114,8 @@ def reject_nul_characters(value: Any, path: Path, location: str = "the file") ->
     if isinstance(value, dict):
         for key, child in value.items():
             reject_nul_characters(key, path, f"a name in {location}")
-            reject_nul_characters(child, path, f"{location}.{key}" if location != "the file" else key)
+            child_location = key if location == "the file" else f"{location}.{key}"
+            reject_nul_characters(child, path, child_location)
     elif isinstance(value, list):
         for child in value:
             reject_nul_characters(child, path, location)

@@ -31,7 +31,7 @@ _PASTE_ARTIFACTS = {
 
 
 def read_bytes(path: Path, limit: int = MAX_FILE_BYTES) -> bytes:
-    """Return the contents of a file. Raises OSError, also if the file is larger than ``limit``."""
+    """Return the contents of a file. Raises OSError if it cannot be read or is larger than ``limit``."""
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     with os.fdopen(descriptor, "rb") as file:
         status = os.fstat(descriptor)
@@ -52,10 +52,13 @@ def read_text(path: Path, limit: int = MAX_FILE_BYTES) -> str:
 
 def decode_text(data: bytes) -> str:
     r"""Decode by the byte-order mark, or as UTF-8; newlines become ``\n``. Raises UnicodeDecodeError."""
-    mark, encoding = next(
-        ((bom, codec) for bom, codec in _BYTE_ORDER_MARKS if data.startswith(bom)), (b"", "utf-8")
-    )
-    return data[len(mark) :].decode(encoding).replace("\r\n", "\n").replace("\r", "\n")
+    encoding = "utf-8"
+    for mark, marked_encoding in _BYTE_ORDER_MARKS:
+        if data.startswith(mark):
+            data = data.removeprefix(mark)
+            encoding = marked_encoding
+            break
+    return data.decode(encoding).replace("\r\n", "\n").replace("\r", "\n")
 
 
 def describe_paste_artifact(text: str) -> str:

@@ -34,10 +34,12 @@ def get_backups_directory(cluster: str) -> Path:
     """Return the directory for local backups: ``~/.local/share/etcdtui/backups/CLUSTER``, honouring
     XDG_DATA_HOME.
     """
+    # A leading dot is replaced, so that the name is neither hidden nor "..".
     directory_name = re.sub(r"^\.", "_", make_safe_name(cluster)) or "_"
     return _get_xdg_directory("XDG_DATA_HOME", ".local/share") / "backups" / directory_name
 
 
 def _get_xdg_directory(variable: str, fallback: str) -> Path:
-    base = os.environ.get(variable)
-    return (Path(base) if base and os.path.isabs(base) else Path.home() / fallback) / "etcdtui"
+    configured = os.environ.get(variable)
+    base = Path(configured) if configured and os.path.isabs(configured) else Path.home() / fallback
+    return base / "etcdtui"

@@ -23,7 +23,8 @@ def use_hint_style(cluster_options: Sequence[str] | None) -> Iterator[None]:
     keys.
     """
     global _style
-    previous, _style = _style, HintStyle(None if cluster_options is None else tuple(cluster_options))
+    previous = _style
+    _style = HintStyle(None if cluster_options is None else tuple(cluster_options))
     try:
         yield
     finally:

@@ -40,7 +40,8 @@ class HintStyle:
 
     def format_cli_command(self, subcommand: str = "", *arguments: str) -> str:
         """Format an etcdtui command that targets the cluster. ``arguments`` are quoted for a shell."""
-        return shlex.join(("etcdtui", *(self.cluster_options or ()), *subcommand.split(), *arguments))
+        cluster_options = self.cluster_options or ()
+        return shlex.join(("etcdtui", *cluster_options, *subcommand.split(), *arguments))
 
     def format_help_command(self, page: str) -> str:
         """Format the command that opens a page of the manual."""
@@ -67,9 +68,8 @@ class HintStyle:
 
     def format_instruction(self, key: WriteKey, goal: str, read_only: bool) -> str:
         """Return a complete instruction such as "Press b to back up now." ``goal`` is an infinitive."""
-        return _format_instruction(
-            goal, self.format_write_key(key, read_only), only_explains=read_only and not key.manual_command
-        )
+        hint = self.format_write_key(key, read_only)
+        return _format_instruction(goal, hint, only_explains=read_only and not key.manual_command)
 
     def format_diagnosis_hint(self, row: str, *node: str) -> str:
         """Return how to diagnose a member: the key to press on ``row``, or the command.
@@ -115,7 +115,8 @@ def _format_instruction(goal: str, hint: str, *, only_explains: bool) -> str:
         goal = f"see how to {goal}"
     if hint.startswith(":"):
         return f"Run {hint} to {goal}."
-    first_word = hint.partition(" ")[0]
-    if len(first_word) == 1 or first_word == "Enter":
+    first_word, _, _ = hint.partition(" ")
+    is_key = len(first_word) == 1 or first_word == "Enter"
+    if is_key:
         return f"Press {hint} to {goal}."
     return f"To {goal}, run: {hint}"

@@ -74,8 +74,9 @@ class ManualPage:
     def section_text(self) -> str:
         """The text of ``section``, including its heading and its subsections."""
         heading = f"## {self.section}\n"
-        text_after_heading = self.text.partition(f"\n{heading}")[2]
-        return heading + text_after_heading.partition("\n## ")[0]
+        _, _, text_after_heading = self.text.partition(f"\n{heading}")
+        body, _, _ = text_after_heading.partition("\n## ")
+        return heading + body
 
 
 def read_page(topic: str) -> ManualPage:
@@ -97,7 +98,8 @@ def find_page(topic: str) -> ManualPage:
     if query in FORMER_TOPICS:
         current_topic, section = FORMER_TOPICS[query]
         return replace(pages_by_topic[current_topic], section=section)
-    if f"`etcd{query.removeprefix('etcd')}`" in pages_by_topic["alerts"].text.lower():
+    alert_name = f"etcd{query.removeprefix('etcd')}"  # the user may omit the prefix
+    if f"`{alert_name}`" in pages_by_topic["alerts"].text.lower():
         return pages_by_topic["alerts"]
     raise ConfigError(
         f"The manual has no page {sanitize(topic, 40)!r}.",

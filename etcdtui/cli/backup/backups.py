@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
-    """Add the ``take_backup``, ``list_backups`` and ``prune_backups`` commands."""
+    """Add the ``backup``, ``backups`` and ``prune`` commands."""
     backup_parser = commands.add_parser(
         "backup",
         parents=[shared.cluster, shared.events, shared.metrics, shared.keep],
@@ -90,9 +90,8 @@ def _run_backup_command(options: argparse.Namespace) -> int:
 
     from etcdtui.cli.backup import prometheus_metrics
 
-    failure_metrics = prometheus_metrics.format_failed_backup_metrics(
-        vars(options).get("cluster", ""), time.time()
-    )
+    cluster_name = vars(options).get("cluster", "")
+    failure_metrics = prometheus_metrics.format_failed_backup_metrics(cluster_name, time.time())
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
         return take_backup(
             _override_retention(load_cluster_config(options), options.keep),
@@ -155,10 +154,10 @@ def take_backup(
         try:
             _warn_about_interrupted_runs(operations)
             hosts = [host_state.name for host_state in cluster.view().hosts]
-            check_names("host", [host] if host and hosts else (), hosts)
-            for problem in find_store_problems(
-                cluster.wait(are_locations_listed, STORES_GRACE_SECONDS), stores or configured_stores
-            ):
+            if host and hosts:
+                check_names("host", [host], hosts)
+            view = cluster.wait(are_locations_listed, STORES_GRACE_SECONDS)
+            for problem in find_store_problems(view, stores or configured_stores):
                 print_wrapped(f"etcdtui: a store is failing: {problem}", sys.stderr)
             procedure = operations.plan(BackupRequest(host, stores, second_node))
             exit_code = run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
@@ -168,11 +167,8 @@ def take_backup(
             print_refusal(refusal, as_json)
         finally:  # always, so that the file never keeps the result of an earlier run
             if metrics.path is not None:
-                metrics.write(
-                    prometheus_metrics.format_backup_metrics(
-                        cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT), success=exit_code == EXIT_OK
-                    )
-                )
+                view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
+                metrics.write(prometheus_metrics.format_backup_metrics(view, success=exit_code == EXIT_OK))
         return exit_code
 
 
@@ -198,11 +194,9 @@ def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | N
             header, *lines = backups_text.format_backup_table(view)
             print(wrap_for_terminal(header))
             for index, line in enumerate(lines):
-                print(
-                    wrap_for_terminal(
-                        line, column=header.index("WHERE") if index < len(view.known_backups) else 0
-                    )
-                )
+                is_backup_row = index < len(view.known_backups)  # listing errors follow the table
+                wrap_column = header.index("WHERE") if is_backup_row else 0
+                print(wrap_for_terminal(line, column=wrap_column))
         last_verified = find_latest_verified_backup(view)
         is_protected = (
             last_verified is not None
@@ -210,13 +204,13 @@ def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | N
             and last_verified.taken_at is not None
             and view.now - last_verified.taken_at <= cluster.backup_locations.max_age
         )
-        may_have_unlisted = any(
+        has_unlisted_off_cluster_location = any(
             location.kind is not LocationKind.HOST
             for location, _ in backups_text.find_unlisted_locations(view)
         )
         if is_protected:
             return EXIT_OK
-        return EXIT_UNKNOWN if may_have_unlisted else EXIT_PARTIAL
+        return EXIT_UNKNOWN if has_unlisted_off_cluster_location else EXIT_PARTIAL
 
 
 def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: bool = False) -> int:
@@ -253,7 +247,8 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
             print_wrapped(f"etcdtui: {message} Nothing was removed there.", sys.stderr)
         if finished.ending is Ending.DONE:
             return EXIT_FAILED if listing_errors else EXIT_OK
-        return EXIT_PARTIAL if finished.ending is Ending.CANCELLED and not yes else EXIT_FAILED
+        needs_confirmation = finished.ending is Ending.CANCELLED and not yes
+        return EXIT_PARTIAL if needs_confirmation else EXIT_FAILED
 
 
 def _list_retention_rules(config: ClusterConfig) -> Iterator[RetentionRule]:

@@ -35,6 +35,7 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
         locations = ", ".join(sanitize(label, 60) for label in backup.location_labels)
         rows.append((backup.stamp, age_text, format_size(backup.size), revision, state, locations))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    # The last column is not padded, so it has no alignment.
     for *cells, locations in rows:
         aligned = (
             f"{cell:{alignment}{width}}"
@@ -48,19 +49,18 @@ def find_unlisted_locations(view: ClusterView) -> Iterator[tuple[Location, str]]
     """Yield each location whose backups are currently unknown, with a message that says why."""
     from etcdtui.model.backups.locations import Location, LocationKind
 
-    readings: list[tuple[Location, Reading[Any]]] = [
-        (Location(LocationKind.HOST, host.name), host.facts if host.link.problem is None else host.link)
-        for host in view.hosts
-    ]
+    readings: list[tuple[Location, Reading[Any]]] = []
     # A host's entry in the view's locations lists only manifests, so the host's facts are checked instead.
     for host in view.hosts:
+        host_location = Location(LocationKind.HOST, host.name)
+        readings.append((host_location, host.facts if host.link.problem is None else host.link))
         if (
             host.link.problem is None
             and host.facts.value is not None
             and not host.facts.value.has_host_access
         ):
             yield (
-                Location(LocationKind.HOST, host.name),
+                host_location,
                 f"{sanitize(host.name)} could not be listed: it is only reachable through the API.",
             )
     readings += [

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
-    """Add the ``fetch_backup`` command."""
+    """Add the ``fetch`` command."""
     command = commands.add_parser(
         "fetch",
         parents=[shared.cluster, shared.events],
@@ -71,21 +71,17 @@ def fetch_backup(
     from etcdtui.model.backups.locations import LOCAL_MACHINE
     from etcdtui.procedures.backup.fetch_plan import FetchRequest
 
-    check_names(
-        "store",
-        () if store is None else (store,),
-        [configured_store.name for configured_store in config.stores],
-    )
+    if store is not None:
+        check_names("store", [store], [configured_store.name for configured_store in config.stores])
     with open_cluster(config) as (cluster, operations):
         view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
         copies = [backup.find_copy(LOCAL_MACHINE) for backup in view.known_backups if backup.stamp == stamp]
         if any(copy is not None and copy.is_verified and not copy.encrypted for copy in copies):
             message = f"Backup {sanitize(stamp, 40)} is already on this machine and verified."
-            print(
-                json.dumps({"event": "finished", "ending": "done", "sentence": message})
-                if as_json
-                else message
-            )
+            if as_json:
+                print(json.dumps({"event": "finished", "ending": "done", "sentence": message}))
+            else:
+                print(message)
             return EXIT_OK
         try:
             procedure = operations.plan(FetchRequest(stamp, store, identity))

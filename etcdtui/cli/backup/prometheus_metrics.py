@@ -80,37 +80,30 @@ def format_rehearsal_metrics(results: Sequence[RehearsalResult]) -> str:
     """Format the results of rehearsals. A rehearsal that could not run counts as failed."""
     # A series must not appear twice. If several files have the same name, a failure takes precedence.
     failed_last = sorted(results, key=lambda result: result.outcome.value != "ok")
-    results = list({(result.cluster, result.snapshot.name): result for result in failed_last}.values())
-    return _format_metrics(
-        {
-            metric: (
-                help_text,
-                [
-                    _format_sample(
-                        metric,
-                        get_value(rehearsal),
-                        cluster=rehearsal.cluster,
-                        snapshot=rehearsal.snapshot.name,
-                    )
-                    for rehearsal in results
-                ],
-            )
-            for metric, (help_text, get_value) in _REHEARSAL_METRICS.items()
-        }
-    )
+    unique_results = {(result.cluster, result.snapshot.name): result for result in failed_last}
+    metrics: dict[str, tuple[str, list[str]]] = {}
+    for metric, (help_text, get_value) in _REHEARSAL_METRICS.items():
+        samples = [
+            _format_sample(metric, get_value(result), cluster=result.cluster, snapshot=result.snapshot.name)
+            for result in unique_results.values()
+        ]
+        metrics[metric] = (help_text, samples)
+    return _format_metrics(metrics)
 
 
 def format_failed_rehearsal_metrics(cluster: str) -> str:
     """Format the metrics of a rehearsal that ended early. ``cluster`` is empty if unknown."""
     metric = "etcdtui_rehearsal_success"
-    return _format_metrics(
-        {metric: (_REHEARSAL_METRICS[metric][0], [_format_sample(metric, 0, cluster=cluster, snapshot="")])}
-    )
+    help_text, _ = _REHEARSAL_METRICS[metric]
+    failure_sample = _format_sample(metric, 0, cluster=cluster, snapshot="")
+    return _format_metrics({metric: (help_text, [failure_sample])})
 
 
 def _make_run_samples(cluster: str, now: float, success: bool) -> dict[str, list[str]]:
-    values = {"timestamp_seconds": now, "success": float(success)}
-    metrics = {f"etcdtui_backup_last_run_{name}": value for name, value in values.items()}
+    metrics = {
+        "etcdtui_backup_last_run_timestamp_seconds": now,
+        "etcdtui_backup_last_run_success": float(success),
+    }
     return {metric: [_format_sample(metric, value, cluster=cluster)] for metric, value in metrics.items()}
 
 
@@ -176,17 +169,17 @@ class MetricsFile:
 
 
 def _list_locations(view: ClusterView) -> Iterator[tuple[Location, bool]]:
+    """Yield each backup location, and whether its backups could be listed."""
     for host in view.hosts:
-        yield (
-            Location(LocationKind.HOST, host.name),
-            host.facts.problem is None and host.facts.value is not None,
-        )
+        is_listed = host.facts.problem is None and host.facts.value is not None
+        yield Location(LocationKind.HOST, host.name), is_listed
     for location_view in view.locations:
         if location_view.location.kind is not LocationKind.HOST:  # a host's entry lists only manifests
             yield location_view.location, location_view.is_listed
 
 
 def _find_last_verified(view: ClusterView, location: Location) -> Backup | None:
+    """Return the newest reliable backup in ``location`` that is known to be from this cluster."""
     for backup in view.known_backups:
         copy = backup.find_copy(location)
         if copy is None or not copy.is_verified or backup.dirty or backup.age(view.now) is None:

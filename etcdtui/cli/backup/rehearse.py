@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
@@ -35,7 +35,7 @@ _SYMBOLS = {"ok": "✓", "failed": "✗"}
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
-    """Add the ``rehearse_backups`` command."""
+    """Add the ``rehearse`` command."""
     command = commands.add_parser(
         "rehearse",
         parents=[shared.cluster, shared.json, shared.metrics],
@@ -82,7 +82,8 @@ def _find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, 
     except ConfigError:
         return directories, ""
     own_directories = [directory for directory in directories if isinstance(directory, Path)]
-    return (*own_directories, *list_shared_directories(config, load_saved_inventory(config))), config.name
+    shared_directories = list_shared_directories(config, load_saved_inventory(config))
+    return (*own_directories, *shared_directories), config.name
 
 
 def rehearse_backups(
@@ -121,12 +122,12 @@ def rehearse_backups(
             except Cancelled as cancelled:
                 print_line(f"etcdtui: {sanitize(cancelled.message)}", sys.stderr)
                 return EXIT_INTERRUPTED
-            # The manifest inside an archive is not updated.
-            results.append(
-                result if display_path == path else replace(result, snapshot=display_path, manifest_note="")
-            )
+            if display_path != path:
+                # The snapshot was extracted from an archive, and the manifest in there is not updated.
+                result = replace(result, snapshot=display_path, manifest_note="")
+            results.append(result)
             if not as_json:
-                _print_result(results[-1])
+                _print_result(result)
     if not results:
         raise ConfigError(
             f"{sanitize(source)} contains no snapshot.", "Specify a .db file or a backup directory."
@@ -147,10 +148,13 @@ def _find_snapshots(
     """
     from etcdtui.stores.search import find_local_backups, open_archive
 
-    for match in find_local_backups(
-        str(find_last_reliable_backup(*get_search_scope())) if source == LAST_BACKUP else source,
-        lambda: get_search_scope()[0],
-    ):
+    def get_directories() -> SearchDirectories:
+        directories, _ = get_search_scope()
+        return directories
+
+    if source == LAST_BACKUP:
+        source = str(find_last_reliable_backup(*get_search_scope()))
+    for match in find_local_backups(source, get_directories):
         try:
             with open_archive(match) as backups:
                 for backup in backups:
@@ -164,15 +168,23 @@ def _find_snapshots(
             yield match.directory / match.file, match.display_path / match.file, error
 
 
+class _LocalSnapshot(NamedTuple):
+    manifest: Manifest
+    path: Path
+    directory: Path | SharedDirectory
+
+
 def find_last_reliable_backup(directories: SearchDirectories, cluster: str) -> Path:
     """Return the newest snapshot that is verified and was not taken with --force.
 
     If ``cluster`` is empty, a backup of any cluster will do.
     """
     backups = [
-        (*backup, directory) for directory in directories for backup in _list_reliable_backups(directory)
+        _LocalSnapshot(manifest, snapshot, directory)
+        for directory in directories
+        for manifest, snapshot in _list_reliable_backups(directory)
     ]
-    backups.sort(key=lambda candidate: (candidate[0].taken_at, candidate[1].name), reverse=True)
+    backups.sort(key=lambda backup: (backup.manifest.taken_at, backup.path.name), reverse=True)
     for manifest, snapshot, directory in backups:
         if isinstance(directory, Path):
             if cluster in ("", manifest.cluster):
@@ -189,6 +201,7 @@ def find_last_reliable_backup(directories: SearchDirectories, cluster: str) -> P
 
 
 def _list_reliable_backups(directory: Path | SharedDirectory) -> Iterator[tuple[Manifest, Path]]:
+    """Yield the manifest and snapshot path of each verified backup that was not taken with --force."""
     from etcdtui.model.backups.host_files import DIRTY_MARKER
     from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
     from etcdtui.procedures.backup.manifests import read_manifest
@@ -196,7 +209,8 @@ def _list_reliable_backups(directory: Path | SharedDirectory) -> Iterator[tuple[
     parent = directory if isinstance(directory, Path) else directory.path
     for path in parent.glob(f"*/*{MANIFEST_SUFFIX}"):
         with suppress(EtcdTuiError):
-            if (manifest := read_manifest(path)) is None:
+            manifest = read_manifest(path)
+            if manifest is None:
                 continue
             snapshot = path.with_name(manifest.snapshot.name)
             if manifest.is_good and DIRTY_MARKER not in snapshot.name and os.path.isfile(snapshot):
@@ -237,12 +251,12 @@ def _print_result(result: RehearsalResult) -> None:
             f"  {_SYMBOLS.get(check.outcome.value, '·')} {check.name}: {sanitize(check.message, 2000)}"
         )
     message = " ".join(part for part in (result.message, result.hint, result.manifest_note) if part)
-    print_wrapped(
-        f"  {_SYMBOLS.get(result.outcome.value, '–')} {sanitize(message, 4000)} ({result.seconds:.1f} s)"
-    )
+    symbol = _SYMBOLS.get(result.outcome.value, "–")
+    print_wrapped(f"  {symbol} {sanitize(message, 4000)} ({result.seconds:.1f} s)")
 
 
 def _result_to_json(result: RehearsalResult) -> dict[str, Any]:
+    sha256 = result.verification.sha256 if result.verification else None
     return {
         "file": str(result.snapshot),
         "restored": {"ok": True, "failed": False}.get(result.outcome.value),
@@ -251,7 +265,7 @@ def _result_to_json(result: RehearsalResult) -> dict[str, Any]:
         "etcd": result.etcd_version or None,
         "at": result.started_at,
         "seconds": round(result.seconds, 3),
-        "sha256": (result.verification.sha256 if result.verification else "") or None,
+        "sha256": sha256 or None,
         "kept": result.manifest_note or None,
         "checks": [
             {"name": check.name, "outcome": check.outcome.value, "sentence": check.message}

@@ -29,6 +29,7 @@ def list_shared_directories(config: ClusterConfig, inventory: Inventory) -> list
     released_directory = get_backups_directory(config.released_name) if config.released_name else None
 
     def belongs_to_cluster(backup: Path) -> bool:
+        """Decide by the backup's origin. If that is unknown, decide by its directory and cluster name."""
         manifest = _read_manifest(backup)
         foreign = identify_origin(manifest, cluster).is_foreign
         if foreign is not None:
@@ -37,18 +38,20 @@ def list_shared_directories(config: ClusterConfig, inventory: Inventory) -> list
             return True
         if backup.parent != released_directory:
             return False
-        # These flags have always read this directory. Accept the backup so that existing timers keep working.
+        # The command line flags that select this cluster have always read this directory. Accept the backup
+        # so that existing timers keep working.
         warning = f"{backup} is stored under a former name and may not be a backup of {config.name}."
         print_wrapped(f"etcdtui: {sanitize(warning, 4000)}", sys.stderr)
         return True
 
     directories = list(config.former_directories)
-    if config.flags_name:  # its earlier manifests carry that name
+    if config.flags_name:  # earlier manifests in the cluster's own directory carry that name
         directories.append(config.backups.directory)
     return [SharedDirectory(directory, belongs_to_cluster) for directory in directories]
 
 
 def _read_manifest(backup: Path) -> Manifest | None:
+    """Return the first readable manifest in the backup's directory, if any."""
     for path in sorted(backup.glob(f"*{MANIFEST_SUFFIX}")):
         with suppress(EtcdTuiError):
             return manifests.read_manifest(path)

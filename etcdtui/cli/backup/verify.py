@@ -33,7 +33,7 @@ FileVerifier = Callable[[Path, "Manifest | None"], FileVerification]
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
-    """Add the ``verify_backups`` command."""
+    """Add the ``verify`` command."""
     command = commands.add_parser(
         "verify",
         parents=[shared.cluster, shared.json],
@@ -98,7 +98,8 @@ def verify_backups(
 
     def verify_file(path: Path, manifest: Manifest | None) -> FileVerification:
         result = _verify_against_manifest(path, manifest, etcd_hash)
-        result = _add_contents(result) if contents else result
+        if contents:
+            result = _add_contents(result)
         if (
             get_cluster_identity is not None
             and result.facts is not None
@@ -107,15 +108,18 @@ def verify_backups(
             return _check_cluster_id(result, *get_cluster_identity())
         return result
 
-    results = []
+    results: list[FileVerification] = []
     for match in find_local_backups(source, get_directories):
-        for result in _verify_match(match, Path(source).name == match.file, verify_file):
+        named_explicitly = Path(source).name == match.file
+        for result in _verify_match(match, named_explicitly, verify_file):
             results.append(result)
             if not as_json:
-                print(*map(wrap_for_terminal, verify_text.format_result(result)), sep="\n", flush=True)
+                lines = [wrap_for_terminal(line) for line in verify_text.format_result(result)]
+                print("\n".join(lines), flush=True)
     if not results:
         raise make_not_found_error(source)
-    outcomes, summary = [result.good for result in results], verify_text.summarize_results(results)
+    outcomes = [result.good for result in results]
+    summary = verify_text.summarize_results(results)
     if as_json:
         files = [verify_text.result_to_json(result, contents=contents) for result in results]
         print(json.dumps({"good": all(outcomes), "verdict": summary, "files": files}, indent=2))
@@ -131,13 +135,15 @@ def show_progress(
     describe_progress: Callable[[int, int], str], path: Path
 ) -> Iterator[Callable[[int, int], None]]:
     """Yield a callback that updates a progress line on the terminal, and erase the line afterwards."""
-    ticker, printed_at = StatusLine(sys.stderr), 0.0
+    status_line = StatusLine(sys.stderr)
+    printed_at = 0.0
 
     def on_progress(done: int, total: int) -> None:
         nonlocal printed_at
-        if (now := time.monotonic()) - printed_at >= PROGRESS_INTERVAL and is_terminal(sys.stderr):
+        now = time.monotonic()
+        if now - printed_at >= PROGRESS_INTERVAL and is_terminal(sys.stderr):
             printed_at = now
-            ticker.update(
+            status_line.update(
                 f"  {format_progress_bar(done, max(total, 1))} {describe_progress(done, total)}  "
                 f"{sanitize(path.name, 60)}"
             )
@@ -145,7 +151,7 @@ def show_progress(
     try:
         yield on_progress
     finally:
-        ticker.clear()
+        status_line.clear()
 
 
 def _verify_match(
@@ -159,7 +165,8 @@ def _verify_match(
         with open_archive(match) as backups:
             # An archive that holds no backup may be a renamed resources file, if the user named it. If it was
             # only found in a directory, it is unrelated.
-            for backup_files in backups or ([match] if named_explicitly else []):
+            fallback = [match] if named_explicitly else []
+            for backup_files in backups or fallback:
                 if backup_files.refusal:
                     yield FileVerification(
                         backup_files.display_path / backup_files.file, None, str(backup_files.refusal)
@@ -167,9 +174,8 @@ def _verify_match(
                 else:
                     yield from _verify_backup_files(backup_files, verify_file)
     except EtcdTuiError as error:
-        yield FileVerification(
-            match.display_path / match.file, False if isinstance(error, DamagedDatabase) else None, str(error)
-        )
+        good = False if isinstance(error, DamagedDatabase) else None  # other errors leave it unknown
+        yield FileVerification(match.display_path / match.file, good, str(error))
 
 
 def _verify_backup_files(
@@ -178,7 +184,9 @@ def _verify_backup_files(
     """Yield the results for both files of a backup, or only for the file that was named."""
     from etcdtui.procedures.backup.manifests import read_manifest
 
-    manifest, manifest_error, backup = None, None, backup_files.backup
+    backup = backup_files.backup
+    manifest: Manifest | None = None
+    manifest_error: FileVerification | None = None
     try:
         manifest = read_manifest(backup_files.manifest_path) if backup_files.manifest_path else None
     except EtcdTuiError as error:
@@ -189,14 +197,12 @@ def _verify_backup_files(
             f"The manifest could not be used: {error}",
         )
     files = {"snapshot": backup_files.snapshot_path}
-    if backup is not None and not backup_files.file:
+    if backup is not None and not backup_files.file:  # no single file was named
         files["resources file"] = backup_files.directory / backup.resources.name if backup.resources else None
     for kind, path in files.items():
         if path is not None:
-            yield replace(
-                _check_encryption(verify_file(path, manifest), backup_files),
-                path=backup_files.display_path / path.name,
-            )
+            result = _check_encryption(verify_file(path, manifest), backup_files)
+            yield replace(result, path=backup_files.display_path / path.name)
         elif backup is not None:
             message = f"The {kind} of {backup.stamp} is missing. A restore needs both files."
             yield FileVerification(backup_files.display_path, False, message)
@@ -227,11 +233,9 @@ def _verify_against_manifest(path: Path, manifest: Manifest | None, etcd_hash: b
                 lambda done, total: f"{format_size(done)} of {format_size(total)}", path
             ) as progress:
                 verification = verify_snapshot(path, progress=progress, etcd_hash=etcd_hash)
-            good = (
-                verification.is_good
-                if verification.kind is FileKind.SNAPSHOT or verification.failed_checks
-                else None
-            )
+            # Another kind of file that fails no check is neither good nor bad.
+            has_verdict = verification.kind is FileKind.SNAPSHOT or bool(verification.failed_checks)
+            good = verification.is_good if has_verdict else None
             result = FileVerification(
                 path,
                 good,
@@ -241,14 +245,14 @@ def _verify_against_manifest(path: Path, manifest: Manifest | None, etcd_hash: b
                 verification.facts,
                 verification.kind,
             )
-            manifest_checks = [check_snapshot_against_manifest(manifest, verification)] if manifest else []
-            if (
-                manifest_checks
-                and manifest_checks[0].ok
-                and verification.is_good
-                and (correction := correct_stored_manifest(path, verification))
-            ):
-                manifest_checks.append(replace(manifest_checks[0], message=correction))
+            manifest_checks = []
+            if manifest:
+                comparison = check_snapshot_against_manifest(manifest, verification)
+                manifest_checks.append(comparison)
+                if comparison.ok and verification.is_good:
+                    correction = correct_stored_manifest(path, verification)
+                    if correction:
+                        manifest_checks.append(replace(comparison, message=correction))
     except EtcdTuiError as error:
         return FileVerification(path, None, str(error))
     result = replace(result, checks=(*result.checks, *manifest_checks))
@@ -293,16 +297,18 @@ def _check_encryption(result: FileVerification, backup_files: LocalBackupMatch) 
         counts = count_encrypted_values(result.path, resources)
     except EtcdTuiError as error:
         verdict = f"{result.verdict} Its encryption could not be checked: {error}"
-        return replace(result, good=None if result.good else result.good, verdict=verdict)
+        return replace(result, good=_downgrade_to_unknown(result.good), verdict=verdict)
     if not counts:
         return result
     check, lacks_keys = check_encryption(counts, has_resources=resources is not None)
-    return replace(
-        result,
-        good=None if result.good and lacks_keys else result.good,
-        verdict=result.verdict if check.ok else f"{result.verdict} But {check.message}",
-        checks=(*result.checks, check),
-    )
+    good = _downgrade_to_unknown(result.good) if lacks_keys else result.good
+    verdict = result.verdict if check.ok else f"{result.verdict} But {check.message}"
+    return replace(result, good=good, verdict=verdict, checks=(*result.checks, check))
+
+
+def _downgrade_to_unknown(good: bool | None) -> bool | None:
+    """Turn a good result into an unknown one. A bad result stays bad."""
+    return None if good else good
 
 
 def _add_contents(result: FileVerification) -> FileVerification:
@@ -318,4 +324,4 @@ def _add_contents(result: FileVerification) -> FileVerification:
             return replace(result, contents=summarise_snapshot(result.path, progress))
     except EtcdTuiError as error:
         verdict = f"{result.verdict} Its contents could not be listed: {error}"
-        return replace(result, good=None if result.good else result.good, verdict=verdict)
+        return replace(result, good=_downgrade_to_unknown(result.good), verdict=verdict)

@@ -38,8 +38,9 @@ def format_result(result: FileVerification) -> Iterator[str]:
         yield f"  {_SYMBOLS.get(check.outcome.value, '·')} {check.name}: {sanitize(check.message, 2000)}"
         for detail in check.details:
             yield f"      {sanitize(detail, 2000)}"
-    for title, description in result.facts.descriptions if result.facts else ():
-        yield f"  · {title}: {sanitize(description, 2000)}"
+    if result.facts:
+        for title, description in result.facts.descriptions:
+            yield f"  · {title}: {sanitize(description, 2000)}"
     if result.contents is not None:
         yield "  · contents"
         for line in format_contents(result.contents):
@@ -56,16 +57,17 @@ def summarize_results(results: Sequence[FileVerification]) -> str:
         ("Intact, but from ANOTHER cluster", [result for result in results if result.foreign]),
     ):
         if matching:
-            path = matching[0].path.parent if matching[0].checks else matching[0].path
-            return sanitize(f"{title}: {len(matching)} of {total}. In {path}: {matching[0].verdict}", 4000)
+            example = matching[0]
+            path = example.path.parent if example.checks else example.path
+            return sanitize(f"{title}: {len(matching)} of {total}. In {path}: {example.verdict}", 4000)
     return f"Good: {total}, every check passed."
 
 
 def result_to_json(result: FileVerification, *, contents: bool) -> dict[str, Any]:
     """Return the result as JSON data. ``contents`` says whether the contents were requested."""
-    contents_field = (
-        {"contents": contents_to_json(result.contents) if result.contents else None} if contents else {}
-    )
+    contents_field: dict[str, Any] = {}
+    if contents:
+        contents_field["contents"] = contents_to_json(result.contents) if result.contents else None
     return {
         "file": str(result.path),
         "good": result.good,
@@ -93,6 +95,7 @@ def _facts_to_json(facts: SnapshotFacts) -> dict[str, Any]:
     def format_ids(member_ids: Iterable[int]) -> list[str]:
         return [f"{member_id:x}" for member_id in member_ids]
 
+    openshift = {"cluster_id": facts.openshift.cluster_id, "version": facts.openshift.version}
     return {
         "revision": facts.revision,
         "last_revision": facts.last_revision,
@@ -110,9 +113,7 @@ def _facts_to_json(facts: SnapshotFacts) -> dict[str, Any]:
         "removed": format_ids(facts.removed),
         "cluster_version": facts.cluster_version or None,
         "storage_version": facts.storage_version or None,
-        "openshift": {"cluster_id": facts.openshift.cluster_id, "version": facts.openshift.version}
-        if facts.openshift.cluster_id
-        else None,
+        "openshift": openshift if facts.openshift.cluster_id else None,
         "leases": facts.leases,
         "alarms": [{"member": f"{alarm.member_id:x}", "kind": alarm.kind} for alarm in facts.alarms],
         "auth": {"enabled": facts.auth, "users": facts.users, "roles": facts.roles},
@@ -132,7 +133,10 @@ def format_contents(summary: ContentSummary) -> Iterator[str]:
     for title, tallies in summary.titled_tallies:
         yield f"{TALLY_HEADER}  {title}"
         largest, remainder = truncate_tallies(tallies)
-        for tally in (*largest, *([remainder] if remainder else ())):
+        rows = list(largest)
+        if remainder:
+            rows.append(remainder)
+        for tally in rows:
             yield f"{tally.formatted_numbers}  {sanitize(tally.name) or '–'}"
 
 

@@ -137,17 +137,23 @@ class Console:
         return get_kind(self.procedure.kind).attended
 
     def _choose_answer(self, question: StepChanged) -> UserAnswer:
+        """Answer a question without a user.
+
+        Proceed if ``--yes`` covers the step. Otherwise decline the step, skip it if it failed, or stop the
+        run.
+        """
         choices = question.choices
         if self._is_watch_only:
             self._needs_user = True
             return UserAnswer(UserChoice.STOP, step=question.step)
         step = self.procedure.get_step(question.step)
-        if UserChoice.PROCEED in choices and (step.needs_screen or step.gate.kind is GateKind.PHRASE):
-            self._needs_user = True
-        elif UserChoice.PROCEED in choices and self.yes:
-            return UserAnswer(UserChoice.PROCEED, step=question.step)
-        elif UserChoice.PROCEED in choices and not self.as_json:
-            self._printer.suggest_yes_flag()
+        if UserChoice.PROCEED in choices:
+            if step.needs_screen or step.gate.kind is GateKind.PHRASE:
+                self._needs_user = True
+            elif self.yes:
+                return UserAnswer(UserChoice.PROCEED, step=question.step)
+            elif not self.as_json:
+                self._printer.suggest_yes_flag()
         if UserChoice.NO in choices:
             return UserAnswer(UserChoice.NO, step=question.step)
         if question.state is StepState.FAILED and UserChoice.SKIP in choices:
@@ -184,7 +190,7 @@ def run_headless(
     started = threading.Event()
 
     def emit(event: Event) -> None:
-        started.wait()
+        started.wait()  # the console needs the engine to answer questions
         console(event)
 
     with console.handle_signals() as signals:

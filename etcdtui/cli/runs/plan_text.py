@@ -28,10 +28,13 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
         print(wrap_for_terminal(f"  {sanitize(label)}: {sanitize(value, 2000)}"))
     for reason in procedure.reasons:
         print(wrap_for_terminal(f"  {sanitize(reason, 2000)}"))
-    number, phase = 0, ""
+    # Consecutive steps of one phase share a number. A step without a phase gets its own.
+    number = 0
+    phase = ""
     for step in procedure.steps:
         if not step.phase or step.phase != phase:
-            number, phase = number + 1, step.phase
+            number += 1
+            phase = step.phase
             print(f"{number:>3} {sanitize(phase or step.title)}")
         if phase and step.title != phase:
             print(f"    {sanitize(step.title)}")

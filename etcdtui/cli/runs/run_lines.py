@@ -18,11 +18,14 @@ from etcdtui.terminal_output import StatusLine, format_progress_bar, is_terminal
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 
 _STATE_LABELS = {StepState.WAITING: "confirm"}
+SHOW_AWAITING_AFTER_SECONDS = 3  # from then on, a running step also shows what it is waiting for
 
 
 class RunPrinter:
     def __init__(self, procedure: Procedure, out: TextIO, *, verbose: bool) -> None:
-        self._procedure, self._ticker, self._verbose = procedure, StatusLine(out), verbose
+        self._procedure = procedure
+        self._status_line = StatusLine(out)
+        self._verbose = verbose
         self._last_step_event: StepChanged | None = None
         self._is_terminal = is_terminal(out)
         # In a restore or a replacement, a finished step often reports what it could not check.
@@ -43,15 +46,13 @@ class RunPrinter:
             case StepChanged():
                 self._show_step(self._procedure.get_step(event.step), event)
             case Progress() if self._is_terminal:
-                self._ticker.update(self._describe_progress(event))
+                self._status_line.update(self._describe_progress(event))
             case Output() if self._verbose:
                 for line in filter(str.strip, sanitize_lines(event.text)):
-                    self._ticker.print_permanent(_format_line("", f"| {line}"), no_wrap=True)
+                    self._status_line.print_permanent(_format_line("", f"| {line}"), no_wrap=True)
             case Finished():
-                self._print_line(
-                    "partly" if event.incomplete else event.ending.value,
-                    self._omit_repeated_failure(event.message),
-                )
+                status = "partly" if event.incomplete else event.ending.value
+                self._print_line(status, self._omit_repeated_failure(event.message))
                 for next_step in event.next_steps:
                     self._print_line("next", next_step)
 
@@ -63,29 +64,31 @@ class RunPrinter:
         return message
 
     def _show_step(self, step: Step, event: StepChanged) -> None:
+        """Show a step's new state, either in the status line or as a permanent line."""
         self._last_step_event = event
-        state, title = event.state, sanitize(step.title)
+        state = event.state
+        title = sanitize(step.title)
         status = "skipped" if event.already_done else _STATE_LABELS.get(state, state.value)
         if state is StepState.PENDING:
             return
         if state is StepState.VERIFYING or (self._brief and state is StepState.RUNNING and not event.message):
-            self._ticker.update(_format_line(status, title))
+            self._status_line.update(_format_line(status, title))
         elif self._brief and state is StepState.DONE:
             self._show_briefly(status, title, event)
-        # its message is printed as the result
         elif state is StepState.DONE and step is self._procedure.steps[-1]:
-            self._print_line(status, title)
+            self._print_line(status, title)  # the last step's message is printed as the result of the run
         else:
             self._print_line(status, f"{title}: {event.message}" if event.message else title)
         if state is StepState.WAITING:
             self._show_gate(step, event)
 
     def _show_briefly(self, status: str, title: str, event: StepChanged) -> None:
-        self._ticker.print_permanent(truncate_to_terminal(_format_line(status, title)))
+        self._status_line.print_permanent(truncate_to_terminal(_format_line(status, title)))
         if event.warning and event.step != self._procedure.steps[-1].key:
             self._print_line("warning", event.warning)
 
     def _show_gate(self, step: Step, event: StepChanged) -> None:
+        """Print what a waiting step asks the user to confirm or do: its facts and its commands."""
         commands = [(manual_command.host, manual_command.command) for manual_command in step.manual_commands]
         if event.gate is not None:
             for label, text in event.gate.facts:
@@ -96,13 +99,16 @@ class RunPrinter:
                 for confirmed_step in confirmed
             ]
         for host, command in commands:
-            for line in sanitize_lines(f"{host or 'here'}: {command}", 20_000) if command else ():
-                self._ticker.print_permanent(_format_line("", line), no_wrap=True)
+            if not command:
+                continue
+            for line in sanitize_lines(f"{host or 'here'}: {command}", 20_000):
+                self._status_line.print_permanent(_format_line("", line), no_wrap=True)
 
     def _describe_progress(self, event: Progress) -> str:
+        """Return the status line of a running step: the elapsed time, or the progress of its transfer."""
         title = sanitize(self._procedure.get_step(event.step).title)
         if event.measured_bytes is None:
-            awaiting = sanitize(event.awaiting) if event.elapsed >= 3 else ""
+            awaiting = sanitize(event.awaiting) if event.elapsed >= SHOW_AWAITING_AFTER_SECONDS else ""
             return _format_line("running", f"{title}  {format_duration(event.elapsed)}  {awaiting}")
         if event.note:
             return _format_line("running", f"{title}: {sanitize(event.note)}")
@@ -118,10 +124,11 @@ class RunPrinter:
         if event.seconds_left is not None:
             parts.append(f"{format_duration(event.seconds_left)} left")
         details = " ".join(parts)
-        return f"{truncate_to_terminal(_format_line('running', title), len(details) + 2)}  {details}"
+        heading = truncate_to_terminal(_format_line("running", title), len(details) + 2)
+        return f"{heading}  {details}"
 
     def _print_line(self, status: str, message: str) -> None:
-        self._ticker.print_permanent(_format_line(status, sanitize(message, 4000)))
+        self._status_line.print_permanent(_format_line(status, sanitize(message, 4000)))
 
 
 def _format_line(status: str, text: str) -> str:

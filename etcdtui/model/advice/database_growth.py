@@ -37,7 +37,10 @@ class DatabaseGrowth:
     def days_left(self) -> float | None:
         """Days until the quota is reached at this rate; None without growth."""
         rate = self.bytes_per_day
-        return max(0.0, (self.quota - self.points[-1][1]) / rate) if rate and self.quota else None
+        if not rate or not self.quota:
+            return None
+        _, current_size = self.points[-1]
+        return max(0.0, (self.quota - current_size) / rate)
 
 
 def estimate_growth(view: ClusterView, size: int, quota: int) -> DatabaseGrowth:

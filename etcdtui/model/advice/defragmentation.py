@@ -60,7 +60,8 @@ def order_for_defragmentation(health: ClusterHealth) -> tuple[MemberHealth, ...]
 
     def sort_key(row: MemberHealth) -> tuple[bool, int, str]:
         database = get_database_size(row)
-        return row.role == "leader", -database.gain if database else 0, row.member.label
+        gain = database.gain if database else 0
+        return row.role == "leader", -gain, row.member.label
 
     return tuple(sorted((row for row in health.members if not row.member.learner), key=sort_key))
 
@@ -77,6 +78,7 @@ def check_defragmentation(
     row = health.find_member(member_id)
     if row is None:
         return CheckResult(False, f"The member list has no member {member_id:x}.")
+    # Only the first obstacle is reported.
     for code, reason in _list_obstacles(view, health, row, out_of_space, leadership_moves):
         return CheckResult(False, f"Cannot defragment {row.member.label} now: {reason}", code=code)
     return CheckResult(True, "All members are healthy and caught up with the leader.")
@@ -96,14 +98,13 @@ def _list_obstacles(
     )
     for other in health.members:
         name = other.member.label
+        is_healthy_enough = other.is_healthy or (out_of_space and has_only_nospace_alarm(other))
         if other.member.learner:
             yield (
                 Refusal.QUORUM_AT_RISK,
                 f"{name} is a learner. Wait until it is promoted, or diagnose it.{manual_hint}",
             )
-        elif not other.is_current or not (
-            other.is_healthy or (out_of_space and has_only_nospace_alarm(other))
-        ):
+        elif not other.is_current or not is_healthy_enough:
             yield (
                 Refusal.QUORUM_AT_RISK,
                 f"{name} {describe_member_state(other.state)}. Repair it first.{manual_hint}",
@@ -123,7 +124,8 @@ def _list_obstacles(
             "it is the leader, so every write would wait for it. End this run and start again.",
         )
     facts = row.host.facts.value if row.host else None
-    disk, database = facts.data_disk if facts else None, get_database_size(row)
+    disk = facts.data_disk if facts else None
+    database = get_database_size(row)
     if disk is not None and database is not None and disk.free < database.used + DISK_RESERVE_BYTES:
         shortage = (
             f"its new database file needs {format_size(database.used)}, "

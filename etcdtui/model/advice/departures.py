@@ -23,16 +23,12 @@ def check_departing_nodes(facts: ApiFacts, name: str) -> Iterator[WeightedReason
         for departure in find_departures(facts)
         if departure.node != name
     ]
-    # A departing node already explains why its pool is updating.
-    rollouts = (
-        []
-        if other_departures
-        else [
-            description
-            for pool in facts.pools or ()
-            if (description := _describe_pool_rollout(pool, facts, target_node))
-        ]
-    )
+    rollouts: list[str] = []
+    if not other_departures:  # a departing node already explains why its pool is updating
+        for pool in facts.pools or ():
+            description = _describe_pool_rollout(pool, facts, target_node)
+            if description:
+                rollouts.append(description)
     yield from (make_blocker(message, Refusal.UPDATE_RUNNING) for message in other_departures or rollouts)
     if target_node is not None:
         yield from _check_target_node(target_node)
@@ -60,28 +56,32 @@ class Departure:
 
 def find_departures(facts: ApiFacts) -> tuple[Departure, ...]:
     """Return the nodes that are going down."""
-    return tuple(
-        Departure(node.name, *description)
-        for node in facts.nodes
-        if (description := _describe_departure(node))
-    )
+    departures = (_find_departure(node) for node in facts.nodes)
+    return tuple(departure for departure in departures if departure is not None)
 
 
-def _describe_departure(node: NodeFacts) -> tuple[str, str] | None:
+def _find_departure(node: NodeFacts) -> Departure | None:
     """Return why the node is going down and what to do about it, or None if it is not going down."""
     name = sanitize(node.name, 100)
     if node.deleting:
-        return f"{name} is being deleted.", "Wait until another node has taken its place."
-    if node.update is NodeUpdate.FAILED:
-        return f"{name} could not be updated and may be drained again.", "Fix the update first."
-    if node.update is NodeUpdate.RUNNING:
-        return f"{name} is being updated by the machine-config operator.", "Wait until it is back."
-    if node.cordoned:
-        return f"{name} is cordoned.", f"Finish its maintenance, then run `oc adm uncordon {name}`."
-    return None
+        reason = f"{name} is being deleted."
+        next_step = "Wait until another node has taken its place."
+    elif node.update is NodeUpdate.FAILED:
+        reason = f"{name} could not be updated and may be drained again."
+        next_step = "Fix the update first."
+    elif node.update is NodeUpdate.RUNNING:
+        reason = f"{name} is being updated by the machine-config operator."
+        next_step = "Wait until it is back."
+    elif node.cordoned:
+        reason = f"{name} is cordoned."
+        next_step = f"Finish its maintenance, then run `oc adm uncordon {name}`."
+    else:
+        return None
+    return Departure(node.name, reason, next_step)
 
 
 def _check_target_node(target_node: NodeFacts) -> Iterator[WeightedReason]:
+    """Yield what is already happening to the node that is to be taken down."""
     name = sanitize(target_node.name, 100)
     if target_node.deleting:
         yield make_warning(f"{name} is being deleted.")

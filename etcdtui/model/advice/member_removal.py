@@ -35,8 +35,9 @@ NO_QUORUM_REASON = "the cluster has no quorum"
 MAX_VIEW_AGE_SECONDS = 5.0  # an older view is too stale for this decision
 # etcd does not count a reconnected member for this long (HealthInterval). There is one sample per second.
 RECONNECT_SETTLE_SECONDS = 5
-# Older versions of etcd refuse to add a member while any peer is disconnected.
-MIN_VERSIONS_FOR_DEGRADED_ADD = ((3, 5, 30), (3, 6, 11))
+# In each minor release, older versions of etcd refuse to add a member while any peer is disconnected.
+MIN_3_5_VERSION_FOR_DEGRADED_ADD = (3, 5, 30)
+MIN_3_6_VERSION_FOR_DEGRADED_ADD = (3, 6, 11)
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,25 +85,22 @@ def assess_member_removal(
 
     obstacle = _find_general_obstacle(view, rows, now)
     if obstacle:
-        restore = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
-        quorum_hint = (
-            f"Regain quorum first. Diagnose a failed member ({view.hints.format_diagnosis_hint('its row')}), "
-            f"or restore ({restore})."
-        )
         if obstacle == NO_QUORUM_REASON:
+            diagnose = view.hints.format_diagnosis_hint("its row")
+            restore = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
+            quorum_hint = (
+                f"Regain quorum first. Diagnose a failed member ({diagnose}), or restore ({restore})."
+            )
             return refuse(obstacle, quorum_hint, Refusal.NO_QUORUM)
         return refuse(obstacle, code=Refusal.READ_ONLY if view.read_only else Refusal.STALE_DATA)
     is_surplus = is_surplus_member(view, row.member)
-    surplus_row = next(
-        (
-            other
-            for other in rows
-            if other is not row and _is_failed_voter(other) and is_surplus_member(view, other.member)
-        ),
-        None,
-    )
-    if surplus_row is not None and not is_surplus and compute_quorum(members, voting_ids).has_majority:
-        return refuse(f"remove the surplus member {surplus_row.member.label} first")
+    failed_surplus = [
+        other.member
+        for other in rows
+        if other is not row and _is_failed_voter(other) and is_surplus_member(view, other.member)
+    ]
+    if failed_surplus and not is_surplus and compute_quorum(members, voting_ids).has_majority:
+        return refuse(f"remove the surplus member {failed_surplus[0].label} first")
     earlier = _list_marked_before(rows, target, marked)
     if earlier:
         order = _describe_removal_order(view, row, earlier)
@@ -119,23 +117,19 @@ def assess_member_removal(
         return refuse("its state is unknown", code=Refusal.STALE_DATA)
     verdict = check_member_removal(members, voting_ids, target)
     if not verdict.allowed:
-        others = [
-            other
-            for other in rows
-            if other.member.id != target and not other.member.learner and not other.is_voting
-        ]
-        failed = join_with_and(
-            [f"{other.member.label} {describe_member_state(other.state)}" for other in others]
-        )
-        also_failed = f" Also failed: {failed}." if failed else ""
-        cause = _describe_quorum_obstacle(members, voting_ids, target) + (f" ({failed})" if failed else "")
-        summary = f"Cannot remove {name}: {cause}."
+        failed_rows = [other for other in rows if other.member.id != target and _is_failed_voter(other)]
+        cause = _describe_quorum_obstacle(members, voting_ids, target)
+        also_failed = ""
         hint = ""
-        if others:
-            hint = (
-                f"Repair {join_with_and([other.member.label for other in others])} first "
-                f"({view.hints.format_diagnosis_hint('its row')})."
+        if failed_rows:
+            failures = join_with_and(
+                [f"{other.member.label} {describe_member_state(other.state)}" for other in failed_rows]
             )
+            failed_names = join_with_and([other.member.label for other in failed_rows])
+            cause += f" ({failures})"
+            also_failed = f" Also failed: {failures}."
+            hint = f"Repair {failed_names} first ({view.hints.format_diagnosis_hint('its row')})."
+        summary = f"Cannot remove {name}: {cause}."
         return RemovalVerdict(
             False,
             f"{verdict.reason}{also_failed}",
@@ -144,8 +138,8 @@ def assess_member_removal(
             member_counts=counts_text,
             hint=hint,
         )
-    learners = [other.member.label for other in rows if other.member.learner and not row.member.learner]
-    if learners:
+    learners = [other.member.label for other in rows if other.member.learner]
+    if learners and not row.member.learner:
         return refuse(f"wait until the learner {join_with_and(learners)} is promoted")
     reconnected = _list_recently_reconnected(rows)
     settled_count = len(voting_ids) - len(reconnected)
@@ -198,18 +192,19 @@ def check_member_addition(
         return refuse(f"the cluster has no quorum, which needs {quorum.needed} members")
     if quorum.healthy < needed:
         return refuse("the cluster would stop until the new member votes")
-    if learner and any(other.member.learner for other in rows):
-        names = join_with_and([other.member.label for other in rows if other.member.learner])
-        return refuse(f"{names} is already a learner, and etcd allows only one at a time")
-    if not learner and any(not other.is_voting for other in rows if not other.member.learner):
-        names = join_with_and(
-            [other.member.label for other in rows if not other.is_voting and not other.member.learner]
+    learner_names = [other.member.label for other in rows if other.member.learner]
+    if learner and learner_names:
+        return refuse(
+            f"{join_with_and(learner_names)} is already a learner, and etcd allows only one at a time"
         )
-        return refuse(f"{names} has failed and must be removed first")
+    failed_names = [other.member.label for other in rows if _is_failed_voter(other)]
+    if not learner and failed_names:
+        return refuse(f"{join_with_and(failed_names)} has failed and must be removed first")
     disconnected = [
         other.member.label for other in rows if not other.is_voting and other.state is not MemberState.LEARNER
     ]
-    disconnected += _list_recently_reconnected(rows)
+    reconnected = _list_recently_reconnected(rows)
+    disconnected += reconnected
     oldest = _find_oldest_version(rows, version)
     if disconnected and not _can_add_while_degraded(oldest):
         message = (
@@ -217,7 +212,8 @@ def check_member_addition(
             f"been connected for {RECONNECT_SETTLE_SECONDS} s"
         )
         return refuse(message)
-    connected, required = quorum.healthy - len(_list_recently_reconnected(rows)), (quorum.voters + 1) // 2 + 1
+    connected = quorum.healthy - len(reconnected)
+    required = (quorum.voters + 1) // 2 + 1  # a majority of the voters plus the new member
     if connected < required:
         connection_counts = (
             f"{connected} members have been connected for {RECONNECT_SETTLE_SECONDS} s, {required} needed"
@@ -252,13 +248,11 @@ def _find_general_obstacle(view: ClusterView, rows: tuple[MemberHealth, ...], no
     if member_list_age is None or any(not row.member.listed for row in rows):
         return "the member list is not known yet"
     ages = [member_list_age]
-    ages += [
-        read_age
-        for other in rows
-        if other.is_voting
-        and other.endpoint
-        and (read_age := other.endpoint.reads.age(reference_time)) is not None
-    ]
+    for row in rows:
+        if row.is_voting and row.endpoint:
+            read_age = row.endpoint.reads.age(reference_time)
+            if read_age is not None:
+                ages.append(read_age)
     if max(ages) > MAX_VIEW_AGE_SECONDS:
         return (
             f"the data shown is {format_duration(max(ages))} old; "
@@ -285,10 +279,12 @@ def _is_failed_voter(row: MemberHealth) -> bool:
 
 def _describe_removal_order(view: ClusterView, row: MemberHealth, earlier: tuple[MemberHealth, ...]) -> str:
     """Describe when a marked member will be removed, relative to the ``earlier`` ones."""
-    name, first = row.member.label, earlier[0].member.label
-    if is_surplus_member(view, earlier[0].member):
+    name = row.member.label
+    first_row = earlier[0]
+    first = first_row.member.label
+    if is_surplus_member(view, first_row.member):
         return f"one at a time. {name} follows once {first} is removed"
-    if _is_failed_voter(row) and _is_failed_voter(earlier[0]):
+    if _is_failed_voter(row) and _is_failed_voter(first_row):
         blocker = find_addition_blocker(view)
         if blocker:
             failed_names = join_with_and(
@@ -296,8 +292,7 @@ def _describe_removal_order(view: ClusterView, row: MemberHealth, earlier: tuple
             )
             return (
                 f"{name} is removed right after {failed_names} in the same procedure, "
-                f"because {blocker} adds no member "
-                "while a failed one is listed"
+                f"because {blocker} adds no member while a failed one is listed"
             )
         if view.api_configured and view.api.value is None:
             return (
@@ -309,6 +304,7 @@ def _describe_removal_order(view: ClusterView, row: MemberHealth, earlier: tuple
 
 def _list_recently_reconnected(rows: tuple[MemberHealth, ...]) -> list[str]:
     """Return the members that are responding again after failing a few seconds ago."""
+    # There is one sample per second, and None stands for a failed read.
     return [
         other.member.label
         for other in rows
@@ -348,14 +344,20 @@ def _describe_removal_notes(
 
 
 def _find_oldest_version(rows: tuple[MemberHealth, ...], version: str) -> str:
+    """Return ``version`` if it is given, otherwise the oldest version that a member reports, or "" if none
+    does.
+    """
     if version:
         return version
-    versions = [
-        (number, other.status.version)
-        for other in rows
-        if other.status and (number := parse_version(other.status.version))
-    ]
-    return min(versions)[1] if versions else ""
+    versions: list[tuple[tuple[int, ...], str]] = []
+    for status in (row.status for row in rows if row.status):
+        number = parse_version(status.version)
+        if number:
+            versions.append((number, status.version))
+    if not versions:
+        return ""
+    _, oldest = min(versions)
+    return oldest
 
 
 def _describe_old_etcd(version: str) -> str:
@@ -368,6 +370,6 @@ def _can_add_while_degraded(version: str) -> bool:
     number = parse_version(version)
     if number is None:
         return False
-    return number >= MIN_VERSIONS_FOR_DEGRADED_ADD[1] or (
-        number[:2] == (3, 5) and number >= MIN_VERSIONS_FOR_DEGRADED_ADD[0]
-    )
+    if number[:2] == (3, 5):
+        return number >= MIN_3_5_VERSION_FOR_DEGRADED_ADD
+    return number >= MIN_3_6_VERSION_FOR_DEGRADED_ADD

@@ -48,7 +48,7 @@ def check_member_recovered(view: ClusterView, member_id: int) -> CheckResult:
     if row.lag > MAX_LAG_ENTRIES:
         return CheckResult(False, f"{name} is catching up with the leader.")
     state = "healthy, but slow" if row.state is MemberState.SLOW else row.state.value
-    evidence = [f"{state}, {format_count(row.lag, 'entry', 'entries')} behind the leader"]
+    etcd_state = f"{state}, {format_count(row.lag, 'entry', 'entries')} behind the leader"
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         unchecked_note = (
@@ -56,7 +56,8 @@ def check_member_recovered(view: ClusterView, member_id: int) -> CheckResult:
             if view.api_configured
             else ""
         )
-        return CheckResult(True, f"{name} is {evidence[0]}.{unchecked_note}")
+        return CheckResult(True, f"{name} is {etcd_state}.{unchecked_note}")
+    evidence = [etcd_state]
     pod = facts.find_pod_on_node(row.member.name)
     if pod is not None:
         if not is_pod_ready(facts, row.member.name):

@@ -42,9 +42,10 @@ _REMOVAL_ADVICE = (RecommendedAction.REPLACE, RecommendedAction.REMOVE)
 
 def choose_next_step(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> NextStep:
     """Return a step for this member that can be taken in the current state of the whole cluster."""
-    next_step = _choose_step_in_order(view, health, row, ()) or NextStep(
-        NextStepKind.MANUAL, "Repair it on its host, using the log in its diagnosis.", row.member.id
-    )
+    next_step = _choose_step_in_order(view, health, row, waiting=())
+    if next_step is None:  # the members wait for each other
+        message = "Repair it on its host, using the log in its diagnosis."
+        next_step = NextStep(NextStepKind.MANUAL, message, row.member.id)
     first_to_fix = health.find_member(next_step.member_id or row.member.id)
     if first_to_fix is None or first_to_fix.member == row.member or health.level is HealthLevel.NO_QUORUM:
         return next_step
@@ -91,20 +92,20 @@ def _choose_step_in_order(
     if not prerequisites:
         return _choose_own_step(view, health, row, diagnosis)
     for other in prerequisites:
-        if other.member.id not in waiting and (
-            next_step := _choose_step_in_order(view, health, other, (*waiting, row.member.id))
-        ):
+        if other.member.id in waiting:
+            continue
+        next_step = _choose_step_in_order(view, health, other, (*waiting, row.member.id))
+        if next_step:
             return next_step
+    # No prerequisite can be fixed first, so only a manual step can break the cycle.
     if diagnosis.cause is Cause.QUOTA:
         message = (
             f"Free space manually on the running members. See {view.hints.format_help_command('maintenance')}"
         )
         return NextStep(NextStepKind.MANUAL, message, row.member.id)
-    return (
-        NextStep(NextStepKind.MANUAL, NEW_CERTIFICATE_ADVICE, row.member.id)
-        if diagnosis.cause in _CERTIFICATE_CAUSES
-        else None
-    )
+    if diagnosis.cause in _CERTIFICATE_CAUSES:
+        return NextStep(NextStepKind.MANUAL, NEW_CERTIFICATE_ADVICE, row.member.id)
+    return None
 
 
 def _is_reported_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
@@ -131,25 +132,26 @@ def _list_members_to_fix_first(
     if diagnosis.is_repairable:
         # A hung member may still be voting.
         is_needed_for_quorum = diagnosis.cause is Cause.HUNG and not health.quorum.has_majority
-        return (failed if is_needed_for_quorum else []) or list_blocking_nospace_members(
-            view, health, by_operator=False
-        )
+        if is_needed_for_quorum and failed:
+            return failed
+        return list_blocking_nospace_members(view, health, by_operator=False)
     if diagnosis.advice not in _REMOVAL_ADVICE or row.is_current:
         return []
+    members = [other.member for other in health.members]
     voting_ids = [other.member.id for other in health.members if other.is_voting]
-    if not check_member_removal(
-        [other.member for other in health.members], voting_ids, row.member.id
-    ).allowed:
+    if not check_member_removal(members, voting_ids, row.member.id).allowed:
         return failed
-    learners = [other for other in others if other.member.learner and not row.member.learner]
-    return learners or list_blocking_nospace_members(
-        view, health, by_operator=diagnosis.advice is RecommendedAction.REPLACE
-    )
+    learners = [other for other in others if other.member.learner]
+    if learners and not row.member.learner:
+        return learners
+    by_operator = diagnosis.advice is RecommendedAction.REPLACE
+    return list_blocking_nospace_members(view, health, by_operator=by_operator)
 
 
 def _choose_own_step(
     view: ClusterView, health: ClusterHealth, row: MemberHealth, diagnosis: DiagnosisReport
 ) -> NextStep:
+    """Return the step for a member that does not have to wait for any other member."""
     member_id = row.member.id
     if diagnosis.is_repairable:
         goal = f"{diagnosis.step[:1].lower()}{diagnosis.step[1:]}"
@@ -157,9 +159,8 @@ def _choose_own_step(
             NextStepKind.REPAIR, view.hints.advise_repair(goal, view.read_only, diagnosis.name), member_id
         )
     message = f"{diagnosis.step}: {diagnosis.command}" if diagnosis.command else f"{diagnosis.step}."
-    fallback_step = NextStep(
-        NextStepKind.WAIT if diagnosis.cause in _TRANSIENT_CAUSES else NextStepKind.MANUAL, message, member_id
-    )
+    kind = NextStepKind.WAIT if diagnosis.cause in _TRANSIENT_CAUSES else NextStepKind.MANUAL
+    fallback_step = NextStep(kind, message, member_id)
     if health.level is HealthLevel.NO_QUORUM and (
         diagnosis.advice in _REMOVAL_ADVICE or diagnosis.cause is Cause.NO_QUORUM
     ):
@@ -183,13 +184,13 @@ def _choose_step_without_quorum(
     view: ClusterView, health: ClusterHealth, row: MemberHealth
 ) -> NextStep | None:
     """Return the step to regain quorum, or None if that depends on whether this member can be repaired."""
-    recovery, outlook = advise_quorum_recovery(view, health), assess_quorum_outlook(view, health)
+    recovery = advise_quorum_recovery(view, health)
+    outlook = assess_quorum_outlook(view, health)
     if recovery.kind is not NextStepKind.DIAGNOSE:
         return recovery
-    if outlook.prospect > Prospect.WAITING_FOR_PEERS:
-        depends_on_member = outlook.prospect is Prospect.DATA_UNCERTAIN and row in outlook.select_members(
-            outlook.prospect
-        )
+    if outlook.prospect > Prospect.WAITING_FOR_PEERS:  # too few members are running for a quorum
+        uncertain_rows = outlook.select_members(Prospect.DATA_UNCERTAIN)
+        depends_on_member = outlook.prospect is Prospect.DATA_UNCERTAIN and row in uncertain_rows
         return None if depends_on_member else recovery
     # Enough members are running, so either one has a problem of its own or they cannot reach each other.
     for other in outlook.select_members(Prospect.RESPONDING, Prospect.WAITING_FOR_PEERS):

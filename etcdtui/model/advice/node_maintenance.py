@@ -45,7 +45,9 @@ from etcdtui.model.diagnosis.next_leader import choose_next_leader
 from etcdtui.text import format_count, format_duration, format_number, join_with_and, sanitize
 
 MAX_LISTING_AGE_SECONDS = 900.0  # how long the listing of an off-cluster location counts as current
-OPERATOR_SILENCE_SECONDS = 180.0  # its lease lasts 137 s
+# The etcd operator's lease lasts 137 s, so a longer time without a renewal is suspicious.
+OPERATOR_SILENCE_SECONDS = 180.0
+MAX_NAMED_OPERATORS = 4  # in one message
 MACHINE_CONFIG_OPERATOR = "machine-config"  # this operator reboots hosts, one at a time
 
 
@@ -84,17 +86,14 @@ def check_take_down(
         message = f"{describe_member_problem(view, row)}. Take no other node down until it is healthy."
         return MaintenanceVerdict(False, message, (_make_unhealthy_member_reason(view, health, row),))
     case = _MaintenanceCase(view, health, row, leadership_moves)
-    # If etcd is managed externally, the other rules do not apply.
-    reasons = tuple(_check_external_manager(case)) or tuple(
-        reason for rule in _RULES for reason in rule(case)
-    )
+    reasons = tuple(_check_external_manager(case))
+    if not reasons:  # the rules only apply if etcd is not managed externally
+        reasons = tuple(reason for rule in _RULES for reason in rule(case))
     allowed = all(reason.weight is not Weight.BLOCKER for reason in reasons)
     verdict = MaintenanceVerdict(allowed, "", reasons, case.remaining_quorum)
     if not allowed:
-        return replace(
-            verdict,
-            message=f"Do not take {name} down: {_summarize_messages(verdict.get_messages(Weight.BLOCKER))}",
-        )
+        blockers = _summarize_messages(verdict.get_messages(Weight.BLOCKER))
+        return replace(verdict, message=f"Do not take {name} down: {blockers}")
     warnings = verdict.get_messages(Weight.WARNING)
     note = f" Note: {_summarize_messages(warnings)}" if warnings else ""
     return replace(verdict, message=f"{name} can go down now.{note}")
@@ -115,25 +114,29 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
     rows.sort(key=lambda row: row.is_healthy)
     verdicts = [check_take_down(view, row.member.id) for row in rows]
     reasons = tuple(WeightedReason(_get_verdict_weight(verdict), verdict.message) for verdict in verdicts)
-    allowed = [(row, verdict) for row, verdict in zip(rows, verdicts, strict=True) if verdict.allowed]
+    assessed = list(zip(rows, verdicts, strict=True))
+    allowed = [(row, verdict) for row, verdict in assessed if verdict.allowed]
+    blocked = [(row, verdict) for row, verdict in assessed if not verdict.allowed]
     if not allowed:
-        objections = _find_common_messages(verdicts, Weight.BLOCKER) or tuple(
-            refusal.get_messages(Weight.BLOCKER)[0] for refusal in verdicts
-        )
-        return MaintenanceVerdict(
-            False, f"No member can go down now: {_summarize_messages(objections)}", reasons
-        )
-    followers = " or ".join(row.member.label for row, _ in allowed if row.role != "leader")
-    leader_suffix = " last (leader)" if followers else " (leader)"
-    leader = "".join(f"{row.member.label}{leader_suffix}" for row, _ in allowed if row.role == "leader")
-    candidates = "; ".join(part for part in (followers, leader) if part)
-    message = f"One member can go down now: {candidates}."
+        objections = _find_common_messages(verdicts, Weight.BLOCKER)
+        if not objections:  # use the first blocker of each member
+            objections = tuple(verdict.get_messages(Weight.BLOCKER)[0] for verdict in verdicts)
+        message = f"No member can go down now: {_summarize_messages(objections)}"
+        return MaintenanceVerdict(False, message, reasons)
+    sentences = [f"One member can go down now: {_format_candidates([row for row, _ in allowed])}."]
     warnings = _find_common_messages([verdict for _, verdict in allowed], Weight.WARNING)
-    note = f"Note: {_summarize_messages(warnings)}" if warnings else ""
-    blocked = _describe_blocked_members(
-        [(row, verdict) for row, verdict in zip(rows, verdicts, strict=True) if not verdict.allowed]
-    )
-    return MaintenanceVerdict(True, " ".join(part for part in (message, note, *blocked) if part), reasons)
+    if warnings:
+        sentences.append(f"Note: {_summarize_messages(warnings)}")
+    sentences += _describe_blocked_members(blocked)
+    return MaintenanceVerdict(True, " ".join(sentences), reasons)
+
+
+def _format_candidates(rows: Sequence[MemberHealth]) -> str:
+    """Format the members that can go down, such as "a or b; c last (leader)"."""
+    followers = " or ".join(row.member.label for row in rows if row.role != "leader")
+    leader_suffix = " last (leader)" if followers else " (leader)"
+    leader = "".join(f"{row.member.label}{leader_suffix}" for row in rows if row.role == "leader")
+    return "; ".join(part for part in (followers, leader) if part)
 
 
 def _describe_blocked_members(blocked: Sequence[tuple[MemberHealth, MaintenanceVerdict]]) -> Iterator[str]:
@@ -141,8 +144,9 @@ def _describe_blocked_members(blocked: Sequence[tuple[MemberHealth, MaintenanceV
     by_reasons: dict[tuple[str, ...], list[tuple[MemberHealth, MaintenanceVerdict]]] = {}
     for row, verdict in blocked:
         by_reasons.setdefault(verdict.get_messages(Weight.BLOCKER), []).append((row, verdict))
-    for (_, first), *others in by_reasons.values():
-        yield first.message
+    for first, *others in by_reasons.values():
+        _, first_verdict = first
+        yield first_verdict.message
         if others:
             yield f"The same applies to {join_with_and([row.member.label for row, _ in others])}."
 
@@ -213,13 +217,13 @@ class _MaintenanceCase:
 
 
 def _check_quorum(case: _MaintenanceCase) -> Iterator[WeightedReason]:
+    """Check that the member list is current, and that quorum holds while the member is down."""
     member_list = case.view.members
     if member_list.get_if_fresh(case.view.now, ETCDCTL_MAX_AGE_SECONDS) is None or not case.row.member.listed:
-        state = (
-            f"is {format_duration(member_list.age(case.view.now))} old"
-            if member_list.read_at
-            else "is not known yet"
-        )
+        if member_list.read_at:
+            state = f"is {format_duration(member_list.age(case.view.now))} old"
+        else:
+            state = "is not known yet"
         yield make_blocker(f"The member list {state}.", Refusal.STALE_DATA)
     remaining = case.remaining_quorum
     healthy_count = (
@@ -264,6 +268,7 @@ def _make_unhealthy_member_reason(
 
 
 def _check_other_members(case: _MaintenanceCase) -> Iterator[WeightedReason]:
+    """Check that the other voters are healthy and caught up, and report any other learner."""
     healthy_members = []
     for row in case.other_voters:
         name = row.member.label
@@ -281,19 +286,20 @@ def _check_other_members(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         else:
             healthy_members.append(f"{name} ({format_count(row.lag, 'entry', 'entries')} behind)")
     if healthy_members:
-        yield make_ok_reason(
-            f"{join_with_and(healthy_members)} {'is' if len(healthy_members) == 1 else 'are'} healthy."
-        )
+        verb = "is" if len(healthy_members) == 1 else "are"
+        yield make_ok_reason(f"{join_with_and(healthy_members)} {verb} healthy.")
     for row in case.health.members:
         if row.member.learner and row.member.id != case.row.member.id:
-            warning = make_warning(f"{row.member.label} is a learner, so a membership change is in progress.")
-            yield (
-                warning if row.member.started else _make_unhealthy_member_reason(case.view, case.health, row)
-            )
+            if row.member.started:
+                yield make_warning(f"{row.member.label} is a learner, so a membership change is in progress.")
+            else:
+                yield _make_unhealthy_member_reason(case.view, case.health, row)
 
 
 def _check_leadership(case: _MaintenanceCase) -> Iterator[WeightedReason]:
-    leader_ids = {row.status.leader_id for row in case.health.members if row.is_current and row.status} - {0}
+    """Check that the members agree on a leader, and warn if it is the member to be taken down."""
+    leader_ids = {row.status.leader_id for row in case.health.members if row.is_current and row.status}
+    leader_ids.discard(0)  # reported by a member that knows no leader
     leader = case.health.leader
     if len(leader_ids) > 1:
         yield make_blocker("The members report different leaders. Wait for the election.", Refusal.NO_LEADER)
@@ -325,18 +331,20 @@ def _check_alarms(case: _MaintenanceCase) -> Iterator[WeightedReason]:
 
 
 def _check_platform(case: _MaintenanceCase) -> Iterator[WeightedReason]:
-    view, facts = case.view, case.api_facts
+    """Check what only the API shows: departing nodes, rollouts, the etcd operator, and nodes and pods."""
+    view = case.view
+    facts = case.api_facts
     if not view.api_configured:
         yield make_warning("Rollouts and nodes were not checked: no API is configured.")
         return
     if facts is None:
         problem = view.api.problem
-        reason = f": {sanitize(problem.message).rstrip('.')}" if problem else ""
-        api_state = (
-            "has not responded yet"
-            if problem is None and view.api.read_at is None
-            else f"is not responding{reason}"
-        )
+        if problem:
+            api_state = f"is not responding: {sanitize(problem.message).rstrip('.')}"
+        elif view.api.read_at is None:
+            api_state = "has not responded yet"
+        else:
+            api_state = "is not responding"
         yield make_blocker(f"Rollouts and nodes cannot be checked: the API {api_state}.", Refusal.NO_API)
         return
     yield from check_departing_nodes(facts, case.row.member.name)
@@ -352,6 +360,7 @@ def _check_restore_pods(case: _MaintenanceCase) -> Iterator[WeightedReason]:
 
 
 def _check_etcd_operator(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReason]:
+    """Check that the quorum guard is on, and that the etcd operator is still renewing its lease."""
     if facts.quorum_guard_off:
         yield make_blocker(
             "The quorum guard is off, so a rollout could stop a second member. "
@@ -359,7 +368,8 @@ def _check_etcd_operator(view: ClusterView, facts: ApiFacts) -> Iterator[Weighte
             Refusal.QUORUM_AT_RISK,
         )
     silence = view.now - facts.lease_renewed if facts.lease_renewed is not None else 0.0
-    if silence > OPERATOR_SILENCE_SECONDS:  # only a warning: two clocks are compared
+    # Only a warning, because the local clock is compared with the cluster's
+    if silence > OPERATOR_SILENCE_SECONDS:
         yield make_warning(
             f"The etcd operator last renewed its lease {format_duration(silence)} ago, "
             "so its status may be outdated."
@@ -368,6 +378,7 @@ def _check_etcd_operator(view: ClusterView, facts: ApiFacts) -> Iterator[Weighte
 
 def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReason]:
     # The ClusterOperator follows the etcd operator's own resource with a delay.
+    """Check that no rollout that restarts the control plane is running or pending. Others only warn."""
     progressing = [
         operator.name
         for operator in facts.operators
@@ -396,7 +407,8 @@ def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReas
         )
     other_operators = [sanitize(name, 60) for name in progressing if name not in blocking]
     if other_operators:
-        yield make_warning(f"Other operators are rolling out: {join_with_and(other_operators[:4])}.")
+        names = join_with_and(other_operators[:MAX_NAMED_OPERATORS])
+        yield make_warning(f"Other operators are rolling out: {names}.")
     if not blocking and is_revision_pending(view, facts.revision_voters):
         yield make_blocker("An etcd rollout is pending. Wait until it has finished.", Refusal.ROLLOUT_RUNNING)
     elif not blocking and facts.revision_voters_error:
@@ -409,7 +421,9 @@ def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReas
 
 
 def _check_nodes(case: _MaintenanceCase, facts: ApiFacts) -> Iterator[WeightedReason]:
-    target_name, all_ready = case.row.member.name, True
+    """Check that all nodes and etcd pods are ready, and that nodes and members correspond."""
+    target_name = case.row.member.name
+    all_ready = True
     nodes_by_name = {node.name: node for node in facts.nodes}
     for node in facts.nodes:
         if not node.ready:
@@ -446,29 +460,25 @@ def _check_nodes(case: _MaintenanceCase, facts: ApiFacts) -> Iterator[WeightedRe
 
 
 def _check_recent_backup(case: _MaintenanceCase) -> Iterator[WeightedReason]:
+    """Check that a recent verified backup of this cluster is stored off the cluster."""
     view = case.view
     off_cluster = [
         backup
         for backup in view.known_backups
         if backup.is_off_cluster and not backup.dirty and is_from_other_cluster(view, backup) is False
     ]
-    aged_backups = [
-        (backup_age, backup)
-        for backup in off_cluster
-        if _list_off_cluster_locations(view, backup) and (backup_age := backup.age(view.now)) is not None
-    ]
+    aged_backups: list[tuple[float, Backup]] = []
+    for backup in off_cluster:
+        age = backup.age(view.now)
+        if age is not None and _list_off_cluster_locations(view, backup):
+            aged_backups.append((age, backup))
     unlisted = [
-        location_view
+        location_view.location.label
         for location_view in view.locations
         if not location_view.location.is_on_cluster
         and location_view.copies.get_if_fresh(view.now, MAX_LISTING_AGE_SECONDS) is None
     ]
-    unlisted_note = (
-        f" {join_with_and([location_view.location.label for location_view in unlisted])} "
-        "cannot be listed now."
-        if unlisted
-        else ""
-    )
+    unlisted_note = f" {join_with_and(unlisted)} cannot be listed now." if unlisted else ""
     advice = f"Take one first ({case.view.hints.format_write_key(WriteKey.BACKUP, view.read_only)})"
     if aged_backups:
         backup_age, newest = min(aged_backups, key=lambda aged: aged[0])
@@ -489,8 +499,8 @@ def _check_recent_backup(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     note = (
         f" The last one is only on {join_with_and(last_verified.location_labels)}." if last_verified else ""
     )
-    future_note = next((f" Backup {backup.stamp} is dated in the future." for backup in off_cluster), "")
-    note += future_note if all(backup.age(view.now) is None for backup in off_cluster) else ""
+    if off_cluster and all(backup.age(view.now) is None for backup in off_cluster):
+        note += f" Backup {off_cluster[0].stamp} is dated in the future."
     yield make_blocker(
         f"No verified backup is stored off the cluster. {advice}.{note}{unlisted_note}", Refusal.NO_BACKUP
     )
@@ -517,9 +527,10 @@ def _check_procedure_locks(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         facts = host.facts.get_if_fresh(case.view.now, HOST_MAX_AGE_SECONDS)
         if facts is not None and facts.lock is not None:
             lock = facts.lock.advance_by(host.facts.age(case.view.now) or 0.0)
-            locks[lock.run] = min(
-                locks.get(lock.run, lock), lock, key=lambda candidate: candidate.seconds_since_refresh
-            )
+            # A run may hold a lock on several hosts. Keep the one that was refreshed last.
+            known_lock = locks.get(lock.run)
+            if known_lock is None or lock.seconds_since_refresh < known_lock.seconds_since_refresh:
+                locks[lock.run] = lock
     for lock in locks.values():
         if lock.end_reason or lock.is_stale:
             yield make_warning(f"A procedure was interrupted: {lock.description}")
@@ -533,19 +544,21 @@ def _check_running_jobs(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     """Check for running backups on any host, and for other jobs on the member's host."""
     view = case.view
     backup_hosts = {host for host, _ in view.backups_in_progress}
-    target_host, all_hosts_checked = case.row.host, True
+    target_host = case.row.host
+    all_hosts_checked = True
     for host in view.hosts:
+        is_target = target_host is not None and host.name == target_host.name
         facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
         jobs = facts.running_jobs if facts else ()
         if any(job.startswith("backup-") for job in jobs):
             backup_hosts.add(host.name)
-        elif jobs and target_host is not None and host.name == target_host.name:
+        elif jobs and is_target:
             yield make_blocker(
                 f"An etcdtui job is running on {host.name} ({sanitize(jobs[0], 100)}). "
                 "Wait for it to finish.",
                 Refusal.BUSY,
             )
-        if facts is None and (target_host is None or host.name != target_host.name):
+        if facts is None and not is_target:
             all_hosts_checked = False
             yield make_warning(f"{host.name} is unreachable, so it was not checked for running backups.")
     api_only_hosts = [

@@ -95,7 +95,8 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
     Deleting the Node of a voter would let the rollout restart the others without a quorum. A node without a
     member may hold data from before a restore, which must not be started again.
     """
-    member_list, node_name = view.members.value, sanitize(name, 100)
+    member_list = view.members.value
+    node_name = sanitize(name, 100)
     if member_list is None:
         return f"Find out why {node_name} is down."
     if any(member.name == name for member in member_list.members):
@@ -121,20 +122,21 @@ def describe_blocked_rollout(view: ClusterView, facts: ApiFacts) -> OpenItem | N
 
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
     """Return everything that is known to be unsettled, in the order in which to deal with it."""
-    pods = (describe_restore_pod(node, kind) for node, kind in find_restore_pods(view).items())
+    items = [describe_restore_pod(node, kind) for node, kind in find_restore_pods(view).items()]
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    return (*pods, *(_list_operator_items(view, facts) if facts else ()))
+    if facts:
+        items += _list_operator_items(view, facts)
+    return tuple(items)
 
 
 def _list_operator_items(view: ClusterView, facts: ApiFacts) -> Iterator[OpenItem]:
+    """Yield the etcd operator's open items: an unfinished rollout, and a quorum guard that is off."""
     wait_advice = "Do not reboot any node until the etcd operator has finished its rollout."
     if blocked_rollout := describe_blocked_rollout(view, facts):
         yield blocked_rollout
     elif facts.nodes_behind:
-        yield OpenItem(
-            f"etcd has yet to be restarted on {join_with_and(list(map(sanitize, facts.nodes_behind)))}",
-            wait_advice,
-        )
+        nodes = join_with_and([sanitize(node) for node in facts.nodes_behind])
+        yield OpenItem(f"etcd has yet to be restarted on {nodes}", wait_advice)
     elif is_revision_pending(view, facts.revision_voters):
         yield OpenItem("a rollout is pending", wait_advice)
     if facts.quorum_guard_off:

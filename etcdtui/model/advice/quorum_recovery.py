@@ -52,7 +52,8 @@ class QuorumOutlook:
     @property
     def prospect(self) -> Prospect:
         """The prospect of the last member that a quorum needs."""
-        return self.voters[self.needed - 1][0]
+        prospect, _ = self.voters[self.needed - 1]
+        return prospect
 
     def select_members(self, *prospects: Prospect) -> list[MemberHealth]:
         return [row for prospect, row in self.voters if prospect in prospects]
@@ -77,24 +78,27 @@ def assess_quorum_outlook(
         for row in health.members
         if not row.member.learner
     ]
-    voters.sort(
-        key=lambda voter: (
-            voter[0],
-            not is_startable(view, voter[1]),
-            rank_by_name.get(voter[1].member.label, 0),
-        )
-    )
+
+    def sort_key(voter: tuple[Prospect, MemberHealth]) -> tuple[Prospect, bool, int]:
+        """Sort by prospect. Among equals, prefer a member that can be started, then the newest data."""
+        prospect, row = voter
+        return prospect, not is_startable(view, row), rank_by_name.get(row.member.label, 0)
+
+    voters.sort(key=sort_key)
     return QuorumOutlook(tuple(voters), health.quorum.needed)
 
 
 def _assess_voter(
     view: ClusterView, row: MemberHealth, survivor: Survivor | None, *, surveyed: bool
 ) -> Prospect:
+    """Return how likely this member is to vote again.
+
+    ``survivor`` is the data that was found on its host. ``surveyed`` says whether the hosts were searched.
+    """
     intact = survivor is not None and survivor.is_usable
+    was_running = survivor is not None and survivor.is_usable and survivor.running
     # A member that is down now has stopped since its data was read.
-    if row.is_running or (
-        intact and survivor is not None and survivor.running and row.state is not MemberState.DOWN
-    ):
+    if row.is_running or (was_running and row.state is not MemberState.DOWN):
         return Prospect.RESPONDING
     diagnosis = get_diagnosis(view, row.member.id)
     by_cause = _PROSPECT_BY_CAUSE.get(diagnosis.cause) if diagnosis else None
@@ -106,9 +110,8 @@ def _assess_voter(
     if by_cause is Prospect.LOST or (by_cause is Prospect.HOST_DOWN and not intact):
         return by_cause
     if by_cause is None and row.state is MemberState.UNRESPONSIVE and (intact or is_reachable):
-        return (
-            Prospect.STOPPED if diagnosis and diagnosis.cause is Cause.FROZEN else Prospect.WAITING_FOR_PEERS
-        )
+        is_frozen = diagnosis is not None and diagnosis.cause is Cause.FROZEN
+        return Prospect.STOPPED if is_frozen else Prospect.WAITING_FOR_PEERS
     if intact or (is_reachable and not surveyed):
         return by_cause or Prospect.STOPPED
     if not is_reachable:
@@ -133,14 +136,14 @@ def advise_quorum_recovery(view: ClusterView, health: ClusterHealth) -> NextStep
     restore_step = view.hints.format_instruction(WriteKey.RESTORE, "restore", view.read_only)
     if outlook.prospect is Prospect.LOST:
         return NextStep(NextStepKind.RESTORE, f"Too few members can come back. {restore_step}")
+    restore_clause = f"{restore_step[:1].lower()}{restore_step[1:]}"
     fallback = view.hints.choose_wording(
-        f"Otherwise, {restore_step[:1].lower()}{restore_step[1:]}",
+        f"Otherwise, {restore_clause}",
         f"Otherwise, restore from a backup: {view.hints.format_write_key(WriteKey.RESTORE, view.read_only)}",
     )
     if outlook.prospect <= Prospect.WAITING_FOR_PEERS:
-        running = outlook.select_members(Prospect.WAITING_FOR_PEERS) or outlook.select_members(
-            Prospect.RESPONDING
-        )
+        waiting = outlook.select_members(Prospect.WAITING_FOR_PEERS)
+        running = waiting or outlook.select_members(Prospect.RESPONDING)
         message = view.hints.choose_wording(
             "Press Enter to diagnose each member.",
             f"Find the cause with {view.hints.format_key(ReadKey.DIAGNOSE)}.",
@@ -151,23 +154,20 @@ def advise_quorum_recovery(view: ClusterView, health: ClusterHealth) -> NextStep
     startable = [row for row in rows if is_startable(view, row)]
     row_hint = "its row" if missing == 1 else "each row"
     if outlook.prospect is Prospect.HOST_DOWN:
-        kind, message = (
-            NextStepKind.MANUAL,
-            f"Bring back {format_choice_of_members(rows, missing)} (no data loss).",
-        )
+        kind = NextStepKind.MANUAL
+        message = f"Bring back {format_choice_of_members(rows, missing)} (no data loss)."
     elif outlook.prospect is Prospect.STOPPED and len(startable) >= missing:
-        kind, names = NextStepKind.REPAIR, format_choice_of_members(startable, missing)
+        kind = NextStepKind.REPAIR
+        names = format_choice_of_members(startable, missing)
+        repair_hint = view.hints.format_repair_hint(row_hint, view.read_only)
         message = view.hints.choose_wording(
             view.hints.advise_repair("start etcd (no data loss)", view.read_only, "NODE", row=names),
-            f"Start etcd on {names}: "
-            f"{view.hints.format_repair_hint(row_hint, view.read_only)} (no data loss).",
+            f"Start etcd on {names}: {repair_hint} (no data loss).",
         )
     else:
-        kind, message = (
-            NextStepKind.DIAGNOSE,
-            f"Repair etcd on {format_choice_of_members(rows, missing)} "
-            f"({view.hints.format_diagnosis_hint(row_hint)}).",
-        )
+        kind = NextStepKind.DIAGNOSE
+        names = format_choice_of_members(rows, missing)
+        message = f"Repair etcd on {names} ({view.hints.format_diagnosis_hint(row_hint)})."
     return NextStep(kind, f"{message} {fallback}", rows[0].member.id)
 
 
@@ -176,4 +176,6 @@ def format_choice_of_members(rows: Sequence[MemberHealth], count: int) -> str:
     names = [row.member.label for row in rows]
     if len(names) <= count:
         return join_with_and(names)
-    return f"{', '.join(names[:-1])} or {names[-1]}" if count == 1 else f"{count} of {join_with_and(names)}"
+    if count == 1:
+        return f"{', '.join(names[:-1])} or {names[-1]}"
+    return f"{count} of {join_with_and(names)}"

@@ -144,7 +144,8 @@ def advise_restore(
     need, reason, alternatives = _assess_need(view, health, ranked, gaps)
     quorum_lost = health.level is HealthLevel.NO_QUORUM and not find_external_manager(view)
     best_startable = find_newest_survivor(candidate for candidate in ranked if not candidate.cannot_start)
-    if quorum_lost and best_startable is not None and (quorum_hosts is None or quorum_hosts):
+    may_have_script = quorum_hosts is None or bool(quorum_hosts)
+    if quorum_lost and best_startable is not None and may_have_script:
         alternatives = (*alternatives, _make_quorum_restore_alternative(best_startable, quorum_hosts))
     has_quorum = health.level in LEVELS_WITH_QUORUM
     return RestoreAdvice(
@@ -169,6 +170,7 @@ _Assessment = tuple[RestoreNeed, str, tuple[Alternative, ...]]
 def _assess_need(
     view: ClusterView, health: ClusterHealth, ranked: Sequence[Survivor], gaps: Sequence[BackupGap]
 ) -> _Assessment:
+    """Return whether a restore is needed, the reason, and the alternatives."""
     if manager := find_external_manager(view):
         return (
             RestoreNeed.UNKNOWN,
@@ -185,7 +187,8 @@ def _assess_need(
     alternatives = [
         _make_repair_alternative(view, health, row) for row in unhealthy if not has_only_nospace_alarm(row)
     ]
-    if nospace_rows := [row for row in unhealthy if has_only_nospace_alarm(row)]:
+    nospace_rows = [row for row in unhealthy if has_only_nospace_alarm(row)]
+    if nospace_rows:
         instruction = view.hints.advise_repair(
             f"clear the {NOSPACE} alarm", view.read_only, nospace_rows[0].member.label
         )
@@ -200,6 +203,7 @@ def _describe_smallest_loss(view: ClusterView, gaps: Sequence[BackupGap]) -> str
     usable_gaps = [backup_gap for backup_gap in gaps if backup_gap.comparable]
     if not usable_gaps:
         return f"No backup of this cluster is known. {describe_searched_directories(view)}".strip()
+    # Compare by revisions, then by time. A backup whose loss in revisions is unknown comes last.
     smallest = min(
         usable_gaps,
         key=lambda candidate: (
@@ -212,7 +216,9 @@ def _describe_smallest_loss(view: ClusterView, gaps: Sequence[BackupGap]) -> str
 
 
 def _make_repair_alternative(view: ClusterView, health: ClusterHealth, row: MemberHealth) -> Alternative:
-    name, diagnosis = row.member.label, get_diagnosis(view, row.member.id)
+    """Return the advice to replace, remove, repair or wait for an unhealthy member."""
+    name = row.member.label
+    diagnosis = get_diagnosis(view, row.member.id)
     kind = choose_next_step(view, health, row).kind
     reason = f"{diagnosis.headline}." if diagnosis else f"It {describe_member_state(row.state)}."
     if diagnosis is None or kind is NextStepKind.REPLACE:
@@ -221,19 +227,22 @@ def _make_repair_alternative(view: ClusterView, health: ClusterHealth, row: Memb
             verb = "Remove"
         return Alternative(f"{verb} {name}", reason, AlternativeKind.REPLACE, row.member.id)
     verb = "Wait for" if kind is NextStepKind.WAIT else "Repair"
-    return Alternative(f"{verb} {name}", reason, *_get_diagnosis_action([row]))
+    return _make_diagnosis_alternative(f"{verb} {name}", reason, row)
 
 
 # -- without a quorum
 
 
 def _assess_need_without_quorum(view: ClusterView, outlook: QuorumOutlook) -> _Assessment:
+    """Decide whether a restore is needed from the prospect of the last member that a quorum needs."""
     no_restore_needed = "Quorum can be regained without a restore or data loss."
     if outlook.prospect is Prospect.LOST:
         return RestoreNeed.YES, "Too few members still have their data to form a quorum.", ()
     if outlook.prospect <= Prospect.WAITING_FOR_PEERS:
-        return RestoreNeed.NO, no_restore_needed, (_make_diagnose_alternative(outlook),)
-    stopped = outlook.select_members(Prospect.STOPPED)[: outlook.count_missing_votes(Prospect.STOPPED)]
+        return RestoreNeed.NO, no_restore_needed, (_make_find_cause_alternative(outlook),)
+    # Start no more members than the quorum needs.
+    start_count = outlook.count_missing_votes(Prospect.STOPPED)
+    stopped = outlook.select_members(Prospect.STOPPED)[:start_count]
     start_alternatives = (_make_start_alternative(view, outlook, stopped),) if stopped else ()
     if outlook.prospect is Prospect.STOPPED:
         return RestoreNeed.NO, no_restore_needed, start_alternatives
@@ -242,30 +251,22 @@ def _assess_need_without_quorum(view: ClusterView, outlook: QuorumOutlook) -> _A
     names = format_choice_of_members(rows, missing_votes)
     if outlook.prospect is Prospect.HOST_DOWN:
         bring_back = Alternative(f"Bring back {names}, if you can", "That regains quorum without data loss.")
-        fatal_losses = len(rows) - missing_votes + 1
-        condition = (
-            f"{format_choice_of_members(rows, fatal_losses)} "
-            f"{'is' if fatal_losses == 1 else 'are'} gone for good."
-        )
+        fatal_losses = len(rows) - missing_votes + 1  # this many lost hosts make a quorum impossible
+        verb = "is" if fatal_losses == 1 else "are"
+        condition = f"{format_choice_of_members(rows, fatal_losses)} {verb} gone for good."
         return RestoreNeed.ONLY_IF, condition, (bring_back, *start_alternatives)
-    check_etcd = Alternative(
-        f"Check etcd on {names}", "Quorum may return without a restore.", *_get_diagnosis_action(rows)
+    check_etcd = _make_diagnosis_alternative(
+        f"Check etcd on {names}", "Quorum may return without a restore.", rows[0]
     )
     diagnosis = get_diagnosis(view, rows[0].member.id)
     if diagnosis is not None and not diagnosis.is_repairable:
-        return (
-            RestoreNeed.UNKNOWN,
-            f"{diagnosis.headline}. Its data may be intact.",
-            (check_etcd, *start_alternatives),
-        )
-    return (
-        RestoreNeed.UNKNOWN,
-        f"The data of {names} could not be read, but may be intact.",
-        (check_etcd, *start_alternatives),
-    )
+        reason = f"{diagnosis.headline}. Its data may be intact."
+    else:
+        reason = f"The data of {names} could not be read, but may be intact."
+    return RestoreNeed.UNKNOWN, reason, (check_etcd, *start_alternatives)
 
 
-def _make_diagnose_alternative(outlook: QuorumOutlook) -> Alternative:
+def _make_find_cause_alternative(outlook: QuorumOutlook) -> Alternative:
     """Return the advice for when enough members are running but they still have no quorum."""
     waiting = outlook.select_members(Prospect.WAITING_FOR_PEERS)
     rows = waiting or outlook.select_members(Prospect.RESPONDING)
@@ -275,26 +276,30 @@ def _make_diagnose_alternative(outlook: QuorumOutlook) -> Alternative:
         reason = f"{subject} running but not responding."
     else:
         reason = f"{subject} running without a leader. Check the network between the members."
-    return Alternative(f"Find the cause on {_join_labels(rows)}", reason, *_get_diagnosis_action(rows))
+    return _make_diagnosis_alternative(f"Find the cause on {_join_labels(rows)}", reason, rows[0])
 
 
 def _make_start_alternative(
     view: ClusterView, outlook: QuorumOutlook, rows: Sequence[MemberHealth]
 ) -> Alternative:
-    """Return the advice to start members, but no more than the quorum needs."""
+    """Return the advice to start the stopped members in ``rows``, or to repair them if they cannot be
+    started.
+    """
     can_start = all(row.state is MemberState.DOWN and is_startable(view, row) for row in rows)
     others = outlook.select_members(Prospect.RESPONDING, Prospect.WAITING_FOR_PEERS)
-    waiting_members = f"{_join_labels(others)} {'is' if len(others) == 1 else 'are'} waiting"
-    pronoun = "it" if len(rows) == 1 else "them"
-    is_sufficient = outlook.prospect is Prospect.STOPPED
-    outcome = f" {waiting_members} for {pronoun} to regain quorum." if others and is_sufficient else ""
-    title = f"{'Start' if can_start else 'Repair'} etcd on {_join_labels(rows)}"
-    return Alternative(title, f"The data is intact.{outcome}", *_get_diagnosis_action(rows))
+    outcome = ""
+    if others and outlook.prospect is Prospect.STOPPED:  # starting them is enough for a quorum
+        verb = "is" if len(others) == 1 else "are"
+        pronoun = "it" if len(rows) == 1 else "them"
+        outcome = f" {_join_labels(others)} {verb} waiting for {pronoun} to regain quorum."
+    action = "Start" if can_start else "Repair"
+    title = f"{action} etcd on {_join_labels(rows)}"
+    return _make_diagnosis_alternative(title, f"The data is intact.{outcome}", rows[0])
 
 
-def _get_diagnosis_action(rows: Sequence[MemberHealth]) -> tuple[AlternativeKind, int]:
-    """Return the kind and member ID of an alternative that opens the first member's diagnosis."""
-    return AlternativeKind.START, rows[0].member.id
+def _make_diagnosis_alternative(title: str, reason: str, row: MemberHealth) -> Alternative:
+    """Return an alternative that opens this member's diagnosis."""
+    return Alternative(title, reason, AlternativeKind.START, row.member.id)
 
 
 def _join_labels(rows: Sequence[MemberHealth]) -> str:
@@ -330,6 +335,7 @@ def describe_missing_ssh(view: ClusterView) -> str:
 
 
 def _list_status_facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[str, str], ...]:
+    """Return labelled lines about the state of etcd, the API and SSH."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if not view.api_configured:
         api_state = "not configured"
@@ -343,6 +349,7 @@ def _list_status_facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[
     unreachable = [host.name for host in view.hosts if host.link.problem is not None]
     if unreachable:
         lines.append(("SSH", f"{join_with_and(unreachable)} unreachable"))
-    if describe_missing_ssh(view):
-        lines.append(("SSH", describe_missing_ssh(view)))
+    ssh_advice = describe_missing_ssh(view)
+    if ssh_advice:
+        lines.append(("SSH", ssh_advice))
     return tuple(lines)

@@ -25,7 +25,10 @@ class AcceptableRisk:
 
 
 def list_restart_risks(view: ClusterView, node: str = "") -> tuple[AcceptableRisk, ...]:
-    """Return the operations that may restart the member on ``node``, or any member, and may never end."""
+    """Return a risk for each update, deletion or rollout that may restart a member and may never finish.
+
+    With ``node``, return only the update or deletion of that node.
+    """
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return ()
@@ -39,9 +42,10 @@ def list_restart_risks(view: ClusterView, node: str = "") -> tuple[AcceptableRis
     if node or not (progressing or facts.nodes_behind):
         return risks
     description = "The etcd operator is rolling out a change, and may restart a member."
-    return AcceptableRisk(
+    rollout_risk = AcceptableRisk(
         Refusal.ROLLOUT_RUNNING, "Accept a stuck rollout", description, "rollout is stuck"
-    ), *risks
+    )
+    return (rollout_risk, *risks)
 
 
 def _make_node_risk(node: NodeFacts) -> AcceptableRisk:
@@ -53,7 +57,11 @@ def _make_node_risk(node: NodeFacts) -> AcceptableRisk:
     else:
         code, operation, state = Refusal.UPDATE_RUNNING, "update", "is being updated, and may reboot"
     return AcceptableRisk(
-        code, f"Accept the stuck {operation} of {name}", f"{name} {state}.", f"{name} is stuck", name
+        key=code,
+        title=f"Accept the stuck {operation} of {name}",
+        sentence=f"{name} {state}.",
+        phrase=f"{name} is stuck",
+        node=name,
     )
 
 

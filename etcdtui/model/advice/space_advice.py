@@ -58,34 +58,37 @@ def advise_deletions(space: SpaceUsage, rows: Sequence[MemberHealth]) -> tuple[S
     quota = find_lowest_quota(rows)
     if not quota or not space.live:
         return ()
+    # Some versions of etcd reject the deletes of oc while an alarm is active.
     can_use_oc = not any(
         row.status.alarms and not can_delete_over_quota(row.status.version) for row in rows if row.status
     )
     min_bytes = MIN_GROUP_RATIO * space.live
     large_groups = [group for group in space.groups if group.live >= min_bytes]
-    excess, deletions = space.size_after_defrag - TARGET_QUOTA_RATIO * quota, []
-    for group in sorted(large_groups or space.kinds, key=lambda group: -group.live)[:MAX_SUGGESTED_GROUPS]:
+    largest_first = sorted(large_groups or space.kinds, key=lambda group: -group.live)
+    excess = space.size_after_defrag - TARGET_QUOTA_RATIO * quota
+    deletions: list[SuggestedDeletion] = []
+    for group in largest_first[:MAX_SUGGESTED_GROUPS]:
         if excess >= 0 and group.live >= min_bytes:
-            command = (
-                _make_cleanup_command(group, can_use_oc=can_use_oc)
-                if large_groups
-                else _make_list_command(group, "-A")
-            )
+            if large_groups:
+                command = _make_cleanup_command(group, can_use_oc=can_use_oc)
+            else:
+                command = _make_list_command(group, "-A")
             # Only offer a command that can be displayed unchanged.
             deletions.append(SuggestedDeletion(group, command if sanitize(command, 1000) == command else ""))
+            # Deleting a group also frees its share of the overhead.
             excess -= group.live * space.size_after_defrag / space.live
     return tuple(deletions)
 
 
 def _make_list_command(group: KeyGroup, *scope_args: str) -> str:
-    return (
-        shlex.join(("oc", "get", _OC_RESOURCE_NAMES.get(group.kind, group.kind), *scope_args))
-        if group.kubernetes
-        else ""
-    )
+    if not group.kubernetes:
+        return ""
+    resource = _OC_RESOURCE_NAMES.get(group.kind, group.kind)
+    return shlex.join(("oc", "get", resource, *scope_args))
 
 
 def _make_cleanup_command(group: KeyGroup, *, can_use_oc: bool) -> str:
+    """Return a command that deletes the group, or only lists it if it holds objects that may be needed."""
     scope_args = ("-n", group.namespace) if group.namespace else ()
     if group.kubernetes and not _is_disposable(group):
         return _make_list_command(group, *scope_args)
@@ -102,8 +105,7 @@ def _is_disposable(group: KeyGroup) -> bool:
     Deleting a claim or a secret can destroy data that no etcd backup restores.
     """
     is_custom_resource = group.kind.count(".") > 1 and not group.kind.endswith((".k8s.io", ".openshift.io"))
-    return group.kind == "events" or (
-        is_custom_resource
-        and bool(group.namespace)
-        and not group.namespace.startswith(_PLATFORM_NAMESPACE_PREFIXES)
+    is_in_user_namespace = bool(group.namespace) and not group.namespace.startswith(
+        _PLATFORM_NAMESPACE_PREFIXES
     )
+    return group.kind == "events" or (is_custom_resource and is_in_user_namespace)

@@ -39,12 +39,11 @@ class SpaceReport:
     comparison_error: str = ""  # why no comparison was possible
 
     def list_totals(self) -> list[tuple[str, str]]:
+        """Return the report's summary as pairs of label and text."""
         space = self.space
-        quota = (
-            f" of {format_size(self.quota)}, {space.file * 100 // self.quota} % of the quota"
-            if self.quota
-            else ""
-        )
+        quota = ""
+        if self.quota:
+            quota = f" of {format_size(self.quota)}, {space.file * 100 // self.quota} % of the quota"
         totals = [
             ("Database", f"{format_size(space.file)}{quota}"),
             ("Live data", f"{format_size(space.live)} in {format_count(space.keys, 'key')}"),
@@ -54,12 +53,8 @@ class SpaceReport:
             ("Reclaimable", describe_reclaimable_space(space, self.quota)),
         ]
         if self.days_left:
-            totals.append(
-                (
-                    "Quota reached",
-                    f"in {format_duration(self.days_left * SECONDS_PER_DAY)}, judging by the backup sizes",
-                )
-            )
+            time_left = format_duration(self.days_left * SECONDS_PER_DAY)
+            totals.append(("Quota reached", f"in {time_left}, judging by the backup sizes"))
         if self.since:
             total = _format_size_change(sum(entry.size for entry in self.growth))
             totals.append(("Growth", f"{total} of live data since {sanitize(self.since, 400)}"))
@@ -100,11 +95,11 @@ class SpaceReport:
 
 
 def _make_group_table(title: str, groups: Sequence[KeyGroup], max_rows: int) -> SpaceTable:
+    """Return a table of the first ``max_rows`` groups, with one more row that sums up the rest."""
     rest = groups[max_rows:]
-    visible_groups = (
-        *groups[:max_rows],
-        *([sum_groups(f"{format_number(len(rest))} more", rest)] if rest else ()),
-    )
+    visible_groups = list(groups[:max_rows])
+    if rest:
+        visible_groups.append(sum_groups(f"{format_number(len(rest))} more", rest))
     rows = tuple(
         _format_row(
             format_size(group.live), format_size(group.history), format_number(group.keys), group.name

@@ -80,9 +80,11 @@ def rank_survivors(survivors: Iterable[Survivor]) -> tuple[Survivor, ...]:
         position = survivor.position
         if position is None:
             return (0, 0, 0)
-        return (position.term or 0) if all_have_terms else 0, position.index or 0, position.revision
+        term = position.term if all_have_terms else None
+        return term or 0, position.index or 0, position.revision
 
     ordered = sorted(usable, key=lambda candidate: candidate.name)
+    # The sort is stable, so members with equally new data stay in the order of their names.
     ordered.sort(key=sort_key, reverse=True)
     return (*ordered, *(candidate for candidate in candidates if not candidate.is_usable))
 
@@ -109,11 +111,9 @@ def describe_survivor(survivor: Survivor, newest: Survivor | None, now: float) -
         return error if error.startswith(f"{survivor.name} ") else f"{survivor.name}: {error}"
     if survivor.foreign:
         return f"{survivor.name} holds the data of another cluster."
-    write_time = (
-        f", written {format_duration(now - survivor.last_write_time)} ago"
-        if survivor.last_write_time is not None
-        else ""
-    )
+    write_time = ""
+    if survivor.last_write_time is not None:
+        write_time = f", written {format_duration(now - survivor.last_write_time)} ago"
     description = (
         f"{survivor.name} {survivor.state}: revision {format_number(position.revision)}{write_time}."
     )
@@ -122,11 +122,9 @@ def describe_survivor(survivor: Survivor, newest: Survivor | None, now: float) -
     lost = newest.position.revision - position.revision
     if survivor.host == newest.host:
         return f"{description} Newest data."
-    return (
-        f"{description} {format_revision_count(lost)} behind {newest.name}."
-        if lost > 0
-        else f"{description} Equally new."
-    )
+    if lost > 0:
+        return f"{description} {format_revision_count(lost)} behind {newest.name}."
+    return f"{description} Equally new."
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,14 +148,11 @@ class BackupGap:
         """Data that restoring this backup would lose, in a few words."""
         if not self.is_behind:
             return "nothing"
-        ago = self.describe_age()
+        age = self.describe_age()
         if self.revisions is None or includes_revision_bump(self.revisions):
-            return f"all writes of the last {ago}" if ago else "an unknown number of writes"
-        return (
-            f"{format_revision_count(self.revisions)} ({ago})"
-            if ago
-            else format_revision_count(self.revisions)
-        )
+            return f"all writes of the last {age}" if age else "an unknown number of writes"
+        revisions = format_revision_count(self.revisions)
+        return f"{revisions} ({age})" if age else revisions
 
     def describe_age(self) -> str:
         """Return the backup's age if data is known to have been written after it, otherwise ""."""
@@ -214,7 +209,9 @@ def has_comparable_revisions(backup: Backup, newest: Survivor | None) -> bool:
     """
     backup_member_ids = {member.id for member in backup.manifest.members} if backup.manifest else set()
     current_member_ids = set(newest.position.members) if newest and newest.position else set()
-    return not (backup_member_ids and current_member_ids) or bool(backup_member_ids & current_member_ids)
+    if not backup_member_ids or not current_member_ids:
+        return True  # nothing indicates a restore in between
+    return bool(backup_member_ids & current_member_ids)
 
 
 def format_backup_label(backup: Backup, now: float) -> str:

@@ -35,9 +35,9 @@ class ObjectName:
         """
         if self.name != name or (namespace and self.namespace != namespace):
             return False
-        return singularize(self.kind.rpartition("/")[2]) == singularize(
-            _KIND_BY_SHORT_NAME.get(kind.lower(), kind.lower())
-        )
+        _, _, own_kind = self.kind.rpartition("/")
+        requested_kind = _KIND_BY_SHORT_NAME.get(kind.lower(), kind.lower())
+        return singularize(own_kind) == singularize(requested_kind)
 
     def matches(self, selector: str) -> bool:
         """Return whether this object matches ``KIND[.GROUP][/NAME]``. The keys of built-in kinds have no
@@ -55,20 +55,24 @@ class ObjectName:
 
 
 def parse_object_name(key: str) -> ObjectName:
-    """Parse an etcd key. For a key that is not from Kubernetes, the first part is the kind and the rest the
-    name.
+    """Parse an etcd key of the form ``/ROOT/[GROUP/]KIND/[NAMESPACE/]NAME``.
+
+    For a key that is not from Kubernetes, the first part is the kind and the rest is the name.
     """
-    parts = key.strip("/").split("/")
-    if len(parts) < 2 or parts[0] not in KEY_ROOTS:
-        return ObjectName("", parts[0] if len(parts) > 1 else "", "", "/".join(parts[1:]) or parts[0])
-    rest = parts[1:]
-    group = rest.pop(0) if len(rest) > 2 and ("." in rest[0] or rest[0] in ("oauth", "authorization")) else ""
+    first, *rest = key.strip("/").split("/")
+    if not rest:
+        return ObjectName("", "", "", first)
+    if first not in KEY_ROOTS:
+        return ObjectName("", first, "", "/".join(rest))
+    has_group = len(rest) > 2 and ("." in rest[0] or rest[0] in ("oauth", "authorization"))
+    group = rest.pop(0) if has_group else ""
     kind = rest.pop(0)
+    # Some kinds have a prefix of two parts, such as services/specs.
     if len(rest) > 2 or (kind == "services" and not group and len(rest) > 1):
         kind = f"{kind}/{rest.pop(0)}"
     kind = _KIND_BY_PREFIX.get(kind, kind)
-    namespace = rest[0] if len(rest) > 1 else ""
-    name = "/".join(rest[1:] if len(rest) > 1 else rest)
+    namespace = rest.pop(0) if len(rest) > 1 else ""
+    name = "/".join(rest)
     if kind == "namespaces":
         namespace = name  # a namespace object is counted in its own namespace
     return ObjectName(group, kind, namespace, name)
@@ -77,11 +81,10 @@ def parse_object_name(key: str) -> ObjectName:
 def singularize(kind: str) -> str:
     """Return an approximate singular, which is the same for singular and plural input."""
     if kind.endswith("ies"):
-        return f"{kind[:-3]}y"
-    for ending in ("sses", "shes", "ches", "xes"):
-        if kind.endswith(ending):
-            return kind[:-2]
-    return kind[:-1] if kind.endswith("s") and not kind.endswith("ss") else kind
+        return f"{kind.removesuffix('ies')}y"
+    if kind.endswith(("sses", "shes", "ches", "xes")):
+        return kind.removesuffix("es")
+    return kind if kind.endswith("ss") else kind.removesuffix("s")
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,11 +112,10 @@ MAX_TALLY_ROWS: Final = 12
 def truncate_tallies(tallies: Sequence[Tally]) -> tuple[Sequence[Tally], Tally | None]:
     """Return the first ``MAX_TALLY_ROWS`` rows, and the sum of the remaining rows if there are any."""
     rest = tallies[MAX_TALLY_ROWS:]
-    remainder = (
-        Tally(f"{len(rest)} more", sum(tally.keys for tally in rest), sum(tally.size for tally in rest))
-        if rest
-        else None
-    )
+    remainder = None
+    if rest:
+        key_count = sum(tally.keys for tally in rest)
+        remainder = Tally(f"{len(rest)} more", key_count, sum(tally.size for tally in rest))
     return tallies[:MAX_TALLY_ROWS], remainder
 
 

@@ -84,11 +84,9 @@ def list_differences(comparison: SnapshotComparison) -> Differences:
 def filter_differences(entries: Sequence[ObjectDifference], query: str) -> Sequence[ObjectDifference]:
     """Return the differences whose key contains ``query``, ignoring case."""
     needle = query.strip().lower()
-    return (
-        [difference for difference in entries if needle in difference.change.key.lower()]
-        if needle
-        else entries
-    )
+    if not needle:
+        return entries
+    return [difference for difference in entries if needle in difference.change.key.lower()]
 
 
 def group_differences(differences: Iterable[ObjectDifference]) -> tuple[DifferenceGroup, ...]:
@@ -111,6 +109,5 @@ def group_differences(differences: Iterable[ObjectDifference]) -> tuple[Differen
 
 def _make_difference(change_type: ChangeType, change: ChangedKey) -> ObjectDifference:
     name = parse_object_name(change.key)
-    return ObjectDifference(
-        change_type, change, name.namespace, f"{name.group}/{name.kind}" if name.group else name.kind
-    )
+    qualified_kind = f"{name.group}/{name.kind}" if name.group else name.kind
+    return ObjectDifference(change_type, change, name.namespace, qualified_kind)

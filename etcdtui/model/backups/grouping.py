@@ -51,6 +51,7 @@ def _split_by_backup(group: list[BackupCopy]) -> list[list[BackupCopy]]:
             by_digest.setdefault(copy.manifest.snapshot.sha256, []).append(copy)
         else:
             without_manifest.append(copy)
+    # A copy without a manifest has no digest, so it is matched to a backup by the sizes of its files.
     by_size: dict[tuple[int, int], list[list[BackupCopy]]] = defaultdict(list)
     for copies in by_digest.values():
         by_size[_get_plain_sizes(copies[0])].append(copies)
@@ -78,6 +79,7 @@ def _find_matching_group(copy: BackupCopy, same_size: Sequence[list[BackupCopy]]
 
 
 def _make_backup(stamp: str, dirty: bool, copies: list[BackupCopy]) -> Backup:
+    """Build a backup from its copies: choose its manifest, and give it to the original on the host."""
     trusted = _filter_trusted_copies([copy for copy in copies if copy.matches_manifest])
     # Prefer the local copy, because its manifest also records rehearsals.
     verified = sorted(
@@ -118,11 +120,15 @@ def _get_plain_sizes(copy: BackupCopy) -> tuple[int, int]:
     if copy.encrypted and copy.manifest is not None:
         resources = copy.manifest.resources
         return copy.manifest.snapshot.size, resources.size if resources else 0
-    snapshot, resources_file = copy.file_set.snapshot, copy.file_set.resources
-    return (snapshot.size if snapshot else 0), (resources_file.size if resources_file else 0)
+    snapshot = copy.file_set.snapshot
+    resources_file = copy.file_set.resources
+    snapshot_size = snapshot.size if snapshot else 0
+    resources_size = resources_file.size if resources_file else 0
+    return snapshot_size, resources_size
 
 
 def _was_taken_on(manifest: Manifest | None, location: Location) -> bool:
     if manifest is None or location.kind is not LocationKind.HOST:
         return False
-    return location.name in (manifest.member, manifest.host, manifest.host.rpartition("@")[2])
+    _, _, host_without_user = manifest.host.rpartition("@")
+    return location.name in (manifest.member, manifest.host, host_without_user)

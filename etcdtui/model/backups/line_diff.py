@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher
 from enum import StrEnum
-from typing import Final
+from typing import Final, NamedTuple
 
 MAX_DIFFLIB_LINES: Final = 1000  # difflib takes quadratic time or worse
 CONTEXT_LINES: Final = 2  # unchanged lines before and after a change
@@ -31,11 +31,13 @@ def diff_lines(before: Sequence[str], after: Sequence[str]) -> list[DiffLine]:
     align = _align_with_difflib if max(len(before), len(after)) <= MAX_DIFFLIB_LINES else _align_in_one_pass
     lines = list(align(before, after))
     visible = _select_visible_lines(lines)
-    return [
-        line if index in visible else (DiffMarker.FOLDED, "")
-        for index, line in enumerate(lines)
-        if index in visible or index - 1 in visible
-    ]
+    folded: list[DiffLine] = []
+    for index, line in enumerate(lines):
+        if index in visible:
+            folded.append(line)
+        elif index - 1 in visible:  # one marker stands for the hidden lines that start here
+            folded.append((DiffMarker.FOLDED, ""))
+    return folded
 
 
 def _align_with_difflib(before: Sequence[str], after: Sequence[str]) -> Iterator[DiffLine]:
@@ -49,7 +51,8 @@ def _align_with_difflib(before: Sequence[str], after: Sequence[str]) -> Iterator
 
 def _align_in_one_pass(before: Sequence[str], after: Sequence[str]) -> Iterator[DiffLine]:
     """Align the lines in linear time. The diff is correct, but not always the shortest."""
-    surplus = Counter(after)  # counts the lines that are still to come
+    # For each text, how many more times it is still to come in ``after`` than in ``before``.
+    surplus = Counter(after)
     surplus.subtract(before)
     old = new = 0
     while old < len(before) and new < len(after):
@@ -68,19 +71,27 @@ def _align_in_one_pass(before: Sequence[str], after: Sequence[str]) -> Iterator[
     yield from ((DiffMarker.ADDED, line) for line in after[new:])
 
 
+class _Parent(NamedTuple):
+    """A line in which the following, deeper lines are nested."""
+
+    depth: int
+    line_index: int
+
+
 def _select_visible_lines(lines: Sequence[DiffLine]) -> set[int]:
+    """Return the indexes of the changed lines, their neighbours, and the lines that they are nested in."""
     visible: set[int] = set()
-    parents: list[tuple[int, int]] = []  # depth and index
+    parents: list[_Parent] = []
     for index, (marker, text) in enumerate(lines):
-        if stripped := text.lstrip(" "):
-            # YAML does not indent the items of a list below their key.
-            depth = len(text) - len(stripped) + stripped.startswith("- ")
-            while parents and parents[-1][0] >= depth:
+        stripped = text.lstrip(" ")
+        if stripped:
+            depth = len(text) - len(stripped)
+            if stripped.startswith("- "):  # YAML does not indent the items of a list below their key
+                depth += 1
+            while parents and parents[-1].depth >= depth:
                 parents.pop()
-            parents.append((depth, index))
+            parents.append(_Parent(depth, index))
         if marker is not DiffMarker.SAME:
-            visible.update(
-                range(max(0, index - CONTEXT_LINES), index + CONTEXT_LINES + 1),
-                (parent_index for _, parent_index in parents),
-            )
+            visible.update(range(max(0, index - CONTEXT_LINES), index + CONTEXT_LINES + 1))
+            visible.update(parent.line_index for parent in parents)
     return visible

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX, format_manifest_name
-from etcdtui.model.backups.host_files import BackupSet, ListedFile, group_files_into_sets
+from etcdtui.model.backups.host_files import DIRTY_MARKER, BackupSet, ListedFile, group_files_into_sets
 from etcdtui.model.backups.locations import BackupCopy, Location
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX, BadManifest, Manifest, manifest_from_json
 from etcdtui.text import sanitize
@@ -82,10 +82,10 @@ def build_backup_copies(
 
 
 def _make_orphan_copy(location: Location, file: ListedFile, reading: ManifestReading) -> BackupCopy:
-    dirty_marker = "__POSSIBLY_DIRTY__"
+    """Return a copy without files, for a manifest whose files are gone."""
     stamp = file.name.removeprefix("snapshot_").removesuffix(MANIFEST_SUFFIX)
-    dirty = stamp.endswith(dirty_marker)
-    empty_set = BackupSet(file.host, file.directory, stamp.removesuffix(dirty_marker), (), dirty)
+    dirty = stamp.endswith(DIRTY_MARKER)
+    empty_set = BackupSet(file.host, file.directory, stamp.removesuffix(DIRTY_MARKER), (), dirty)
     return BackupCopy(location, empty_set, reading.manifest, reading.error)
 
 
@@ -97,8 +97,10 @@ def _make_copy(
     readings: Mapping[ListedFile, ManifestReading],
     now: float,
 ) -> BackupCopy:
+    """Combine a file set with its manifest. An incomplete set that just changed counts as being written."""
     manifest_file = manifests.get((backup.directory, format_manifest_name(backup)))
-    reading = readings.get(manifest_file, None) if manifest_file is not None else ManifestReading()
+    # None means that there is a manifest, but it has not been read yet.
+    reading = readings.get(manifest_file) if manifest_file is not None else ManifestReading()
     copy = BackupCopy(
         location,
         backup,

@@ -21,7 +21,9 @@ from etcdtui.model.backups.time_taken import BackupTime, compute_backup_age
 from etcdtui.model.backups.verification import ADDED_DIGEST_CHECK, REHEARSAL_CHECK, Check, CheckOutcome
 from etcdtui.model.sources.readings import Reading
 
-_AGE_CHUNK_BYTES = 64 * 1024  # encryption adds a 16-byte tag to each chunk
+_AGE_NONCE_BYTES = 16  # at the start of the encrypted payload
+_AGE_CHUNK_BYTES = 64 * 1024
+_AGE_TAG_BYTES = 16  # added to each chunk
 _AGE_HEADER_BYTES_RANGE = range(100, 64 * 1024)  # from one recipient to hundreds
 
 
@@ -112,6 +114,7 @@ class BackupCopy:
         return file.name + ENCRYPTED_SUFFIX if self.encrypted else file.name
 
     def _matches_recorded_file(self, stored: ListedFile | None, recorded: ManifestFile | None) -> bool:
+        """Return whether a stored file has the name and size that the manifest implies."""
         if stored is None or recorded is None:
             return stored is None and recorded is None
         if not self.encrypted:
@@ -123,7 +126,9 @@ class BackupCopy:
         }
         if recorded_sizes:
             return stored.size in recorded_sizes
-        payload_size = recorded.size + 16 + 16 * max(1, -(-recorded.size // _AGE_CHUNK_BYTES))
+        # The encrypted size was not recorded, so check that it is plausible for the age format.
+        chunk_count = max(1, (recorded.size + _AGE_CHUNK_BYTES - 1) // _AGE_CHUNK_BYTES)
+        payload_size = _AGE_NONCE_BYTES + recorded.size + chunk_count * _AGE_TAG_BYTES
         return stored.size - payload_size in _AGE_HEADER_BYTES_RANGE
 
     @property
@@ -151,8 +156,8 @@ class Backup:
     def backup_time(self) -> BackupTime | None:
         """Time of the backup, from its manifest or else from the most reliable copy; None if unknown."""
         if self.manifest is not None:
-            return BackupTime(self.manifest.taken_at.timestamp(), True)
-        times = [backup_time for copy in self.copies if (backup_time := copy.file_set.backup_time)]
+            return BackupTime(self.manifest.taken_at.timestamp(), certain=True)
+        times = [copy.file_set.backup_time for copy in self.copies if copy.file_set.backup_time]
         return min(
             times, key=lambda backup_time: (not backup_time.certain, backup_time.timestamp), default=None
         )
@@ -218,19 +223,18 @@ class Backup:
     def failed_rehearsal(self) -> Check | None:
         """The failed rehearsal check of any copy. It applies to all copies, since they are identical."""
         checks = (check for copy in self.copies if copy.manifest for check in copy.manifest.checks)
-        return next(
-            (
-                check
-                for check in checks
-                if check.name == REHEARSAL_CHECK and check.outcome is CheckOutcome.FAILED
-            ),
-            None,
-        )
+        for check in checks:
+            if check.name == REHEARSAL_CHECK and check.outcome is CheckOutcome.FAILED:
+                return check
+        return None
 
     def find_copy(self, location: Location) -> BackupCopy | None:
         """Return the copy in ``location``, preferring a verified one if there are several."""
         matching = [copy for copy in self.copies if copy.location == location]
-        return next((copy for copy in matching if copy.is_verified), matching[0] if matching else None)
+        for copy in matching:
+            if copy.is_verified:
+                return copy
+        return matching[0] if matching else None
 
     def is_foreign_to(self, cluster: RunningCluster) -> bool | None:
         """Return whether the backup belongs to another cluster, or None if that is unknown."""

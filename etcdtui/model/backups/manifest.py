@@ -167,26 +167,28 @@ def manifest_to_json(manifest: Manifest) -> dict[str, Any]:
         "revision": manifest.revision,
         "keys": {"live": manifest.live_keys, "entries": manifest.entries, "revisions": manifest.revisions},
         "resource_revisions": dict(manifest.resource_revisions),
-        "checks": [
-            {
-                "name": check.name,
-                "outcome": check.outcome.value,
-                "sentence": check.message,
-                **({"details": list(check.details)} if check.details else {}),
-            }
-            for check in manifest.checks
-        ],
-        "copies": [
-            {
-                "place": copy.location_name,
-                "location": copy.location,
-                "time": copy.time.isoformat(),
-                "verified": copy.verified,
-                **({"encrypted": [_file_to_json(file) for file in copy.encrypted]} if copy.encrypted else {}),
-            }
-            for copy in manifest.copies
-        ],
+        "checks": [_check_to_json(check) for check in manifest.checks],
+        "copies": [_copy_to_json(copy) for copy in manifest.copies],
     }
+
+
+def _check_to_json(check: Check) -> dict[str, Any]:
+    fields: dict[str, Any] = {"name": check.name, "outcome": check.outcome.value, "sentence": check.message}
+    if check.details:
+        fields["details"] = list(check.details)
+    return fields
+
+
+def _copy_to_json(copy: RecordedCopy) -> dict[str, Any]:
+    fields: dict[str, Any] = {
+        "place": copy.location_name,
+        "location": copy.location,
+        "time": copy.time.isoformat(),
+        "verified": copy.verified,
+    }
+    if copy.encrypted:
+        fields["encrypted"] = [_file_to_json(file) for file in copy.encrypted]
+    return fields
 
 
 def _file_to_json(file: ManifestFile) -> dict[str, Any]:
@@ -213,16 +215,16 @@ def manifest_from_json(data: object) -> Manifest:
         )
     root = _StrictObject(data, "")
     root.read("schema", _parse_number)
-    cluster, versions = root.read("cluster", _StrictObject), root.read("versions", _StrictObject)
-    taken_on, keys = root.read("taken_on", _StrictObject), root.read("keys", _StrictObject)
+    cluster = root.read("cluster", _StrictObject)
+    versions = root.read("versions", _StrictObject)
+    taken_on = root.read("taken_on", _StrictObject)
+    keys = root.read("keys", _StrictObject)
     manifest = Manifest(
         etcdtui_version=root.read("etcdtui", _parse_string),
         taken_at=root.read("taken", _parse_time),
         verified_at=root.read("proven", _parse_time),
         snapshot=root.read("snapshot", _parse_file),
-        resources=root.read(
-            "resources", lambda value, path: None if value is None else _parse_file(value, path)
-        ),
+        resources=root.read("resources", _parse_optional_file),
         cluster=cluster.read("name", _parse_string),
         members=cluster.read("members", _make_list_parser(_parse_member)),
         cluster_id=cluster.read("cluster_id", _parse_hex_id),
@@ -322,7 +324,8 @@ def _parse_number_map(value: object, path: str) -> tuple[tuple[str, int], ...]:
 
 def _parse_file(value: object, path: str) -> ManifestFile:
     fields = _StrictObject(value, path)
-    name, sha256 = fields.read("name", _parse_string), fields.read("sha256", _parse_string)
+    name = fields.read("name", _parse_string)
+    sha256 = fields.read("sha256", _parse_string)
     if not name or "/" in name or "\\" in name or "\0" in name or name in (".", ".."):
         raise _make_field_error(f"{path}.name", "must be a file name without a directory")
     if not _SHA256_PATTERN.match(sha256):
@@ -332,21 +335,21 @@ def _parse_file(value: object, path: str) -> ManifestFile:
     return file
 
 
+def _parse_optional_file(value: object, path: str) -> ManifestFile | None:
+    return None if value is None else _parse_file(value, path)
+
+
 def _parse_member(value: object, path: str) -> Member:
     fields = _StrictObject(value, path)
     member_id = fields.read("id", _parse_hex_id)
     if not member_id:
         raise _make_field_error(f"{path}.id", "is empty")
-    name, peers = (
-        fields.read("name", _parse_string),
-        fields.read("peer_urls", _make_list_parser(_parse_string)),
-    )
-    clients, learner = (
-        fields.read("client_urls", _make_list_parser(_parse_string)),
-        fields.read("learner", _parse_bool),
-    )
+    name = fields.read("name", _parse_string)
+    peer_urls = fields.read("peer_urls", _make_list_parser(_parse_string))
+    client_urls = fields.read("client_urls", _make_list_parser(_parse_string))
+    learner = fields.read("learner", _parse_bool)
     fields.reject_unread_keys()
-    return Member(int(member_id, 16), name, peers, clients, learner)
+    return Member(int(member_id, 16), name, peer_urls, client_urls, learner)
 
 
 def _parse_bool(value: object, path: str) -> bool:
@@ -357,7 +360,8 @@ def _parse_bool(value: object, path: str) -> bool:
 
 def _parse_check(value: object, path: str) -> Check:
     fields = _StrictObject(value, path)
-    name, outcome_text = fields.read("name", _parse_string), fields.read("outcome", _parse_string)
+    name = fields.read("name", _parse_string)
+    outcome_text = fields.read("outcome", _parse_string)
     try:
         outcome = CheckOutcome(outcome_text)
     except ValueError as exc:
@@ -371,8 +375,10 @@ def _parse_check(value: object, path: str) -> Check:
 
 def _parse_copy(value: object, path: str) -> RecordedCopy:
     fields = _StrictObject(value, path)
-    location_name, location = fields.read("place", _parse_string), fields.read("location", _parse_string)
-    time, verified = fields.read("time", _parse_time), fields.read("verified", _parse_string)
+    location_name = fields.read("place", _parse_string)
+    location = fields.read("location", _parse_string)
+    time = fields.read("time", _parse_time)
+    verified = fields.read("verified", _parse_string)
     empty: tuple[ManifestFile, ...] = ()
     encrypted = fields.read_optional("encrypted", _make_list_parser(_parse_file), empty)
     fields.reject_unread_keys()

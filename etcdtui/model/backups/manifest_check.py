@@ -53,7 +53,8 @@ def correct_cluster_identity(manifest: Manifest, facts: SnapshotFacts) -> Manife
     If the manifest named another cluster, its cluster name, etcd ID and identity check are removed, because
     they belong to that cluster.
     """
-    actual, claimed = facts.openshift, manifest.openshift
+    actual = facts.openshift
+    claimed = manifest.openshift
     if not actual.cluster_id or actual == claimed:
         return manifest
     other_checks = tuple(check for check in manifest.checks if check.name != OPENSHIFT_CHECK)
@@ -75,51 +76,45 @@ def _check_file(
     file_kind: str,
     content_mismatches: Sequence[Mismatch],
 ) -> Check:
+    """Check a file's digest, size, contents and name against its entry in the manifest."""
     if recorded is None:
         message = (
             f"The manifest does not list {verification.name}, "
             "so it is not the file that was verified earlier."
         )
         return Check(MANIFEST_CHECK, CheckOutcome.FAILED, message)
-    size_mismatches = (
-        [(f"{format_number(recorded.size)} bytes", format_number(verification.size))]
-        if recorded.size != verification.size
-        else []
-    )
-    differences = [*size_mismatches, *content_mismatches]
+    mismatches: list[Mismatch] = []
+    if recorded.size != verification.size:
+        mismatches.append((f"{format_number(recorded.size)} bytes", format_number(verification.size)))
+    mismatches += content_mismatches
     if recorded.sha256 != verification.sha256:
         message = (
             f"{verification.name} is not the file that was verified earlier: its SHA-256 is "
             f"{verification.sha256[:16] or 'not known'}…, but the manifest says {recorded.sha256[:16]}…."
         )
-        return Check(
-            MANIFEST_CHECK,
-            CheckOutcome.FAILED,
-            f"{message} {_describe_mismatches(differences, file_kind)}." if differences else message,
-        )
-    if differences:
-        return Check(
-            MANIFEST_CHECK,
-            CheckOutcome.FAILED,
-            f"{_describe_mismatches(differences, file_kind)}: {MISMATCH_EXPLANATION}.",
-        )
+        if mismatches:
+            message += f" {_describe_mismatches(mismatches, file_kind)}."
+        return Check(MANIFEST_CHECK, CheckOutcome.FAILED, message)
+    if mismatches:
+        message = f"{_describe_mismatches(mismatches, file_kind)}: {MISMATCH_EXPLANATION}."
+        return Check(MANIFEST_CHECK, CheckOutcome.FAILED, message)
     if recorded.name != verification.name:
         message = f"The manifest describes {recorded.name}, not {verification.name}: {MISMATCH_EXPLANATION}."
         return Check(MANIFEST_CHECK, CheckOutcome.FAILED, message)
     return Check(MANIFEST_CHECK, CheckOutcome.OK, f"{verification.name} is unchanged since it was verified.")
 
 
-def _describe_mismatches(differences: Sequence[Mismatch], file_kind: str) -> str:
-    expected, actual_value = (
-        join_with_and([expected for expected, _ in differences[:MAX_LISTED_DIFFERENCES]]),
-        join_with_and([actual_value for _, actual_value in differences[:MAX_LISTED_DIFFERENCES]]),
-    )
-    unlisted_count = len(differences) - MAX_LISTED_DIFFERENCES
-    suffix = f" (and {format_count(unlisted_count, 'more difference')})" if unlisted_count > 0 else ""
-    return f"The manifest says {expected}, but the {file_kind} has {actual_value}{suffix}"
+def _describe_mismatches(mismatches: Sequence[Mismatch], file_kind: str) -> str:
+    listed = mismatches[:MAX_LISTED_DIFFERENCES]
+    recorded_values = join_with_and([recorded for recorded, _ in listed])
+    actual_values = join_with_and([actual for _, actual in listed])
+    unlisted_count = len(mismatches) - len(listed)
+    suffix = f" (and {format_count(unlisted_count, 'more difference')})" if unlisted_count else ""
+    return f"The manifest says {recorded_values}, but the {file_kind} has {actual_values}{suffix}"
 
 
 def _compare_snapshot_facts(manifest: Manifest, facts: SnapshotFacts) -> Iterator[Mismatch]:
+    """Yield each value in which the manifest differs from the snapshot's contents."""
     if manifest.revision != facts.revision:
         yield f"revision {format_number(manifest.revision)}", format_number(facts.revision)
     for expected, actual_value, singular, plural in (
@@ -128,28 +123,24 @@ def _compare_snapshot_facts(manifest: Manifest, facts: SnapshotFacts) -> Iterato
         (manifest.revisions, facts.revisions, "key revision", "key revisions"),
     ):
         if expected != actual_value:
-            yield (
-                f"{format_number(expected)} {singular if expected == 1 else plural}",
-                format_number(actual_value),
-            )
+            noun = singular if expected == 1 else plural
+            yield f"{format_number(expected)} {noun}", format_number(actual_value)
     if manifest.storage_version != facts.storage_version:
         yield f"storage version {manifest.storage_version or 'none'}", facts.storage_version or "none"
     yield from _compare_member_lists(manifest.members, facts.members)
 
 
 def _compare_member_lists(recorded: Iterable[Member], actual: Iterable[Member]) -> Iterator[Mismatch]:
-    recorded_by_id, actual_by_id = (
-        {member.id: member for member in recorded},
-        {member.id: member for member in actual},
-    )
+    recorded_by_id = {member.id: member for member in recorded}
+    actual_by_id = {member.id: member for member in actual}
     if recorded_by_id.keys() != actual_by_id.keys():
-        expected, actual_value = (
-            join_with_and([f"{member.label} ({member.hex_id})" for member in members.values()])
-            for members in (recorded_by_id, actual_by_id)
-        )
-        yield f"members {expected or 'none'}", actual_value or "none"
+        yield f"members {_format_members(recorded_by_id.values())}", _format_members(actual_by_id.values())
     for member_id in sorted(recorded_by_id.keys() & actual_by_id.keys()):
         yield from _compare_member(recorded_by_id[member_id], actual_by_id[member_id])
+
+
+def _format_members(members: Iterable[Member]) -> str:
+    return join_with_and([f"{member.label} ({member.hex_id})" for member in members]) or "none"
 
 
 def _compare_member(recorded: Member, actual: Member) -> Iterator[Mismatch]:
@@ -171,11 +162,10 @@ def _describe_role(member: Member) -> str:
 def _compare_resource_revisions(
     manifest: Manifest, verification: ResourcesVerification
 ) -> Iterator[Mismatch]:
-    recorded, actual = dict(manifest.resource_revisions), dict(verification.revisions)
+    recorded = dict(manifest.resource_revisions)
+    actual = dict(verification.revisions)
     for pod in sorted(recorded.keys() | actual.keys()):
         if recorded.get(pod) != actual.get(pod):
-            expected, actual_value = (
-                format_number(revisions[pod]) if pod in revisions else "none"
-                for revisions in (recorded, actual)
-            )
-            yield f"revision {expected} of {pod}", actual_value
+            recorded_text = format_number(recorded[pod]) if pod in recorded else "none"
+            actual_text = format_number(actual[pod]) if pod in actual else "none"
+            yield f"revision {recorded_text} of {pod}", actual_text

@@ -47,9 +47,10 @@ class OriginVerdict:
 
     @property
     def check(self) -> Check:
-        outcome = {None: CheckOutcome.NOT_APPLICABLE, True: CheckOutcome.FAILED, False: CheckOutcome.OK}[
-            self.is_foreign
-        ]
+        if self.is_foreign is None:
+            outcome = CheckOutcome.NOT_APPLICABLE
+        else:
+            outcome = CheckOutcome.FAILED if self.is_foreign else CheckOutcome.OK
         return Check(IDENTITY_CHECK, outcome, self.evidence)
 
 
@@ -69,15 +70,16 @@ def identify_origin(backup: Manifest | SnapshotFacts | None, cluster: RunningClu
         )
     if isinstance(backup, SnapshotFacts):
         return _compare_members(backup.members, cluster.members, backup.removed)
-    # A manifest without a cluster name was corrected, because it is not from the cluster first recorded.
+    # A manifest has no cluster name if it was corrected because it named the wrong cluster.
     if not backup.cluster and not cluster.openshift.cluster_id:
         return OriginVerdict(
             Origin.UNKNOWN, f"Taken from {backup.openshift}; the ID of {cluster.name} is unknown."
         )
-    verdict, same_name = _compare_members(backup.members, cluster.members), backup.cluster == cluster.name
+    verdict = _compare_members(backup.members, cluster.members)
+    same_name = backup.cluster == cluster.name
     comparable = bool(backup.members and cluster.members)
     same_etcd = bool(cluster.etcd_id) and backup.cluster_id == cluster.etcd_id
-    if verdict.is_foreign is not False:
+    if verdict.is_foreign is not False:  # the members do not show that it is from this cluster
         if same_name and backup.is_identified and (same_etcd or not comparable):
             verdict = OriginVerdict(Origin.THIS, f"It was verified as a backup of {cluster.name}.")
         elif same_name and comparable:
@@ -125,19 +127,19 @@ def _compare_members(
     if common:
         departed = [stored[member_id].label for member_id in stored if member_id not in current]
         joined = [current[member_id].label for member_id in current if member_id not in stored]
-        parts = [
-            f"now without {join_with_and(departed)}" if departed else "",
-            f"now with {join_with_and(joined)}" if joined else "",
-        ]
-        return make_own_verdict(
-            f"same IDs ({join_with_and(common)}), {join_with_and([part for part in parts if part])}"
-        )
-    if returned := [current[member_id].label for member_id in current if member_id in set(removed)]:
+        changes: list[str] = []
+        if departed:
+            changes.append(f"now without {join_with_and(departed)}")
+        if joined:
+            changes.append(f"now with {join_with_and(joined)}")
+        return make_own_verdict(f"same IDs ({join_with_and(common)}), {join_with_and(changes)}")
+    returned = [current[member_id].label for member_id in current if member_id in set(removed)]
+    if returned:  # the running cluster still has members that the backup lists as removed
         return make_own_verdict(f"at a later time, when {join_with_and(returned)} had been removed")
-    if shared_urls := sorted(_collect_urls(running_members) & _collect_urls(stored.values())):
-        same_addresses = (
-            f"same {'address' if len(shared_urls) == 1 else 'addresses'} ({join_with_and(shared_urls)})"
-        )
+    shared_urls = sorted(_collect_urls(running_members) & _collect_urls(stored.values()))
+    if shared_urls:
+        noun = "address" if len(shared_urls) == 1 else "addresses"
+        same_addresses = f"same {noun} ({join_with_and(shared_urls)})"
         if current:
             return make_own_verdict(
                 f"{same_addresses} but different IDs, as after a restore", Origin.BEFORE_RESTORE
@@ -146,11 +148,10 @@ def _compare_members(
     if not current:
         reason = "the current member IDs are unknown, and no address matches"
         return OriginVerdict(Origin.UNKNOWN, f"It may be from another cluster: {reason}.")
-    if names := sorted(
-        {member.name for member in stored.values() if member.name}
-        & {member.name for member in current.values()}
-    ):
-        reason = f"only the names match ({join_with_and(names)}), but no ID or address does"
+    stored_names = {member.name for member in stored.values() if member.name}
+    shared_names = sorted(stored_names & {member.name for member in current.values()})
+    if shared_names:
+        reason = f"only the names match ({join_with_and(shared_names)}), but no ID or address does"
     else:
         its_members = join_with_and([f"{member.label} ({member.hex_id})" for member in stored.values()])
         reason = f"its members are {its_members}, and none of them is in this cluster"

@@ -11,6 +11,8 @@ from typing import Any, Final
 
 from etcdtui.model.backups.origin import Origin
 
+SECONDS_PER_DAY: Final = 86400
+
 
 @dataclass(frozen=True, slots=True)
 class RetentionRule:
@@ -135,6 +137,8 @@ def apply_retention_rule(
     ordered = sorted(
         backups, key=lambda backup: (backup.taken_at is not None, backup.taken_at or 0.0), reverse=True
     )
+    # Below, a backup is known by its index in ``ordered``, so a lower index is newer. A backup that ends up
+    # without any reason to keep it is removed.
     reasons: dict[int, list[str]] = {
         i: _list_unconditional_keep_reasons(backup, now) for i, backup in enumerate(ordered)
     }
@@ -147,7 +151,7 @@ def apply_retention_rule(
             reasons[index].append("is kept because the rule is empty")
         elif not verified:
             reasons[index].append("is kept because no clean backup here is verified")
-        elif rule.days and now - _get_time_taken(ordered[index]) < rule.days * 86400:
+        elif rule.days and now - _get_time_taken(ordered[index]) < rule.days * SECONDS_PER_DAY:
             reasons[index].append(f"is younger than {rule.days:g} days")
     # Only verified backups use up slots, and several copies of one backup use up only one.
     first_copy = _map_to_first_copies(ordered, verified)
@@ -183,10 +187,14 @@ def _is_reliable(backup: RetentionCandidate) -> bool:
 def _map_to_first_copies(backups: Sequence[RetentionCandidate], verified: Sequence[int]) -> dict[int, int]:
     """Map the index of each verified backup to the index of the first copy of the same backup."""
     first_index_by_backup: dict[Hashable, int] = {}
-    return {
-        i: i if backups[i].backup_id is None else first_index_by_backup.setdefault(backups[i].backup_id, i)
-        for i in verified
-    }
+    first_copies: dict[int, int] = {}
+    for index in verified:
+        backup_id = backups[index].backup_id
+        if backup_id is None:  # it has only one copy
+            first_copies[index] = index
+        else:
+            first_copies[index] = first_index_by_backup.setdefault(backup_id, index)
+    return first_copies
 
 
 def _list_unconditional_keep_reasons(backup: RetentionCandidate, now: float) -> list[str]:
@@ -214,7 +222,10 @@ def _keep_newest_per_period(
     get_period: Callable[[datetime], Hashable],
     reasons: dict[int, list[str]],
 ) -> None:
-    """Keep the newest backup of each of the last ``period_count`` periods that have one."""
+    """Keep the newest backup of each of the last ``period_count`` periods that have one.
+
+    ``candidates`` are sorted newest first. A backup is kept by adding a reason to ``reasons``.
+    """
     covered_periods: set[Hashable] = set()
     for index, taken_at in candidates:
         if len(covered_periods) >= period_count:
@@ -241,15 +252,19 @@ def _get_time_taken(backup: RetentionCandidate) -> float:
 
 
 def _describe_removal_reason(backup: RetentionCandidate, rule: RetentionRule) -> str:
+    """Return why the backup is removed, as a phrase that follows its name."""
     if not backup.complete:
         return "is incomplete, and newer verified ones are kept"
     if not backup.verified:
         return "is not verified, and newer verified ones are kept"
     if backup.dirty:
         return "is possibly dirty, and newer clean ones are kept"
-    kept_groups = [
-        f"the {rule.count} newest" if rule.count else "",
-        f"those of the last {rule.days:g} days" if rule.days else "",
-        *(f"the {count} {name}" for name in ("daily", "weekly", "monthly") if (count := getattr(rule, name))),
-    ]
-    return f"is not among {' or '.join(group for group in kept_groups if group)}"
+    kept_groups: list[str] = []
+    if rule.count:
+        kept_groups.append(f"the {rule.count} newest")
+    if rule.days:
+        kept_groups.append(f"those of the last {rule.days:g} days")
+    for period, count in (("daily", rule.daily), ("weekly", rule.weekly), ("monthly", rule.monthly)):
+        if count:
+            kept_groups.append(f"the {count} {period}")
+    return f"is not among {' or '.join(kept_groups)}"

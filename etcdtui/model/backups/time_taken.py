@@ -48,11 +48,9 @@ class BackupTime(NamedTuple):
 
 def compute_backup_age(backup_time: float | None, now: float) -> float | None:
     """Return the seconds since a backup, or None if it has no date or one in the future."""
-    return (
-        None
-        if backup_time is None or backup_time > now + MAX_CLOCK_SKEW_SECONDS
-        else max(0.0, now - backup_time)
-    )
+    if backup_time is None or backup_time > now + MAX_CLOCK_SKEW_SECONDS:
+        return None
+    return max(0.0, now - backup_time)
 
 
 @lru_cache(maxsize=1 << 14)
@@ -68,18 +66,17 @@ def resolve_backup_time(stamp: str, written_at: float, clock: HostClock) -> Back
     except ValueError:
         return None
     host_offset = clock.utc_offset
-    # Daylight saving time may have started or ended since the backup.
-    offsets = (
-        UTC_OFFSETS
-        if host_offset is None
-        else (host_offset, host_offset - SECONDS_PER_HOUR, host_offset + SECONDS_PER_HOUR)
-    )
+    offsets: tuple[int, ...] = UTC_OFFSETS
+    if host_offset is not None:
+        # Daylight saving time may have started or ended since the backup.
+        offsets = (host_offset, host_offset - SECONDS_PER_HOUR, host_offset + SECONDS_PER_HOUR)
     if any(
         -MTIME_TOLERANCE_SECONDS <= written_at - (stamp_as_utc - offset) <= MAX_BACKUP_DURATION_SECONDS
         for offset in offsets
     ):
-        return BackupTime(written_at, True)
+        return BackupTime(written_at, certain=True)
     stamp_time = stamp_as_utc - (host_offset or 0)
     # A copied file is newer than the backup. Of two uncertain times the earlier one is safer,
     # unless the file time was lost (1970).
-    return BackupTime(written_at if 0 <= stamp_time - written_at <= SECONDS_PER_YEAR else stamp_time, False)
+    prefer_file_time = 0 <= stamp_time - written_at <= SECONDS_PER_YEAR
+    return BackupTime(written_at if prefer_file_time else stamp_time, certain=False)

@@ -124,30 +124,43 @@ class SnapshotFacts:
     @property
     def descriptions(self) -> tuple[tuple[str, str], ...]:
         """The facts that no check covers, as pairs of title and text."""
-        raft = [f"term {self.term}" if self.term is not None else ""]
-        raft.append(
-            f"consistent index {format_number(self.consistent_index)}" if self.consistent_index else ""
-        )
-        raft.append(f"voters {self._format_members(self.voters)}" if self.voters else "")
-        raft.append(f"learners {self._format_members(self.learners)}" if self.learners else "")
-        history = (
-            f"compacted up to revision {format_number(self.compacted)}" if self.compacted else "not compacted"
-        )
+        live = format_number(self.live_keys)
+        entries = format_number(self.entries)
+        auth_state = "on" if self.auth else "off"
+        accounts = f"{format_count(self.users, 'user')}, {format_count(self.roles, 'role')}"
+        descriptions = [
+            ("keys", f"{live} live (as etcdctl 3.6 and newer counts), {entries} entries (up to 3.5)"),
+            ("raft", self._describe_raft()),
+            ("history", self._describe_history()),
+            ("leases", format_number(self.leases)),
+            ("auth", f"{auth_state}; {accounts}"),
+            ("alarms", join_with_and(self.alarm_descriptions) or "none was active"),
+        ]
+        if self.etcd_hash is not None:
+            descriptions.append(("etcd's hash", f"{self.etcd_hash:x}"))
+        return tuple(descriptions)
+
+    def _describe_raft(self) -> str:
+        parts: list[str] = []
+        if self.term is not None:
+            parts.append(f"term {self.term}")
+        if self.consistent_index:
+            parts.append(f"consistent index {format_number(self.consistent_index)}")
+        if self.voters:
+            parts.append(f"voters {self._format_members(self.voters)}")
+        if self.learners:
+            parts.append(f"learners {self._format_members(self.learners)}")
+        return ", ".join(parts) or "not recorded"
+
+    def _describe_history(self) -> str:
+        history = "not compacted"
+        if self.compacted:
+            history = f"compacted up to revision {format_number(self.compacted)}"
         if self.compacting is not None and self.compacting > (self.compacted or 0):
             history += f", with an unfinished compaction up to {format_number(self.compacting)}"
-        history += "; a restore has bumped the revision" if self.revision_bumped else ""
-        users = f"{format_count(self.users, 'user')}, {format_count(self.roles, 'role')}"
-        live, entries = format_number(self.live_keys), format_number(self.entries)
-        descriptions = (
-            ("keys", f"{live} live (as etcdctl 3.6 and newer counts), {entries} entries (up to 3.5)"),
-            ("raft", ", ".join(filter(None, raft)) or "not recorded"),
-            ("history", f"{history}; {format_large_count(self.tombstones, 'tombstone')}"),
-            ("leases", format_number(self.leases)),
-            ("auth", f"{'on' if self.auth else 'off'}; {users}"),
-            ("alarms", join_with_and(self.alarm_descriptions) or "none was active"),
-            ("etcd's hash", f"{self.etcd_hash:x}" if self.etcd_hash is not None else ""),
-        )
-        return tuple((title, text) for title, text in descriptions if text)
+        if self.revision_bumped:
+            history += "; a restore has bumped the revision"
+        return f"{history}; {format_large_count(self.tombstones, 'tombstone')}"
 
     @property
     def alarm_descriptions(self) -> tuple[str, ...]:
@@ -184,7 +197,7 @@ class SnapshotVerification:
         return tuple(check for check in self.checks if check.outcome is CheckOutcome.FAILED)
 
     def format_verdict(self, hints: HintStyle) -> str:
-        """Return the result of all checks in one sentence."""
+        """Return the overall result of all checks, as a message for the user."""
         if self.is_good and self.kind is not FileKind.SNAPSHOT:
             return (
                 f"{self.name} is a copy of etcd's database file, unchanged since its digest was added. Its "
@@ -204,10 +217,8 @@ class SnapshotVerification:
                 qualifier, subject = "or a snapshot that lost its digest", "If it is a copy, it"
             return (
                 f"{self.name} is a copy of etcd's database file, {qualifier}. Its structure is intact, "
-                "but no "
-                f"digest covers its values. {subject} can be restored, "
-                "outside OpenShift with etcdutl snapshot "
-                "restore --skip-hash-check. To plan a restore on OpenShift, run: "
+                f"but no digest covers its values. {subject} can be restored, outside OpenShift with "
+                "etcdutl snapshot restore --skip-hash-check. To plan a restore on OpenShift, run: "
                 f"{hints.format_cli_command('restore --dry-run --backup FILE')}"
             )
         return describe_failed_verification(self.name, self.checks)
@@ -263,11 +274,9 @@ def format_large_count(number: int, singular: str) -> str:
 
 def make_openshift_checks(cluster_version: ClusterVersion) -> tuple[Check, ...]:
     """Return the check that records the snapshot's OpenShift cluster, or no check if it has none."""
-    return (
-        (Check(OPENSHIFT_CHECK, CheckOutcome.OK, f"Taken from {cluster_version}."),)
-        if cluster_version.cluster_id
-        else ()
-    )
+    if not cluster_version.cluster_id:
+        return ()
+    return (Check(OPENSHIFT_CHECK, CheckOutcome.OK, f"Taken from {cluster_version}."),)
 
 
 def describe_revision_lag(snapshot_revision: int, live_revision: int) -> str:

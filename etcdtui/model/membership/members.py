@@ -37,12 +37,18 @@ class Member:
     @property
     def address(self) -> str:
         """Peer address with port; empty without a URL."""
-        return _parse_url_authority(next(iter((*self.peer_urls, *self.client_urls)), ""))
+        return _parse_url_authority(self._first_url)
 
     @property
     def host_address(self) -> str:
         """Peer address without port and brackets."""
-        return parse_url_host(next(iter((*self.peer_urls, *self.client_urls)), ""))
+        return parse_url_host(self._first_url)
+
+    @property
+    def _first_url(self) -> str:
+        """The first peer URL, or else the first client URL, or "" if it has neither."""
+        urls = (*self.peer_urls, *self.client_urls)
+        return urls[0] if urls else ""
 
     @property
     def label(self) -> str:
@@ -58,11 +64,15 @@ class Member:
 
 def parse_url_host(url: str) -> str:
     """Return the host name or address of a URL, without port and brackets."""
-    return _parse_url_authority(url).rpartition(":")[0].strip("[]")
+    host, _, _ = _parse_url_authority(url).rpartition(":")
+    return host.strip("[]")
 
 
 def _parse_url_authority(url: str) -> str:
-    return url.partition("://")[2].partition("/")[0]
+    """Return the host and port of a URL."""
+    _, _, after_scheme = url.partition("://")
+    authority, _, _ = after_scheme.partition("/")
+    return authority
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +100,9 @@ class MemberList:
 
 
 def _disambiguate_names(members: tuple[Member, ...]) -> tuple[Member, ...]:
+    """Set ``apart`` on members that share a name: to the host, or to the host and port if they share that
+    too.
+    """
     name_counts = Counter(member.name for member in members)
     if all(count == 1 or not name for name, count in name_counts.items()):
         return members
@@ -131,9 +144,7 @@ class EndpointStatus:
     @property
     def alarms(self) -> tuple[str, ...]:
         """Kinds of active alarms: NOSPACE, CORRUPT. Every member reports those of all members."""
-        return tuple(
-            sorted({kind for kind in ("NOSPACE", "CORRUPT") if any(kind in error for error in self.errors)})
-        )
+        return tuple(kind for kind in ("CORRUPT", "NOSPACE") if any(kind in error for error in self.errors))
 
     @property
     def own_alarms(self) -> tuple[str, ...]:

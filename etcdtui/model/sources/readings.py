@@ -31,9 +31,9 @@ class Reading(Generic[T]):
         """Return the reading after a failure, keeping the last value and the time at which the problem
         started.
         """
-        failing_since = (
-            self.failing_since if self.problem is not None and self.failing_since is not None else now
-        )
+        failing_since = now
+        if self.problem is not None and self.failing_since is not None:
+            failing_since = self.failing_since
         return Reading(self.value, self.read_at, problem, failing_since)
 
     def age(self, now: float) -> float | None:
