@@ -73,7 +73,8 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
         try:
             return read()
         except EtcdTuiError as exc:
-            if len(failures) == part_count - 1 and isinstance(exc, Unreachable | TlsFailed | AuthFailed):
+            all_earlier_parts_failed = len(failures) == part_count - 1
+            if all_earlier_parts_failed and isinstance(exc, Unreachable | TlsFailed | AuthFailed):
                 raise  # the other parts would only run into the same timeout
             failures.append(exc)
             missing.append(f"{label}: {_describe_read_error(exc)}.")
@@ -81,10 +82,8 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
 
     etcd = read_part("The etcd operator's conditions", lambda: dict_at(get(ETCD_PATH))) or {}
     conditions = parse_conditions(etcd)
-    nodes, other_nodes = read_part("The nodes", lambda: _split_nodes_by_role(get_list(NODES_PATH))) or (
-        (),
-        (),
-    )
+    nodes_by_role = read_part("The nodes", lambda: _split_nodes_by_role(get_list(NODES_PATH)))
+    nodes, other_nodes = nodes_by_role or ((), ())
     pods = read_part("The etcd pods", lambda: parse_pods(get_list(PODS_PATH))) or ()
     cluster_version = read_part(
         "The cluster version", lambda: _parse_cluster_version(get(CLUSTER_VERSION_PATH))
@@ -94,20 +93,16 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
     pools = read_part(
         "The machine config pools", lambda: parse_pools(_list_if_supported(get_list, POOLS_PATH))
     )
-    machine_objects = (
-        read_part(
-            "The machines",
-            lambda: list(
-                _list_if_supported(get_list, machine_api.MACHINES_PATH, machine_api.CONTROL_PLANE_QUERY)
-            ),
-        )
-        or []
-    )
+    machine_objects = read_part("The machines", lambda: _list_control_plane_machines(get_list)) or []
     if len(failures) == part_count:
         raise failures[0]
     latest = count_at(etcd, "status", "latestAvailableRevision")
     behind, installing = _parse_node_statuses(etcd, latest)
     voters, voters_error = _read_revision_voters(get, latest) if latest else (None, "")
+    lease_renewed = None
+    if latest:
+        lease = _get_optional(get, operator_activity.LEASE_PATH)
+        lease_renewed = operator_activity.parse_lease_renewal_time(lease)
     return ApiFacts(
         version=version,
         cluster_id=cluster_id,
@@ -125,15 +120,15 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
         installing_node=installing,
         revision_voters=voters,
         revision_voters_error=voters_error,
-        lease_renewed=operator_activity.parse_lease_renewal_time(
-            _get_optional(get, operator_activity.LEASE_PATH)
-        )
-        if latest
-        else None,
+        lease_renewed=lease_renewed,
         replicas=parse_replicas(etcd),
         topology=parse_topology(_get_optional(get, INFRASTRUCTURE_PATH)),
         unreadable_parts=tuple(missing),
     )
+
+
+def _list_control_plane_machines(get_list: GetList) -> list[Any]:
+    return list(_list_if_supported(get_list, machine_api.MACHINES_PATH, machine_api.CONTROL_PLANE_QUERY))
 
 
 def _describe_read_error(error: EtcdTuiError) -> str:
@@ -159,6 +154,7 @@ def _read_revision_voters(get: Get, revision: int) -> tuple[frozenset[int] | Non
 
 
 def _add_machines(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) -> tuple[NodeFacts, ...]:
+    """Add the name of each node's Machine, and mark the node as deleting if its Machine is."""
     leaving = machine_api.find_nodes_being_deleted(machine_objects)
     names = {
         machine.node: machine.name for machine in map(machine_api.parse_machine, machine_objects) if machine
@@ -260,6 +256,7 @@ def parse_version(resource: Any) -> tuple[str, str]:
 
 
 def _parse_cluster_version(resource: Any) -> tuple[str, str, bool, float | None]:
+    """Return the version, the cluster ID, whether an update is in progress, and the installation time."""
     return *parse_version(resource), parse_updating(resource), parse_installed(resource)
 
 
@@ -306,11 +303,9 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
             continue
         conditions = {condition.type: condition for condition in parse_conditions(item)}
         true_conditions = {kind for kind, condition in conditions.items() if condition.status == "True"}
-        available, progressing, degraded = (
-            "Available" in true_conditions,
-            "Progressing" in true_conditions,
-            "Degraded" in true_conditions,
-        )
+        available = "Available" in true_conditions
+        progressing = "Progressing" in true_conditions
+        degraded = "Degraded" in true_conditions
         if degraded:
             worst = "Degraded"
         elif not available:
@@ -355,6 +350,7 @@ def _has_new_configuration(pool: Mapping[str, Any]) -> bool:
 
 
 def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
+    """Parse a Node: its internal address, its readiness or why it is not Ready, and its update state."""
     status = _get_status(node)
     addresses = [entry for entry in dicts_at(status, "addresses") if entry.get("type") == "InternalIP"]
     address = next((text_at(entry, "address") for entry in addresses if text_at(entry, "address")), "")
@@ -390,10 +386,10 @@ def has_disk_pressure(node: Mapping[str, Any]) -> bool:
 
 def _parse_node_update(annotations: Mapping[str, Any]) -> NodeUpdate:
     """Parse the update state of a node from the annotations of the machine-config operator."""
-    current, desired, state, drain = (
-        text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/{key}")
-        for key in ("currentConfig", "desiredConfig", "state", "desiredDrain")
-    )
+    current = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/currentConfig")
+    desired = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/desiredConfig")
+    state = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/state")
+    drain = text_at(annotations, f"{_MACHINE_CONFIG_GROUP}/desiredDrain")
     update_pending = bool(desired) and current != desired
     if update_pending and state in ("Degraded", "Unreconcilable"):
         return NodeUpdate.FAILED
@@ -403,6 +399,7 @@ def _parse_node_update(annotations: Mapping[str, Any]) -> NodeUpdate:
 
 
 def _parse_pod(pod: Mapping[str, Any], name: str) -> PodFacts:
+    """Parse an etcd pod. If several containers are not running, the etcd container's reason is reported."""
     spec, status = dict_at(pod, "spec"), _get_status(pod)
     statuses = dicts_at(status, "containerStatuses")
     containers = len(dicts_at(spec, "containers")) or len(statuses)

@@ -73,9 +73,9 @@ class CertificateRequest:
     @property
     def node(self) -> str:
         """Node name in the subject; empty if there is none."""
-        return (
-            self.subject.removeprefix(_NODE_USER_PREFIX) if self.subject.startswith(_NODE_USER_PREFIX) else ""
-        )
+        if not self.subject.startswith(_NODE_USER_PREFIX):
+            return ""
+        return self.subject.removeprefix(_NODE_USER_PREFIX)
 
     @property
     def summary(self) -> str:
@@ -97,9 +97,7 @@ class CertificateRequest:
             subject = ""
         validity = f", valid for {format_duration(self.lifetime)}" if self.lifetime else ""
         created = f", {format_duration(now - self.created)} ago" if self.created is not None else ""
-        names = (
-            f", with the names {join_with_and([sanitize(name) for name in self.names])}" if self.names else ""
-        )
+        names = f", with the names {_format_names(self.names)}" if self.names else ""
         headline = f"{sanitize(self.name)}: {sanitize(self.requestor)} requests {purpose}{subject}"
         return f"{headline}{names}{validity}{created}. It is {self.state}."
 
@@ -155,7 +153,8 @@ def count_pending_csrs(get_list: Callable[[str], Iterable[Any]], facts: ApiFacts
     control_plane_complete = sum(node.ready for node in facts.nodes) >= max(facts.replicas, len(facts.nodes))
 
     def needs_attention(item: Mapping[str, Any]) -> bool:
-        spec, created = dict_at(item, "spec"), parse_timestamp(text_at(item, "metadata", "creationTimestamp"))
+        spec = dict_at(item, "spec")
+        created = parse_timestamp(text_at(item, "metadata", "creationTimestamp"))
         if (
             text_at(spec, "signerName") not in _USAGE_BY_SIGNER
             or _parse_state(dict_at(item, "status")) != CsrState.PENDING
@@ -203,10 +202,10 @@ def build_approval_path(path: str, name: str) -> str:
 
 
 def build_approval(document: Mapping[str, Any], now: float, approver: str) -> dict[str, Any]:
-    """Return the object with an added approval, for its ``build_approval`` subresource. ``now`` is in epoch
-    seconds.
+    """Return the request with an Approved condition added, to be sent to its ``approval`` subresource.
 
-    The object keeps its resourceVersion, so a request that has changed in the meantime is not approved.
+    ``now`` is in epoch seconds. The object keeps its resourceVersion, so a request that has changed in the
+    meantime is not approved.
     """
     body = copy.deepcopy(dict(document))
     status = dict(dict_at(body, "status"))
@@ -214,7 +213,7 @@ def build_approval(document: Mapping[str, Any], now: float, approver: str) -> di
         "type": "Approved",
         "status": "True",
         "reason": "EtcdtuiApprove",
-        "message": f"Looked at and approved by {approver} with etcdtui.",
+        "message": f"Reviewed and approved by {approver} with etcdtui.",
         "lastUpdateTime": f"{datetime.fromtimestamp(now, UTC):%Y-%m-%dT%H:%M:%SZ}",
     }
     body["status"] = status | {"conditions": [*dicts_at(status, "conditions"), condition]}
@@ -233,7 +232,8 @@ def _find_objection(request: CertificateRequest, expected_nodes: Mapping[str, Co
     if not node:
         return f"its subject “{sanitize(request.subject)}” is not a node."
     from_node_itself = request.requestor == f"{_NODE_USER_PREFIX}{request.node}"
-    if not from_node_itself and not (signer == CLIENT_SIGNER and request.requestor == BOOTSTRAPPER):
+    from_bootstrapper = signer == CLIENT_SIGNER and request.requestor == BOOTSTRAPPER
+    if not from_node_itself and not from_bootstrapper:
         return (
             f"{sanitize(request.requestor) or 'an unknown user'} requested it, "
             f"not {node} or its bootstrapper."
@@ -241,22 +241,21 @@ def _find_objection(request: CertificateRequest, expected_nodes: Mapping[str, Co
     if from_node_itself and _NODES_GROUP not in request.groups:
         return f"{sanitize(request.requestor)} is not in the group {_NODES_GROUP}, so it is not a node."
     if request.node not in expected_nodes:
-        expected = (
-            join_with_and([sanitize(name) for name in sorted(expected_nodes)]) if expected_nodes else "none"
-        )
+        expected = _format_names(sorted(expected_nodes)) if expected_nodes else "none"
         return f"the node {node} is not expected; expected: {expected}."
     if request.organizations != (_NODES_GROUP,):
-        groups = join_with_and([sanitize(organization) for organization in request.organizations]) or "none"
+        groups = _format_names(request.organizations) or "none"
         return f"it requests groups other than {_NODES_GROUP}: {groups}."
-    if _USAGE_BY_SIGNER[signer] not in request.usages or set(request.usages) - _HARMLESS_USAGES - {
-        _USAGE_BY_SIGNER[signer]
-    }:
-        usages = join_with_and([sanitize(usage) for usage in request.usages]) or "none"
-        return f"its usages are {usages}, not only {_USAGE_BY_SIGNER[signer]}."
+    required_usage = _USAGE_BY_SIGNER[signer]
+    extra_usages = set(request.usages) - _HARMLESS_USAGES - {required_usage}
+    if required_usage not in request.usages or extra_usages:
+        usages = _format_names(request.usages) or "none"
+        return f"its usages are {usages}, not only {required_usage}."
     return _find_name_objection(request, expected_nodes[request.node])
 
 
 def _find_name_objection(request: CertificateRequest, known_names: Collection[str]) -> str:
+    """Return why the requested DNS names and addresses are not acceptable, or "" if they are."""
     node = sanitize(request.node)
     if request.signer == CLIENT_SIGNER:
         if request.names:

@@ -48,7 +48,9 @@ while [ $(($(date +%s) - $(stat -c %Y {KEEPALIVE_FILE}))) -lt "$1" ] || busy "$2
 
 def list_candidate_namespaces(current: str) -> tuple[str, ...]:
     """Return the namespaces to try, in order. The current one may belong to an application, so it is last."""
-    return tuple(dict.fromkeys((*NAMESPACES, *filter(None, (current,)))))
+    if current and current not in NAMESPACES:
+        return (*NAMESPACES, current)
+    return NAMESPACES
 
 
 def build_pods_path(namespace: str) -> str:
@@ -132,7 +134,8 @@ def find_unmet_selectors(pod: Mapping[str, Any], node: Mapping[str, Any]) -> lis
 
 def parse_jobs_directory(pod: Mapping[str, Any]) -> str:
     """Return the job directory on the host, taken from the command of a debug pod."""
-    return str(pod["spec"]["containers"][0]["command"][-1]).removeprefix("/host")
+    command = pod["spec"]["containers"][0]["command"]
+    return str(command[-1]).removeprefix("/host")  # build_manifest() passes it as the last argument
 
 
 def build_busy_check(jobs_directory: str) -> tuple[str, ...]:
@@ -154,12 +157,11 @@ def list_permissions(namespace: str) -> tuple[Permission, ...]:
 
 def build_access_reviews(namespace: str) -> dict[str, dict[str, Any]]:
     """Return an access review for each required permission, keyed by a name like "create pods/exec"."""
-    return {
-        f"{permission.verb} {permission.resource}/{permission.subresource or permission.name}".rstrip(
-            "/"
-        ): permission.access_review
-        for permission in list_permissions(namespace)
-    }
+    reviews = {}
+    for permission in list_permissions(namespace):
+        name = f"{permission.verb} {permission.resource}/{permission.subresource or permission.name}"
+        reviews[name.rstrip("/")] = permission.access_review
+    return reviews
 
 
 def describe_pod_failure(pod: Mapping[str, Any]) -> str:

@@ -38,7 +38,8 @@ def has_exec_prefix(args: Sequence[str]) -> bool:
 
 def format_rsh_command(args: Sequence[str]) -> str:
     """Return the command that opens a shell in the container that an exec prefix refers to."""
-    return f"oc rsh -n {NAMESPACE} -c {CONTAINER} {args[5]}"
+    pod = args[5]  # its position in build_exec_prefix()
+    return f"oc rsh -n {NAMESPACE} -c {CONTAINER} {pod}"
 
 
 def drop_host_only_facts(facts: HostFacts) -> HostFacts:

@@ -74,9 +74,8 @@ class Machine:
             text += (
                 f"; the deletion is still held up by {join_with_and([sanitize(hook) for hook in self.hooks])}"
             )
-        if self.instance_state and (
-            phase is not MachinePhase.RUNNING or self.instance_state.lower() != "running"
-        ):
+        both_running = phase is MachinePhase.RUNNING and self.instance_state.lower() == "running"
+        if self.instance_state and not both_running:
             text += f"; its instance is {sanitize(self.instance_state)}"
         return f"{text}: {sanitize(self.error, 200)}." if self.error else f"{text}."
 
@@ -101,21 +100,15 @@ def parse_machine(document: Mapping[str, Any]) -> Machine | None:
     phase = text_at(status, "phase")
     hooks = [hook for kind in ("preDrain", "preTerminate") for hook in dicts_at(spec, "lifecycleHooks", kind)]
     error = text_at(status, "errorMessage") or text_at(status, "errorReason")
+    host_names = [entry["address"] for entry in addresses if entry.get("type") in _HOST_NAME_TYPES]
+    ip_addresses = [entry["address"] for entry in addresses if entry.get("type") not in _HOST_NAME_TYPES]
     return Machine(
         name=name,
         uid=text_at(meta, "uid"),
         phase=MachinePhase(phase) if phase in set(MachinePhase) else MachinePhase.OTHER,
         node=text_at(status, "nodeRef", "name"),
-        names=tuple(
-            dict.fromkeys(
-                address["address"] for address in addresses if address.get("type") in _HOST_NAME_TYPES
-            )
-        ),
-        addresses=tuple(
-            dict.fromkeys(
-                address["address"] for address in addresses if address.get("type") not in _HOST_NAME_TYPES
-            )
-        ),
+        names=tuple(dict.fromkeys(host_names)),
+        addresses=tuple(dict.fromkeys(ip_addresses)),
         instance_state=read_instance_state(document),
         error=error,
         deleting="deletionTimestamp" in meta,
@@ -157,9 +150,8 @@ def parse_machine_set(document: Mapping[str, Any]) -> MachineSet | None:
 
 def has_active_machine_set(machine_sets: Iterable[Mapping[str, Any]]) -> bool:
     """Return whether an active control plane machine set exists. It replaces each deleted machine."""
-    return any(
-        machine_set.active for document in machine_sets if (machine_set := parse_machine_set(document))
-    )
+    parsed_sets = (parse_machine_set(document) for document in machine_sets)
+    return any(machine_set is not None and machine_set.active for machine_set in parsed_sets)
 
 
 def find_machine_of_node(machines: Iterable[Mapping[str, Any]], node: str) -> Mapping[str, Any] | None:
@@ -192,7 +184,8 @@ def build_replacement_manifest(old: Mapping[str, Any], names: Collection[str]) -
     As documented, it omits status, provider ID, annotations, generation and everything
     set by the API or the etcd operator.
     """
-    meta, spec = dict_at(old, "metadata"), copy.deepcopy(dict(dict_at(old, "spec")))
+    meta = dict_at(old, "metadata")
+    spec = copy.deepcopy(dict(dict_at(old, "spec")))
     for key in ("providerID", "lifecycleHooks"):
         spec.pop(key, None)
     return {

@@ -89,19 +89,14 @@ class OperatorRollout:
 
     @property
     def description(self) -> str:
+        """The progress as text: how many nodes are up to date, which are not, and any failures."""
         if not self.nodes:
             text = f": {sanitize(self.message, 160)}" if self.message else ""
             return f"The operator reports no nodes yet{text}."
         up_to_date = [node for node in self.nodes if node.current == self.latest]
         if self.is_complete:
             return f"All {format_count(len(self.nodes), 'node')} are at revision {self.latest}."
-        pending = [
-            f"{sanitize(node.name)} is updating from {node.current or 'none'} to {node.target}"
-            if node.target and node.target != node.current
-            else f"{sanitize(node.name)} is at {node.current or 'none'}"
-            for node in self.nodes
-            if node.current != self.latest
-        ]
+        pending = [_describe_pending_node(node) for node in self.nodes if node.current != self.latest]
         text = f"{len(up_to_date)} of {format_count(len(self.nodes), 'node')} at revision {self.latest}"
         if not pending:
             return f"{text}. The operator has not finished yet."
@@ -113,17 +108,18 @@ class OperatorRollout:
         return f"{text}; {join_with_and(pending)}.{''.join(failures)}"
 
 
+def _describe_pending_node(node: NodeRevision) -> str:
+    name, current = sanitize(node.name), node.current or "none"
+    if node.target and node.target != node.current:
+        return f"{name} is updating from {current} to {node.target}"
+    return f"{name} is at {current}"
+
+
 def parse_rollout(resource: Mapping[str, Any]) -> OperatorRollout:
     """Parse the resource of one of the four operators. Missing and invalid values are skipped."""
     status = dict_at(resource, "status")
-    condition = next(
-        (
-            candidate
-            for candidate in parse_conditions(dict(resource))
-            if candidate.type == "NodeInstallerProgressing"
-        ),
-        None,
-    )
+    conditions = parse_conditions(dict(resource))
+    condition = next((entry for entry in conditions if entry.type == "NodeInstallerProgressing"), None)
     items = dicts_at(status, "nodeStatuses")
     message = condition.message if condition else ""
     settled: bool | None = None
@@ -141,21 +137,20 @@ def parse_rollout(resource: Mapping[str, Any]) -> OperatorRollout:
 def parse_revision_counts(message: str) -> dict[int, int]:
     """Parse ``2 nodes are at revision 6; 1 nodes are at revision 7`` as {6: 2, 7: 1}."""
     counts = {int(revision): int(nodes) for nodes, revision in _AT_REVISION_PATTERN.findall(message)}
-    return counts | {
-        int(revision): 0 for revision in _NEW_REVISION_PATTERN.findall(message) if int(revision) not in counts
-    }
+    for revision in _NEW_REVISION_PATTERN.findall(message):  # a revision that no node has reached yet
+        counts.setdefault(int(revision), 0)
+    return counts
 
 
 def _parse_node_revision(item: Mapping[str, Any]) -> NodeRevision:
+    """Parse one entry of the operator's ``nodeStatuses``."""
     current, target = count_at(item, "currentRevision"), count_at(item, "targetRevision")
     failed_revision = count_at(item, "lastFailedRevision")
     errors = item.get("lastFailedRevisionErrors")
     error_text = " ".join(str(error) for error in errors) if isinstance(errors, list) else ""
     # A failure of an earlier revision is outdated.
     is_current_failure = failed_revision > current and (not target or failed_revision >= target)
-    return NodeRevision(
-        item["nodeName"],
-        current,
-        target,
-        (error_text or f"revision {failed_revision}") if is_current_failure else "",
-    )
+    failure = ""
+    if is_current_failure:
+        failure = error_text or f"revision {failed_revision}"
+    return NodeRevision(item["nodeName"], current, target, failure)

@@ -40,7 +40,8 @@ class Layout:
         Pass ``inside_data_directory`` if that directory is a mount point, because moving the data out would
         copy gigabytes.
         """
-        return f"{self.resolve(self.data)}{'/member-' if inside_data_directory else '-'}{name}"
+        separator = "/member-" if inside_data_directory else "-"
+        return f"{self.resolve(self.data)}{separator}{name}"
 
     @property
     def backup_search_paths(self) -> tuple[str, ...]:

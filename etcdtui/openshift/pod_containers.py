@@ -33,11 +33,10 @@ def parse_pod_containers(
     container = next((status for status in statuses if status.get("name") == CONTAINER_NAME), None)
     if container is None:
         return ()
-    state, last_terminated = (
-        container.get("state") or {},
-        (container.get("lastState") or {}).get("terminated"),
-    )
-    attempt, current_log, previous_log = int(container.get("restartCount") or 0), logs[0], logs[1]
+    state = container.get("state") or {}
+    last_terminated = (container.get("lastState") or {}).get("terminated")
+    attempt = int(container.get("restartCount") or 0)
+    current_log, previous_log = logs[0], logs[1]
     containers = []
     # No current container: the previous one is the newest, and has the log
     if "waiting" in state:
@@ -46,7 +45,7 @@ def parse_pod_containers(
         terminated = state.get("terminated")
         running = {"containerID": container.get("containerID", ""), **(state.get("running") or {})}
         containers.append(
-            _parse_container(terminated or running, current_log, attempt, now, terminated is None)
+            _parse_container(terminated or running, current_log, attempt, now, running=terminated is None)
         )
     if last_terminated:
         containers.append(
@@ -58,6 +57,7 @@ def parse_pod_containers(
 def _parse_container(
     state: Mapping[str, Any], log: str, attempt: int, now: float, running: bool
 ) -> ContainerInfo:
+    """Describe one container from its ``running`` or ``terminated`` state in the pod, and from its log."""
     lines = [line for line in log.splitlines() if line.strip()]
     code = state.get("exitCode")
     return ContainerInfo(

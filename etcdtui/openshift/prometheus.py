@@ -67,9 +67,9 @@ class _Result(msgspec.Struct):
 
     def list_points(self) -> list[Point]:
         """Return the points, oldest first. A quantile of no samples is NaN and is left out."""
-        points = (
-            (timestamp, float(text)) for timestamp, text in ((self.value,) if self.value else self.values)
-        )
+        samples = (self.value,) if self.value else self.values  # an instant query returns a single value
+        points = ((timestamp, float(text)) for timestamp, text in samples)
+        # The limits drop NaN, infinity and implausible numbers.
         return sorted(
             (timestamp, value) for timestamp, value in points if 0 <= timestamp < 1e10 and 0 <= value < 1e15
         )
@@ -117,7 +117,7 @@ def build_metric_command(metric: GraphMetric, span: float, end: float) -> tuple[
 
 
 def _build_curl_command(path: str, **fields: str | float) -> tuple[str, ...]:
-    parameters = {**fields, "timeout": f"{QUERY_TIMEOUT - 5}s"}
+    parameters = {**fields, "timeout": f"{QUERY_TIMEOUT - 5}s"}  # so that Prometheus gives up before we do
     args = (arg for name, value in parameters.items() for arg in ("--data-urlencode", f"{name}={value}"))
     return ("curl", "-sSG", "--noproxy", "*", f"http://localhost:9090/api/v1/{path}", *args)
 
@@ -126,13 +126,17 @@ def parse_alerts(response: bytes) -> tuple[FiringAlert, ...]:
     """Return one alert for each name, oldest first, with its worst severity."""
     rows_by_name: dict[str, list[tuple[float, Mapping[str, str]]]] = {}
     for labels, points in _parse_series(response):
-        rows_by_name.setdefault(labels.get("alertname", ""), []).append((points[0][1], labels))
+        _, since = points[0]  # the value is the time at which the alert's condition began
+        rows_by_name.setdefault(labels.get("alertname", ""), []).append((since, labels))
     alerts = []
     for name, rows in rows_by_name.items():
         severities = {labels.get("severity", "") for _, labels in rows}
-        worst = next(
-            (severity for severity in ("critical", "warning") if severity in severities), min(severities)
-        )
+        if "critical" in severities:
+            worst = "critical"
+        elif "warning" in severities:
+            worst = "warning"
+        else:
+            worst = min(severities)
         members = sorted({_get_member_name(labels) for _, labels in rows} - {""})
         alerts.append(FiringAlert(min(since for since, _ in rows), name, worst, tuple(members)))
     return tuple(sorted(alerts))
@@ -153,13 +157,13 @@ def parse_metric(response: bytes, span: float, names_by_id: Mapping[str, str]) -
 
 def parse_elections(response: bytes) -> list[TimelineEvent]:
     """Return an event for the first sample of each new leader. The leader at the start gets no event."""
-    leaders: dict[float, set[tuple[str, float]]] = {}
+    leaders: dict[float, set[tuple[str, float]]] = {}  # timestamp -> (member, its count of leader changes)
     for labels, points in _parse_series(response):
         for timestamp, changes in points:
             leaders.setdefault(timestamp, set()).add((_get_member_name(labels), changes))
     pairs = pairwise(sorted(leaders))
     return [
-        TimelineEvent(timestamp, True, name)
+        TimelineEvent(timestamp, is_election=True, subject=name)
         for previous, timestamp in pairs
         for name, _ in sorted(leaders[timestamp] - leaders[previous])
     ]
@@ -176,11 +180,9 @@ def _parse_series(response: bytes) -> list[tuple[Mapping[str, str], tuple[Point,
     """Return the labels and points of each series that has any points."""
     try:
         decoded = msgspec.json.decode(response, type=_QueryResponse)
-        series = (
-            [(result.metric, result.list_points()) for result in decoded.data.result]
-            if decoded.data
-            else None
-        )
+        series = None
+        if decoded.data:
+            series = [(result.metric, result.list_points()) for result in decoded.data.result]
     except (ValueError, RecursionError) as exc:
         excerpt = sanitize(response[:200].decode("utf-8", "replace").strip(), 60)
         raise UnexpectedOutput(f"Prometheus did not return metrics: “{excerpt}”.") from exc

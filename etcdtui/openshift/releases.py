@@ -66,9 +66,8 @@ class ReleaseFeatures:
     """Known features of a platform; None or empty if its release is unknown."""
 
     has_quorum_guard: bool | None = None  # the operator's quorum guard must be disabled to replace a member
-    needs_secret_deletion: bool | None = (
-        None  # three secrets of the node must be deleted to replace its member
-    )
+    # Whether three secrets of the node must be deleted to replace its member.
+    needs_secret_deletion: bool | None = None
     csr_path: str = ""  # API path of certificate signing requests
     rollout_delays_certificates: bool = False  # the operator issues none until its rollout has ended
 
@@ -80,7 +79,10 @@ def get_release_features(version: str) -> ReleaseFeatures:
         return ReleaseFeatures()
     csr_path = V1_PATH if release >= CSR_V1_SINCE else V1BETA1_PATH
     return ReleaseFeatures(
-        release >= QUORUM_GUARD_SINCE, True, csr_path, release >= DELAYED_CERTIFICATES_SINCE
+        has_quorum_guard=release >= QUORUM_GUARD_SINCE,
+        needs_secret_deletion=True,
+        csr_path=csr_path,
+        rollout_delays_certificates=release >= DELAYED_CERTIFICATES_SINCE,
     )
 
 
@@ -99,7 +101,8 @@ def parse_restore_script(text: str) -> RestoreScriptTraits | None:
     """Derive what a cluster-restore.sh does from its commands. Return None if they match no known release."""
     code = _strip_comments(text)
     containers = _parse_awaited_containers(code)
-    stops_all, checks_snapshot = "kube-apiserver" in containers, _has_snapshot_check(code)
+    stops_all = "kube-apiserver" in containers
+    checks_snapshot = _has_snapshot_check(code)
     if "etcd" not in containers:
         return None
     has_newer_features = "ETCD_ETCDCTL_RESTORE" in code or "etcd-readyz" in containers

@@ -77,7 +77,7 @@ def build_report_script(layout: Layout, node: str, address: str) -> tuple[str, .
 
 
 def parse_report(output: str) -> HostReport:
-    """Parse the output. Raises UnexpectedOutput."""
+    """Parse the output of ``build_report_script``. Raises UnexpectedOutput if it is incomplete."""
     lines = output.split("\n")
     if lines[0] != "etcdtui restore" or "end" not in lines:
         retry_hint = choose_wording("Press r to refresh", "Run the command again")
@@ -85,13 +85,13 @@ def parse_report(output: str) -> HostReport:
     sections = group_by_keyword(lines[1:])
     disks = {}
     for line in sections.get("disk", []):
-        keyword, free, device = [*line.split(" ", 2), "", ""][:3]
+        keyword, _, rest = line.partition(" ")
+        free, _, device = rest.partition(" ")
         if free.isdigit():
             disks[keyword] = int(free) * 1024, device
-    sizes, other_sizes, old_data_sizes = (
-        [int(text) * 1024 for text in sections.get(keyword, []) if text.isdigit()]
-        for keyword in ("size", "beside-size", "kept-size")
-    )
+    sizes = _parse_sizes(sections.get("size", []))
+    other_sizes = _parse_sizes(sections.get("beside-size", []))
+    old_data_sizes = _parse_sizes(sections.get("kept-size", []))
     certificates: dict[str, str] = {}
     for line in sections.get("certificate", []):
         kind, _, state = line.partition(" ")
@@ -99,7 +99,7 @@ def parse_report(output: str) -> HostReport:
     present = sections.get("has", [])
     raft_indexes = [int(text) if text.isdigit() else 0 for text in sections.get("raft-index", [])]
     return HostReport(
-        hostname=sanitize("".join(sections.get("hostname", [])[:1])),
+        hostname=sanitize(next(iter(sections.get("hostname", [])), "")),
         script="\n".join(sections.get("script", [])) if "script" in present else "",
         tools="\n".join(sections.get("tools", [])) if "tools" in present else "",
         related_files=frozenset(sections.get("beside", [])),
@@ -113,6 +113,11 @@ def parse_report(output: str) -> HostReport:
         raft_index=raft_indexes[0] if raft_indexes else None,
         containers=parse_containers(sections.get("container", [])),
     )
+
+
+def _parse_sizes(lines: list[str]) -> list[int]:
+    """Parse sizes in KiB into bytes. Invalid lines are skipped."""
+    return [int(text) * 1024 for text in lines if text.isdigit()]
 
 
 _BACKUP_FILE_GLOBS = ("snapshot*.db", "static_kuberesources*.tar.gz")
@@ -142,14 +147,11 @@ def recognise_restore_script(host: str, script: str, tools: str) -> InstalledRes
         )
     traits = releases.parse_restore_script(script) if releases.OPERATOR_SCRIPT_MARKER in script else None
     variables = dict(_ASSIGNMENT_PATTERN.findall(tools))
-    stopped_directory, old_data_directory = (
-        _expand_variable(variables, name) for name in ("MANIFEST_STOPPED_DIR", "ETCD_DATA_DIR_BACKUP")
-    )
+    stopped_directory = _expand_variable(variables, "MANIFEST_STOPPED_DIR")
+    old_data_directory = _expand_variable(variables, "ETCD_DATA_DIR_BACKUP")
     # A script that does not name the pods it stops, or expects other files, is not OpenShift's.
-    expected_names = (
-        *(_STATIC_POD_MANIFESTS if traits and traits.stops_all_pods else _STATIC_POD_MANIFESTS[:1]),
-        *_BACKUP_FILE_GLOBS,
-    )
+    stopped_manifests = _STATIC_POD_MANIFESTS if traits and traits.stops_all_pods else ("etcd-pod.yaml",)
+    expected_names = (*stopped_manifests, *_BACKUP_FILE_GLOBS)
     is_foreign = traits is not None and not all(expected in script for expected in expected_names)
     if (
         traits is None
@@ -170,12 +172,10 @@ def find_disabled_manifest_directory(report: HostReport) -> str:
     """Return the directory to which the host's disable-etcd.sh moves etcd's manifest, or "" without that
     script.
     """
-    directory = _expand_variable(dict(_ASSIGNMENT_PATTERN.findall(report.tools)), "MANIFEST_STOPPED_DIR")
-    return (
-        directory
-        if releases.DISABLE_SCRIPT_NAME in report.related_files and directory.startswith("/")
-        else ""
-    )
+    variables = dict(_ASSIGNMENT_PATTERN.findall(report.tools))
+    directory = _expand_variable(variables, "MANIFEST_STOPPED_DIR")
+    has_script = releases.DISABLE_SCRIPT_NAME in report.related_files
+    return directory if has_script and directory.startswith("/") else ""
 
 
 def has_pacemaker(report: HostReport) -> bool:
@@ -189,6 +189,7 @@ def can_restore_quorum(report: HostReport) -> bool:
 
 
 def _expand_variable(variables: Mapping[str, str], name: str) -> str:
+    """Return a shell variable's value with references expanded, or "" if they are nested too deeply."""
     value = variables.get(name, "")
     for _ in range(5):
         if not _VARIABLE_REFERENCE_PATTERN.search(value):

@@ -23,11 +23,11 @@ HTTP_GONE: Final = 410
 
 
 class WatchResult(StrEnum):
-    """Result of the test watch; the value follows “a watch from there” in sentences."""
+    """The result of the test watch. The value continues the sentence “A watch from revision N …”."""
 
     GONE = "was answered with 410 Gone"
     SILENT = "stayed silent"
-    CHANGES = "was told of changes, and not to list again"
+    CHANGES = "received changes instead of 410 Gone"
     ERROR = "was answered with an error"
     UNTRIED = "was not tried out"
 

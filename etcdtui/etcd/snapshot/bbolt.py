@@ -41,9 +41,8 @@ MAGIC: Final = 0xED0CDAED
 VERSION: Final = 2
 META_FORMAT: Final = struct.Struct("<IIIIQQQQQQ")  # the last field is the checksum
 MIN_PAGE_BYTES, MAX_PAGE_BYTES = 512, 1 << 20
-MAX_FULL_READ_BYTES: Final = (
-    1 << 16
-)  # pages up to this many bytes are read completely, larger ones only in part
+# Pages up to this size are read completely, larger ones only in part.
+MAX_FULL_READ_BYTES: Final = 1 << 16
 
 PAGE_FORMAT: Final = struct.Struct("<QHHI")
 
@@ -148,7 +147,7 @@ class PagedFile(PageReader):
             ) from exc
         self._fd = self._file.fileno()
         self._initial_size_and_mtime = self._read_size_and_mtime()
-        self.size = self._initial_size_and_mtime[0]
+        self.size, _ = self._initial_size_and_mtime
 
     def __enter__(self) -> PagedFile:
         return self
@@ -221,7 +220,10 @@ def fnv64a(data: bytes) -> int:
 
 
 def _parse_meta_page(file: PageReader, page: int, page_size: int | None) -> MetaPage:
-    """Parse one meta page. Without ``page_size`` its own value is used."""
+    """Parse and validate meta page 0 or 1. Raises ``DamagedDatabase``.
+
+    ``page_size`` locates the page in the file. It may be None for page 0, which is at the start.
+    """
     label = f"meta page {page}"
     data = file.read(page * (page_size or 0), HEADER_BYTES + META_FORMAT.size)
     header = PageHeader._make(PAGE_FORMAT.unpack_from(data))
@@ -234,13 +236,15 @@ def _parse_meta_page(file: PageReader, page: int, page_size: int | None) -> Meta
         raise DamagedDatabase(f"{label} does not start like a bbolt database.")
     if version != VERSION:
         raise DamagedDatabase(f"{label} has bbolt format {version}; only format {VERSION} is supported.")
-    if checksum != fnv64a(data[HEADER_BYTES : HEADER_BYTES + META_FORMAT.size - 8]):
+    checked_bytes = data[HEADER_BYTES:-8]  # all fields except the checksum itself
+    if checksum != fnv64a(checked_bytes):
         raise DamagedDatabase(f"{label} does not match its checksum, so it has been modified.")
     if header.id != page or header.flags != META:
         raise DamagedDatabase(f"{label} says it is page {header.id}, {header.kind}.")
-    if not MIN_PAGE_BYTES <= size <= MAX_PAGE_BYTES or size & (size - 1):
+    is_power_of_two = size & (size - 1) == 0
+    if not MIN_PAGE_BYTES <= size <= MAX_PAGE_BYTES or not is_power_of_two:
         raise DamagedDatabase(f"{label} says a page has {size} bytes.")
-    if high_water < 3 or not 2 <= root < high_water:
+    if high_water < 3 or not 2 <= root < high_water:  # pages 0 and 1 are the meta pages
         raise DamagedDatabase(f"{label} puts the root at page {root} of {high_water}.")
     if freelist != NO_FREELIST and not 2 <= freelist < high_water:
         raise DamagedDatabase(f"{label} puts the free list at page {freelist} of {high_water}.")
@@ -255,7 +259,7 @@ def read_meta_pages(file: PageReader) -> tuple[list[MetaPage], list[str]]:
     """
     valid: list[MetaPage] = []
     problems: list[str] = []
-    sizes = [1 << power for power in range(9, 21)]
+    sizes = [1 << power for power in range(9, 21)]  # MIN_PAGE_BYTES to MAX_PAGE_BYTES
     try:
         valid.append(_parse_meta_page(file, 0, None))
         sizes = [valid[0].page_size]
@@ -266,7 +270,7 @@ def read_meta_pages(file: PageReader) -> tuple[list[MetaPage], list[str]]:
         try:
             second = _parse_meta_page(file, 1, size)
         except DamagedDatabase as damage:
-            if not problem or size == 4096:
+            if not problem or size == 4096:  # prefer the message for the usual page size
                 problem = damage.message
             continue
         if second.page_size != size:

@@ -39,7 +39,7 @@ from etcdtui.text import format_count, join_with_and, sanitize
 
 MAX_LISTED_PROBLEMS: Final = 20  # maximum number of listed problems
 MAX_BUCKETS: Final = 10_000  # maximum number of buckets; etcd has about ten
-_REACHED, _FREE = 1, 2
+_UNSEEN, _REACHED, _FREE = 0, 1, 2  # the states of a page
 _PROGRESS_INTERVAL_PAGES = 256  # pages between progress reports
 _BATCH_PAGES = 64  # leaves that are checked together
 
@@ -101,10 +101,12 @@ class _StructureChecker:
         # Sized by the file: a truncated file is checked as far as it goes, and a wrong
         # meta page cannot exhaust the memory.
         self._page_states = bytearray(min(meta.high_water, file.size // meta.page_size))
+        # The two meta pages count as reached.
         self._page_states[:2] = bytes([_REACHED] * len(self._page_states[:2]))
         self._visited = 0
 
     def check_file(self) -> StructureReport:
+        """Check the list of buckets, then each bucket and the free list, and return the report."""
         result = self._result
         root = Bucket(b"", self._meta.root)
         self._check_tree(root, self._collect_buckets, "the list of buckets")
@@ -157,6 +159,7 @@ class _StructureChecker:
             self._page_states[first:end] = bytes([_REACHED]) * header.overflow
 
     def _visit_page(self, number: int, allowed: tuple[int, ...]) -> tuple[PageHeader, bytes]:
+        """Read a page, check that its number and type are right, and claim its overflow pages."""
         header, data = self._file.read_page(number)
         if header.id != number:
             raise DamagedDatabase(f"Page {number} says it is page {header.id}: zeroed or overwritten.")
@@ -184,12 +187,13 @@ class _StructureChecker:
                 header, data = self._visit_page(number, (BRANCH, LEAF))
                 if header.flags == BRANCH:
                     stack += self._claim_children(number, header, data, low, high)
+                # Plain leaves are collected and checked in batches, which is faster.
                 elif header.overflow == 0 and header.elements:
                     batch.append((bounds, header, data))
                     if len(batch) >= _BATCH_PAGES:
                         self._check_batch(bucket, batch, visit, name)
                 else:
-                    self._check_batch(bucket, batch, visit, name)
+                    self._check_batch(bucket, batch, visit, name)  # first, to keep the key order
                     self._check_single_leaf(bucket, (bounds, header, data), visit, name)
             except DamagedDatabase as damage:
                 self._report_problem(damage.message)
@@ -203,7 +207,8 @@ class _StructureChecker:
         _check_key_order(number, keys, low, high)
         child_bounds: list[_PageBounds] = []
         referrer = f"page {number}"
-        for child, key, upper_key in zip(children, keys, [*keys[1:], high], strict=True):
+        upper_keys = [*keys[1:], high]  # a child's range ends where the next child's begins
+        for child, key, upper_key in zip(children, keys, upper_keys, strict=True):
             try:
                 self._claim_page(child, referrer)
             except DamagedDatabase as damage:
@@ -227,32 +232,34 @@ class _StructureChecker:
 
     def _check_leaves_together(self, bucket: Bucket, batch: list[_LoadedPage], visit: Visitor | None) -> bool:
         """Check a batch of leaves in one pass. Return False if they must be checked one by one."""
-        if len(batch) < 2 or not bucket.name:
+        if len(batch) < 2 or not bucket.name:  # only the list of buckets has no name
             return False
         page = parse_joined_leaves(
             [(header.elements, data) for _, header, data in batch], self._meta.page_size
         )
         if page is None or any(page.flags) or not is_ascending(page.keys):
             return False
-        first = 0
-        for ((_, low, high), _, _), edge in zip(batch, page.edges, strict=True):
-            if low is not None and page.keys[first] < low:
+        page_bounds = [bounds for bounds, _, _ in batch]
+        start = 0
+        for (_, low, high), end in zip(page_bounds, page.edges, strict=True):
+            if low is not None and page.keys[start] < low:
                 return False
-            if high is not None and page.keys[edge - 1] >= high:
+            if high is not None and page.keys[end - 1] >= high:
                 return False
-            first = edge
+            start = end
         if visit is not None:
             try:
                 visit(page)
             except DamagedDatabase:
                 return False
         bucket.entries += len(page.keys)
-        bucket.leaves.extend(bounds[0] for bounds, _, _ in batch)
+        bucket.leaves.extend(number for number, _, _ in page_bounds)
         return True
 
     def _check_single_leaf(
         self, bucket: Bucket, loaded_page: _LoadedPage, visit: Visitor | None, name: str
     ) -> None:
+        """Check one leaf page and its key order, pass it to the visitor, and record it in the bucket."""
         (number, low, high), header, data = loaded_page
         page = parse_leaf(self._file, header, data, number)
         if not page.keys and number != bucket.root:
@@ -262,7 +269,8 @@ class _StructureChecker:
         bucket.leaves.append(number)
 
     def _visit_leaf(self, bucket: Bucket, page: Leaf, visit: Visitor | None, label: str) -> None:
-        if bucket.name and any(page.flags):
+        """Pass a leaf to the visitor and count its entries. ``label`` names the leaf in error messages."""
+        if bucket.name and any(page.flags):  # only the unnamed list of buckets may contain buckets
             raise DamagedDatabase(f"{label} contains a nested bucket, which etcd never creates.")
         if visit is not None:
             try:
@@ -276,7 +284,7 @@ class _StructureChecker:
         if not page.whole:
             raise DamagedDatabase("it is far too large for a list of buckets.")
         for index, name in enumerate(page.keys):
-            if page.flags[index] != 1:
+            if page.flags[index] != 1:  # the flag of a bucket
                 raise DamagedDatabase(f"element {index} is not a bucket.")
             value = page.data[page.starts[index] + page.key_sizes[index] : page.ends[index]]
             root, _ = parse_bucket_header(value)
@@ -285,6 +293,7 @@ class _StructureChecker:
             self._result.buckets[name] = Bucket(name, root, inline=b"" if root else value)
 
     def _check_inline_bucket(self, bucket: Bucket, visit: Visitor | None, name: str) -> None:
+        """Check a bucket that is stored inside the list of buckets, and pass its leaf to the visitor."""
         label = f"The inline {name}"
         try:
             page = parse_inline_leaf(bucket.inline)
@@ -301,13 +310,14 @@ class _StructureChecker:
         """Check that free pages are unused and, if there is a free list, that all others are used."""
         if self._meta.freelist == NO_FREELIST:
             return
-        result, number, complete = self._result, self._meta.freelist, not self._result.problem_count
+        result, number = self._result, self._meta.freelist
+        walk_was_complete = not result.problem_count
         result.has_freelist = True
         try:
             self._claim_page(number, "the meta page")
             header, _ = self._visit_page(number, (FREELIST,))
             free = self._read_free_pages(number, header)
-            if free and (free[0] < 2 or free[-1] >= self._meta.high_water):
+            if free and (free[0] < 2 or free[-1] >= self._meta.high_water):  # the list is sorted
                 raise DamagedDatabase(f"The free list on page {number} names pages that do not exist.")
             result.free_pages = len(free)
             used = [page for page in free if page < len(self._page_states) and self._page_states[page]]
@@ -320,14 +330,15 @@ class _StructureChecker:
             page_list = join_with_and([str(page) for page in used[:5]])
             more = f" and {len(used) - 5} more" if len(used) > 5 else ""
             self._report_problem(f"The free list includes pages that are in use: {page_list}{more}.")
-        if complete and (orphaned := self._page_states.count(0)):
-            # If pages were skipped earlier, this would only repeat their problems.
-            page = self._page_states.find(0)
+        # If pages were skipped earlier, reporting them as orphans would only repeat their problems.
+        if walk_was_complete and (orphaned := self._page_states.count(_UNSEEN)):
+            page = self._page_states.find(_UNSEEN)
             self._report_problem(
                 f"{format_count(orphaned, 'page')} neither in use nor free, starting with page {page}."
             )
 
     def _read_free_pages(self, number: int, header: PageHeader) -> array[int]:
+        """Return the page numbers in the free list (8 bytes each), after checking that they ascend."""
         offset = number * self._file.page_size + HEADER_BYTES
         capacity = ((header.overflow + 1) * self._file.page_size - HEADER_BYTES) // 8
         count = header.elements

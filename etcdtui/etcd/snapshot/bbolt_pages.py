@@ -55,9 +55,13 @@ class Leaf:
 
 @lru_cache(maxsize=4096)
 def _build_element_layout(count: int) -> tuple[struct.Struct, range]:
-    return struct.Struct(f"<{4 * count}I"), range(
-        HEADER_BYTES, HEADER_BYTES + HEADER_BYTES * count, HEADER_BYTES
-    )
+    """Return the format of a leaf's table of ``count`` elements, and each element's offset in the page.
+
+    An element has four fields: flags, position, key size and value size.
+    """
+    table_format = struct.Struct(f"<{4 * count}I")
+    element_offsets = range(HEADER_BYTES, HEADER_BYTES + HEADER_BYTES * count, HEADER_BYTES)
+    return table_format, element_offsets
 
 
 def _find_first_out_of_bounds(first: int, limit: int, starts: list[int], ends: list[int]) -> int | None:
@@ -70,9 +74,13 @@ def _find_first_out_of_bounds(first: int, limit: int, starts: list[int], ends: l
 def parse_leaf(file: PageReader | None, header: PageHeader, data: bytes, number: int = 0) -> Leaf:
     """Parse a leaf page that starts in ``data``; ``file`` is None for an inline page."""
     count = header.elements
-    label = f"page {number}" if file is not None else "an inline bucket"
-    page_size = file.page_size if file is not None else len(data)
-    total = (header.overflow + 1) * page_size if file is not None else len(data)
+    if file is None:
+        label = "an inline bucket"
+        page_size = total = len(data)
+    else:
+        label = f"page {number}"
+        page_size = file.page_size
+        total = (header.overflow + 1) * page_size
     table_end = HEADER_BYTES + HEADER_BYTES * count
     if table_end > total:
         raise DamagedDatabase(f"{label} claims {count} elements, more than fit into it.")
@@ -80,26 +88,25 @@ def parse_leaf(file: PageReader | None, header: PageHeader, data: bytes, number:
         data = file.read(number * page_size, table_end)
     if count == 0:
         return Leaf(data, (), [], ())
-    layout, bases = _build_element_layout(count)
-    fields = layout.unpack_from(data, HEADER_BYTES)
-    key_sizes, value_sizes = fields[2::4], fields[3::4]
-    starts = list(map(add, fields[1::4], bases))
+    table_format, element_offsets = _build_element_layout(count)
+    fields = table_format.unpack_from(data, HEADER_BYTES)
+    flags, positions, key_sizes, value_sizes = fields[0::4], fields[1::4], fields[2::4], fields[3::4]
+    starts = list(map(add, positions, element_offsets))
     ends = list(map(add, map(add, starts, key_sizes), value_sizes))
     # Elements written at once have no gaps; the slower check is only for other pages.
-    if not (starts[0] == table_end and starts[1:] == ends[:-1] and ends[-1] <= total):
+    is_contiguous = starts[0] == table_end and starts[1:] == ends[:-1]
+    if not is_contiguous or ends[-1] > total:
         bad_index = _find_first_out_of_bounds(table_end, total, starts, ends)
         if bad_index is not None:
             raise DamagedDatabase(f"element {bad_index} of {label} lies outside the page.")
     if file is None or len(data) >= total:
-        page = Leaf(data, fields[0::4], starts, key_sizes)
+        page = Leaf(data, flags, starts, key_sizes)
         page.ends = ends
         page.keys = [
             data[start : start + key_size] for start, key_size in zip(starts, key_sizes, strict=True)
         ]
     else:
-        page = _read_partial_leaf(
-            file, number * page_size, data, fields[0::4], starts, key_sizes, value_sizes
-        )
+        page = _read_partial_leaf(file, number * page_size, data, flags, starts, key_sizes, value_sizes)
     page.value_sizes = value_sizes
     return page
 
@@ -111,31 +118,34 @@ def parse_joined_leaves(pages: Sequence[tuple[int, bytes]], page_size: int) -> L
     Returns None for unusual pages, which have to be parsed one by one.
     """
     fields: list[int] = []
-    bases: list[int] = []
+    element_offsets: list[int] = []
     table_ends: list[int] = []
     edges: list[int] = []
     for index, (count, data) in enumerate(pages):
         if HEADER_BYTES + HEADER_BYTES * count > page_size:
             return None
-        fields += _build_element_layout(count)[0].unpack_from(data, HEADER_BYTES)
-        first = index * page_size + HEADER_BYTES
-        table_ends.append(first + HEADER_BYTES * count)
-        bases += range(first, table_ends[-1], HEADER_BYTES)
-        edges.append(len(bases))
-    key_sizes, value_sizes = fields[2::4], fields[3::4]
-    starts = list(map(add, fields[1::4], bases))
+        table_format, _ = _build_element_layout(count)
+        fields += table_format.unpack_from(data, HEADER_BYTES)
+        table_start = index * page_size + HEADER_BYTES
+        table_end = table_start + HEADER_BYTES * count
+        table_ends.append(table_end)
+        element_offsets += range(table_start, table_end, HEADER_BYTES)
+        edges.append(len(element_offsets))
+    flags, positions, key_sizes, value_sizes = fields[0::4], fields[1::4], fields[2::4], fields[3::4]
+    starts = list(map(add, positions, element_offsets))
     ends = list(map(add, map(add, starts, key_sizes), value_sizes))
-    expected = [0, *ends]  # each element starts at the end of the previous one,
-    for edge, table_end in zip([0, *edges], table_ends, strict=False):
-        expected[edge] = table_end  # the first of a page after the table of elements
-    expected.pop()
-    if starts != expected or any(
-        ends[edge - 1] > limit
-        for edge, limit in zip(edges, range(page_size, sys.maxsize, page_size), strict=False)
-    ):
+    # An element starts where the previous one ends, except that the first of a page follows its table.
+    expected_starts = [0, *ends]
+    for first_index, table_end in zip([0, *edges], table_ends, strict=False):
+        expected_starts[first_index] = table_end
+    expected_starts.pop()
+    if starts != expected_starts:
+        return None
+    page_ends = range(page_size, sys.maxsize, page_size)
+    if any(ends[edge - 1] > page_end for edge, page_end in zip(edges, page_ends, strict=False)):
         return None
     data = b"".join([page for _, page in pages])
-    combined = Leaf(data, fields[0::4], starts, key_sizes)
+    combined = Leaf(data, flags, starts, key_sizes)
     combined.value_sizes, combined.ends, combined.edges = value_sizes, ends, edges
     combined.keys = [
         data[start : start + key_size] for start, key_size in zip(starts, key_sizes, strict=True)
@@ -145,7 +155,7 @@ def parse_joined_leaves(pages: Sequence[tuple[int, bytes]], page_size: int) -> L
 
 def _read_partial_leaf(
     file: PageReader,
-    base: int,
+    page_offset: int,
     data: bytes,
     flags: Sequence[int],
     starts: list[int],
@@ -157,10 +167,11 @@ def _read_partial_leaf(
     for start, key_size, value_size in zip(starts, key_sizes, value_sizes, strict=True):
         length = key_size + min(value_size, VALUE_PREFIX_BYTES)
         end = start + length
-        piece = data[start:end] if end <= len(data) else file.read(base + start, length)
-        if value_size > VALUE_PREFIX_BYTES and (needed := find_user_key_end(piece, key_size)) > length:
-            # The user key is longer than the part of the value that was read.
-            piece = file.read(base + start, key_size + min(value_size, needed - key_size))
+        piece = data[start:end] if end <= len(data) else file.read(page_offset + start, length)
+        if value_size > VALUE_PREFIX_BYTES:
+            user_key_end = find_user_key_end(piece, key_size)
+            if user_key_end > length:  # the user key is longer than the part of the value that was read
+                piece = file.read(page_offset + start, key_size + min(value_size, user_key_end - key_size))
         pieces.append(piece)
         offsets.append(offset)
         offset += len(piece)
@@ -176,11 +187,12 @@ def iter_data_spans(file: PageReader, number: int) -> Iterator[tuple[int, int]]:
     header = file.read_header(number)
     if header.flags != LEAF or not header.elements:
         return
-    layout, bases = _build_element_layout(header.elements)
-    fields = layout.unpack(file.read(base + HEADER_BYTES, layout.size))
-    starts = list(map(add, fields[1::4], bases))
-    ends = list(map(add, map(add, starts, fields[2::4]), fields[3::4]))
-    if starts[1:] == ends[:-1]:
+    table_format, element_offsets = _build_element_layout(header.elements)
+    fields = table_format.unpack(file.read(base + HEADER_BYTES, table_format.size))
+    positions, key_sizes, value_sizes = fields[1::4], fields[2::4], fields[3::4]
+    starts = list(map(add, positions, element_offsets))
+    ends = list(map(add, map(add, starts, key_sizes), value_sizes))
+    if starts[1:] == ends[:-1]:  # no gaps, so one span covers all elements
         yield base + starts[0], ends[-1] - starts[0]
         return
     for start, end in zip(starts, ends, strict=True):
@@ -202,7 +214,7 @@ def parse_varint(data: bytes, offset: int) -> tuple[int, int]:
 
 def find_user_key_end(data: bytes, offset: int) -> int:
     """Return the end of the user key (protobuf field 1) in the stored KeyValue that starts at ``offset``."""
-    if offset >= len(data) or data[offset] != 0x0A:
+    if offset >= len(data) or data[offset] != 0x0A:  # the tag of field 1
         return offset
     length, offset = parse_varint(data, offset + 1)
     return offset + length
@@ -240,7 +252,7 @@ def is_ascending(keys: Sequence[bytes]) -> bool:
 
 def find_first_out_of_order(keys: Sequence[bytes]) -> int:
     """Return the index of the first key that is not greater than the previous one."""
-    return next(index for index, pair in enumerate(pairwise(keys), 1) if not pair[0] < pair[1])
+    return next(index for index, (previous, key) in enumerate(pairwise(keys), 1) if key <= previous)
 
 
 def parse_bucket_header(value: bytes) -> tuple[int, int]:

@@ -31,7 +31,12 @@ from etcdtui.etcd.snapshot.revisions import (
     parse_revision,
     parse_user_keys,
 )
-from etcdtui.etcd.snapshot.stored_value import parse_key_value, read_inline_value, read_stored_value
+from etcdtui.etcd.snapshot.stored_value import (
+    VALUE_FIELD,
+    parse_key_value,
+    read_inline_value,
+    read_stored_value,
+)
 from etcdtui.model.backups.contents import ContentSummary, Tally, parse_object_name
 
 _BATCH_PAGES = 64  # pages that are read together
@@ -86,33 +91,39 @@ class SnapshotReader:
         return len(self._pages)
 
     def _open(self) -> None:
+        """Read the newest meta page, and locate the pages of the key bucket."""
         valid, problems = read_meta_pages(self._file)
         if not valid:
             raise DamagedDatabase(" ".join(problems))
         self._meta = valid[0]
-        value = next((value for name, value in self._list_buckets() if name == KEY_BUCKET), None)
-        if value is None:
+        key_bucket = next((value for name, value in self._list_buckets() if name == KEY_BUCKET), None)
+        if key_bucket is None:
             raise DamagedDatabase(f"{self._file.path.name} has no key bucket, so it is not an etcd database.")
-        if root := parse_bucket_header(value)[0]:
+        root, _ = parse_bucket_header(key_bucket)
+        if root:
             self._pages = list_leaf_pages(self._file, self._meta, root)
         else:
-            self._inline = parse_inline_leaf(value)
+            self._inline = parse_inline_leaf(key_bucket)
 
     def _list_buckets(self) -> Iterator[tuple[bytes, bytes]]:
+        """Yield the name and the stored value of each top-level bucket."""
         for number in list_leaf_pages(self._file, self._meta, self._meta.root):
-            names = parse_leaf(self._file, *self._file.read_page(number), number)
-            for index, name in enumerate(names.keys):
-                if names.flags[index] == 1 and names.whole:
-                    yield name, names.data[names.starts[index] + names.key_sizes[index] : names.ends[index]]
+            leaf = parse_leaf(self._file, *self._file.read_page(number), number)
+            for index, name in enumerate(leaf.keys):
+                is_bucket = leaf.flags[index] == 1
+                if is_bucket and leaf.whole:
+                    value_start = leaf.starts[index] + leaf.key_sizes[index]
+                    yield name, leaf.data[value_start : leaf.ends[index]]
 
     def measure_pages(self) -> tuple[int, int]:
         """Return the size of the database and of its pages in use, in bytes. Assumes no nested buckets, as in
         etcd.
         """
         lengths = array("Q", [2])  # the meta pages
-        for root in (self._meta.root, *(parse_bucket_header(value)[0] for _, value in self._list_buckets())):
-            if root:
-                list_leaf_pages(self._file, self._meta, root, lengths)
+        bucket_headers = [parse_bucket_header(value) for _, value in self._list_buckets()]
+        bucket_roots = [root for root, _ in bucket_headers if root]  # an inline bucket has no pages
+        for root in (self._meta.root, *bucket_roots):
+            list_leaf_pages(self._file, self._meta, root, lengths)  # appends to lengths
         return self._meta.size, sum(lengths) * self._meta.page_size
 
     def count_entries(self) -> int:
@@ -122,9 +133,11 @@ class SnapshotReader:
 
     def find_last_revision(self) -> int:
         """Return the revision of the last change, even if it was a deletion, or 0 if there is none."""
-        return next(
-            (parse_revision(max(page.keys))[0] for page in self.iter_leaves_backwards() if page.keys), 0
-        )
+        for page in self.iter_leaves_backwards():
+            if page.keys:
+                main_revision, _ = parse_revision(max(page.keys))
+                return main_revision
+        return 0
 
     def _parse_pages(self, numbers: Sequence[int]) -> Iterator[Leaf]:
         """Parse pages of keys in order. Plain pages are parsed together, which is faster."""
@@ -153,7 +166,8 @@ class SnapshotReader:
         """Yield the pages of keys, from the newest revisions to the oldest."""
         for end in range(len(self._pages), 0, -_BATCH_PAGES):
             self._raise_if_cancelled()
-            yield from reversed(list(self._parse_pages(self._pages[max(0, end - _BATCH_PAGES) : end])))
+            numbers = self._pages[max(0, end - _BATCH_PAGES) : end]
+            yield from reversed(list(self._parse_pages(numbers)))
         if self._inline is not None:
             yield self._inline
 
@@ -180,9 +194,11 @@ class SnapshotReader:
                     key_value = page.data[page.ends[index] - entry.size : page.ends[index]]
                 else:
                     key_value = next(self.read_stored_values([entry.revision]))
-                yield entry, parse_key_value(key_value)[1][5]
+                _, strings = parse_key_value(key_value)
+                yield entry, strings[VALUE_FIELD]
 
     def _locate_live_keys(self) -> Iterator[tuple[LiveKey, Leaf, int]]:
+        """Yield each live key with its page and its index in that page, oldest change first."""
         live_flags, position = self._load_live_flags(), 0
         for page in self._iter_leaves():
             page_flags = live_flags[position : position + len(page.keys)]
@@ -192,6 +208,7 @@ class SnapshotReader:
                 for index, is_live in enumerate(page_flags):
                     if is_live:
                         name = page.keys[index]
+                        # parse_revision() without its checks, which parse_user_keys() has made
                         main, sub = int.from_bytes(name[:8], "big"), int.from_bytes(name[9:17], "big")
                         yield LiveKey(keys[index], (main, sub), page.value_sizes[index]), page, index
 
@@ -214,15 +231,14 @@ class SnapshotReader:
             keys = parse_user_keys(page)
             if key in keys:
                 name = max(name for name, other in zip(page.keys, keys, strict=True) if other == key)
-                return (
-                    b""
-                    if len(name) == TOMBSTONE_BYTES
-                    else next(self.read_stored_values([parse_revision(name)]))
-                )
+                if len(name) == TOMBSTONE_BYTES:
+                    return b""
+                return next(self.read_stored_values([parse_revision(name)]))
         return b""
 
     def summarize(self) -> ContentSummary:
         """Count the live keys and the sizes of their values by kind, namespace and prefix."""
+        # Each tally is [number of keys, bytes of their values].
         kinds: dict[tuple[str, str], list[int]] = {}
         namespaces: dict[str, list[int]] = {}
         prefixes: dict[bytes, list[int]] = {}
@@ -238,21 +254,23 @@ class SnapshotReader:
             ):
                 tally[0] += 1
                 tally[1] += entry.size
-            newest, count, size = entry, count + 1, size + entry.size
+            newest = entry  # the keys come in the order of their last changes
+            count += 1
+            size += entry.size
         tombstones = sum(page.key_sizes.count(TOMBSTONE_BYTES) for page in self._iter_leaves())
+        by_kind = {f"{group}/{kind}" if group else kind: tally for (group, kind), tally in kinds.items()}
+        by_namespace = {namespace: tally for namespace, tally in namespaces.items() if namespace}
+        by_prefix = {prefix.decode("utf-8", "backslashreplace"): tally for prefix, tally in prefixes.items()}
+        newest_revision, _ = newest.revision if newest is not None else (0, 0)
         return ContentSummary(
-            count,
-            size,
-            _rank_tallies(
-                {f"{group}/{kind}" if group else kind: totals for (group, kind), totals in kinds.items()}
-            ),
-            _rank_tallies({name: totals for name, totals in namespaces.items() if name}),
-            _rank_tallies(
-                {prefix.decode("utf-8", "backslashreplace"): totals for prefix, totals in prefixes.items()}
-            ),
-            newest.text if newest is not None else "",
-            newest.revision[0] if newest is not None else 0,
-            tombstones,
+            keys=count,
+            size=size,
+            kinds=_rank_tallies(by_kind),
+            namespaces=_rank_tallies(by_namespace),
+            prefixes=_rank_tallies(by_prefix),
+            newest_key=newest.text if newest is not None else "",
+            newest_revision=newest_revision,
+            tombstones=tombstones,
         )
 
     def find_keys(self, query: str) -> tuple[LiveKey, ...]:
@@ -262,6 +280,7 @@ class SnapshotReader:
             return tuple(entry for entry in self.iter_live_keys() if entry.key == key)
         kind, _, rest = query.strip().partition(" ")
         namespace, slash, name = rest.strip().rpartition("/")
+        # Comparing the end of a key is much cheaper than parsing the key.
         suffix = (rest if slash else name).strip().encode()
         return tuple(
             entry
@@ -271,5 +290,6 @@ class SnapshotReader:
 
 
 def _rank_tallies(counts: dict[str, list[int]]) -> tuple[Tally, ...]:
-    ranked = sorted(counts.items(), key=lambda item: (-item[1][1], item[0]))
-    return tuple(Tally(name, count, size) for name, (count, size) in ranked)
+    """Return the tallies, largest first."""
+    tallies = [Tally(name, count, size) for name, (count, size) in counts.items()]
+    return tuple(sorted(tallies, key=lambda tally: (-tally.size, tally.name)))

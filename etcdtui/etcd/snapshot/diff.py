@@ -59,10 +59,10 @@ def compare_entries(
             only_after[new.key] = new.revision
         _check_difference_limit(only_before, only_after, max_keys)
     if not exact:
-        same_revision = [
-            key for key in only_before if key in only_after and only_before[key][0] == only_after[key][0]
+        same_main_revision = [
+            key for key, (main, _) in only_before.items() if key in only_after and only_after[key][0] == main
         ]
-        for key in same_revision:
+        for key in same_main_revision:
             del only_before[key], only_after[key]
             unchanged += 1
     return _build_comparison(only_before, only_after, unchanged)
@@ -74,7 +74,7 @@ def _check_difference_limit(
     if len(only_before) + len(only_after) > max_keys:
         raise NotAllowed(
             f"More than {format_number(max_keys)} keys differ, "
-            "so these are probably not from the same cluster.",
+            "so the two snapshots are probably not from the same cluster.",
             "Compare their contents by kind and namespace instead.",
             code=Refusal.OVER_LIMIT,
         )

@@ -20,7 +20,12 @@ from etcdtui.etcd.snapshot.revisions import (
     describe_invalid_empty_entries,
     parse_revision,
 )
-from etcdtui.etcd.snapshot.stored_value import parse_key_value, read_inline_value, read_stored_value
+from etcdtui.etcd.snapshot.stored_value import (
+    VALUE_FIELD,
+    parse_key_value,
+    read_inline_value,
+    read_stored_value,
+)
 from etcdtui.model.backups.verification import SnapshotAlarm, SnapshotFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import Member
@@ -46,11 +51,12 @@ class BucketCollector:
 
     def make_visitors(self) -> dict[bytes, Callable[[Leaf], None]]:
         """Return, for each bucket, the function that receives its pages."""
-        return {name: self._make_bucket_visitor(name) for name in SMALL_BUCKETS} | {
-            KEY_BUCKET: self._visit_key_page
-        }
+        visitors = {name: self._make_bucket_visitor(name) for name in SMALL_BUCKETS}
+        visitors[KEY_BUCKET] = self._visit_key_page
+        return visitors
 
     def _visit_key_page(self, page: Leaf) -> None:
+        """Count the keys of a page, and note encryption, the last revision and the latest ClusterVersion."""
         keys = self.counter.count_page(page)
         self.may_be_encrypted = self.may_be_encrypted or b"k8s:enc:" in page.data
         if page.keys:
@@ -63,6 +69,7 @@ class BucketCollector:
             )
 
     def _make_bucket_visitor(self, bucket: bytes) -> Callable[[Leaf], None]:
+        """Return a visitor that copies the entries of a small bucket into ``entries``."""
         content = self.entries.setdefault(bucket, {})
 
         def collect_entries(leaf: Leaf) -> None:
@@ -99,14 +106,17 @@ def extract_facts(
         tree = structure.buckets.get(bucket)
         return tree.entries if tree is not None else 0
 
-    raft, last = collector.get_entries(b"meta"), collector.last_revision_name
+    raft = collector.get_entries(b"meta")
+    last_revision_name = collector.last_revision_name
     no_ids: tuple[int, ...] = ()
     voters, learners = parse_or_default(lambda: parse_raft_members(raft), (no_ids, no_ids))
     compacted = parse_or_default(lambda: parse_compaction_revision(raft, b"finishedCompactRev"), None)
     scheduled = parse_or_default(lambda: parse_compaction_revision(raft, b"scheduledCompactRev"), None)
     unreadable += describe_invalid_empty_entries(collector.counter.bump_revisions, compacted, scheduled)
     snapshot_facts = SnapshotFacts(
-        revision=parse_or_default(lambda: parse_revision(last)[0] if last else 0, 0),
+        revision=parse_or_default(
+            lambda: parse_revision(last_revision_name)[0] if last_revision_name else 0, 0
+        ),
         entries=structure.entries,
         live_keys=live_keys,
         size=meta.size,
@@ -142,17 +152,18 @@ def read_cluster_version(
     file: PagedFile, structure: StructureReport, collector: BucketCollector
 ) -> ClusterVersion:
     """Return the live ClusterVersion object, or an empty one if there is none or the file is too damaged."""
-    name, bucket = collector.cluster_version_revision_name, structure.buckets.get(KEY_BUCKET)
-    if (
-        len(name) != REVISION_BYTES or bucket is None or structure.problem_count
-    ):  # a longer name is a tombstone
+    name = collector.cluster_version_revision_name
+    bucket = structure.buckets.get(KEY_BUCKET)
+    is_live = len(name) == REVISION_BYTES  # the name is empty if there is none, and longer for a tombstone
+    if not is_live or bucket is None or structure.problem_count:
         return ClusterVersion()
     try:
         if bucket.root:
             value = read_stored_value(file, bucket.leaves, name)
         else:
             value = read_inline_value(parse_inline_leaf(bucket.inline), name)
-        return cluster_version.parse_value(parse_key_value(value)[1][5])
+        _, strings = parse_key_value(value)
+        return cluster_version.parse_value(strings[VALUE_FIELD])
     except DamagedDatabase:
         return ClusterVersion()
 
@@ -193,8 +204,10 @@ def parse_members(content: dict[bytes, bytes]) -> tuple[Member, ...]:
         name = member_json.get("name", "")
         if not isinstance(name, str):
             raise DamagedDatabase(f"member {hex_id} has no readable name.")
-        urls = _parse_urls(member_json.get("peerURLs")), _parse_urls(member_json.get("clientURLs"))
-        result.append(Member(member_id, sanitize(name), *urls, learner=member_json.get("isLearner") is True))
+        peer_urls = _parse_urls(member_json.get("peerURLs"))
+        client_urls = _parse_urls(member_json.get("clientURLs"))
+        is_learner = member_json.get("isLearner") is True
+        result.append(Member(member_id, sanitize(name), peer_urls, client_urls, learner=is_learner))
     return tuple(sorted(result, key=lambda member: (member.name, member.id)))
 
 
@@ -209,11 +222,13 @@ def parse_alarms(content: dict[bytes, bytes]) -> tuple[SnapshotAlarm, ...]:
         fields, offset = {1: 0, 2: 0}, 0
         while offset < len(key):
             tag, offset = parse_varint(key, offset)
-            if tag & 7:
+            field_number, wire_type = tag >> 3, tag & 7
+            if wire_type != 0:  # both fields are varints
                 raise DamagedDatabase("an alarm is not readable.")
-            fields[tag >> 3], offset = parse_varint(key, offset)
-        if fields[2]:
-            result.append(SnapshotAlarm(fields[1], _ALARM_NAMES.get(fields[2], f"alarm {fields[2]}")))
+            fields[field_number], offset = parse_varint(key, offset)
+        member_id, kind = fields[1], fields[2]
+        if kind:
+            result.append(SnapshotAlarm(member_id, _ALARM_NAMES.get(kind, f"alarm {kind}")))
     return tuple(result)
 
 

@@ -40,20 +40,23 @@ def read_position(pages: PageReader) -> DataPosition:
     valid, problems = read_meta_pages(pages)
     if not valid:
         raise DamagedDatabase(" ".join(problems))
+    newest_meta = valid[0]
     try:
-        result = _parse_position(pages, valid[0].root)
+        result = _parse_position(pages, newest_meta.root)
     except DamagedDatabase:
-        _check_unchanged(pages, valid[0])
+        _check_unchanged(pages, newest_meta)  # a concurrent write can look like damage
         raise
-    _check_unchanged(pages, valid[0])
+    _check_unchanged(pages, newest_meta)
     return result
 
 
 def _parse_position(pages: PageReader, root: int) -> DataPosition:
+    """Read the raft index, term, revision, members and version. ``root`` is the page of the bucket list."""
     buckets = _read_entries(pages, root, b"")
     raft = _read_bucket(pages, buckets, b"meta")
     return DataPosition(
         index=parse_number(raft, b"consistent_index"),
+        # A compaction may have removed the entry of the last revision.
         revision=max(
             _read_last_revision(pages, buckets.get(KEY_BUCKET)),
             parse_compaction_revision(raft, b"finishedCompactRev") or 0,
@@ -66,6 +69,7 @@ def _parse_position(pages: PageReader, root: int) -> DataPosition:
 
 
 def _check_unchanged(pages: PageReader, meta: MetaPage) -> None:
+    """Raise ``ConcurrentWrite`` unless ``meta`` is still the newest meta page."""
     after, _ = read_meta_pages(pages)
     if not after or after[0].txid != meta.txid:
         raise ConcurrentWrite("The database was written to while it was read.")
@@ -103,7 +107,8 @@ def _iter_leaves(pages: PageReader, root: int, depth: int = 0) -> Iterator[Leaf]
     if header.flags == LEAF:
         yield parse_leaf(pages, header, data, root)
         return
-    for child in parse_branch(pages, header, data, root)[1]:
+    _, children = parse_branch(pages, header, data, root)
+    for child in children:
         yield from _iter_leaves(pages, child, depth + 1)
 
 
@@ -113,15 +118,20 @@ def _read_last_revision(pages: PageReader, value: bytes | None) -> int:
         return 0
     root, _ = parse_bucket_header(value)
     last_leaf = _read_last_leaf(pages, root) if root else parse_inline_leaf(value)
-    return parse_revision(last_leaf.keys[-1])[0] if last_leaf.keys else 0
+    if not last_leaf.keys:
+        return 0
+    main_revision, _ = parse_revision(last_leaf.keys[-1])
+    return main_revision
 
 
 def _read_last_leaf(pages: PageReader, root: int) -> Leaf:
+    """Follow the last child of each branch down to the leaf with the highest keys."""
     for _ in range(MAX_TREE_DEPTH):
         header, data = pages.read_page(root)
         if header.id != root or header.flags not in (BRANCH, LEAF):
             break
         if header.flags == LEAF:
             return parse_leaf(pages, header, data, root)
-        root = parse_branch(pages, header, data, root)[1][-1]
+        _, children = parse_branch(pages, header, data, root)
+        root = children[-1]
     raise DamagedDatabase(f"page {root} does not belong to the key bucket.")

@@ -101,18 +101,21 @@ def verify_resources(path: Path, *, cancelled: Callable[[], bool] | None = None)
         archive, unpacked, problem = _scan_archive(path, cancelled)
         checks = (
             _check_archive(file, archive, unpacked, problem),
-            *_check_contents(archive, problem),
+            _check_paths(archive, problem),
+            _check_static_pods(archive, problem),
             check_unchanged(file),
         )
         return ResourcesVerification(
-            path.name,
-            file.size,
-            digest.hexdigest(),
-            checks,
-            tuple((pod, max(archive.revisions[pod])) for pod in STATIC_PODS if pod in archive.revisions),
-            archive.has_restore_pod,
-            archive.files,
-            unpacked,
+            name=path.name,
+            size=file.size,
+            sha256=digest.hexdigest(),
+            checks=checks,
+            revisions=tuple(
+                (pod, max(archive.revisions[pod])) for pod in STATIC_PODS if pod in archive.revisions
+            ),
+            has_restore_pod=archive.has_restore_pod,
+            file_count=archive.files,
+            unpacked_bytes=unpacked,
         )
 
 
@@ -144,10 +147,13 @@ def _describe_other_format(path: Path) -> str:
     """Return a clause that says what the file is instead of a gzip tar, or "" if that is unknown."""
     with path.open("rb") as file:
         start = file.read(tarfile.BLOCKSIZE)
-    if start[257:262] == b"ustar":  # browsers and proxies unpack what they transfer
+    # The magic of a plain tar: browsers and proxies may decompress what they transfer.
+    if start[257:262] == b"ustar":
         return "it was decompressed in transit; compress it again with gzip"
-    kind = next((kind for magic, (kind, _) in COMPRESSION_FORMATS.items() if start.startswith(magic)), "gzip")
-    return "" if kind == "gzip" else f"it is compressed with {kind}; compress it with gzip instead"
+    for format_magic, (format_name, _) in COMPRESSION_FORMATS.items():
+        if format_name != "gzip" and start.startswith(format_magic):
+            return f"it is compressed with {format_name}; compress it with gzip instead"
+    return ""
 
 
 def _check_archive_end(stream: IO[bytes]) -> None:
@@ -165,6 +171,7 @@ def _check_archive_end(stream: IO[bytes]) -> None:
 
 
 def _record_member(contents: _ArchiveContents, member: tarfile.TarInfo) -> None:
+    """Record what one tar entry shows: an unsafe path, a pod's revision or manifest, or the restore pod."""
     contents.files += 1
     if contents.files > MAX_ARCHIVE_FILES:
         raise DamagedDatabase(
@@ -174,6 +181,7 @@ def _record_member(contents: _ArchiveContents, member: tarfile.TarInfo) -> None:
     if is_outside_target(name):
         contents.escaping_paths.append(f"{printable_name} would be written outside the directory.")
     if member.issym() or member.islnk():
+        # A symbolic link is relative to its directory, a hard link to the top of the archive.
         base = posixpath.dirname(name) if member.issym() else ""
         if is_outside_target(posixpath.join(base, member.linkname)):
             contents.escaping_paths.append(
@@ -216,14 +224,18 @@ def _check_archive(file: PagedFile, contents: _ArchiveContents, unpacked: int, p
     return Check("archive", CheckOutcome.OK, text)
 
 
-def _check_contents(contents: _ArchiveContents, problem: str) -> tuple[Check, Check]:
+def _check_paths(contents: _ArchiveContents, problem: str) -> Check:
+    """Check that the archive is safe to unpack. ``problem`` says why it was not read to the end."""
     unsafe = contents.escaping_paths + contents.special_files
     if unsafe:
-        paths = Check("paths", CheckOutcome.FAILED, unsafe[0], tuple(unsafe[1:20]))
-    elif problem:
-        paths = Check("paths", CheckOutcome.NOT_APPLICABLE, "Not all paths could be read.")
-    else:
-        paths = Check("paths", CheckOutcome.OK, "No path leads out of the directory it is unpacked to.")
+        return Check("paths", CheckOutcome.FAILED, unsafe[0], tuple(unsafe[1:20]))
+    if problem:
+        return Check("paths", CheckOutcome.NOT_APPLICABLE, "Not all paths could be read.")
+    return Check("paths", CheckOutcome.OK, "No path leads out of the directory it is unpacked to.")
+
+
+def _check_static_pods(contents: _ArchiveContents, problem: str) -> Check:
+    """Check that the archive has exactly one revision of each static pod, with its manifest."""
     missing = [pod for pod in STATIC_PODS if pod not in contents.revisions]
     missing_manifests = [
         f"{pod}-pod.yaml"
@@ -241,20 +253,20 @@ def _check_contents(contents: _ArchiveContents, problem: str) -> tuple[Check, Ch
         restore_pod_note = "It lacks the restore pod (restore-etcd-pod/pod.yaml), so the host must have it."
     if problem and (missing or missing_manifests):
         text = "Not all directories could be read."
-        return paths, Check("static pods", CheckOutcome.NOT_APPLICABLE, text)
+        return Check("static pods", CheckOutcome.NOT_APPLICABLE, text)
     if missing:
-        return paths, Check(
+        return Check(
             "static pods", CheckOutcome.FAILED, f"The resources of {join_with_and(missing)} are missing."
         )
     if missing_manifests:
         verb = "is" if len(missing_manifests) == 1 else "are"
         text = f"{join_with_and(missing_manifests)} {verb} missing. A pod cannot start without its manifest."
-        return paths, Check("static pods", CheckOutcome.FAILED, text)
+        return Check("static pods", CheckOutcome.FAILED, text)
     if ambiguous:
         text = (
             f"It holds more than one revision of {join_with_and(ambiguous)}, "
             "so it is unknown which one was running."
         )
-        return paths, Check("static pods", CheckOutcome.FAILED, text)
+        return Check("static pods", CheckOutcome.FAILED, text)
     revisions = join_with_and([f"{name} revision {max(contents.revisions[name])}" for name in STATIC_PODS])
-    return paths, Check("static pods", CheckOutcome.OK, f"It holds {revisions}.", (restore_pod_note,))
+    return Check("static pods", CheckOutcome.OK, f"It holds {revisions}.", (restore_pod_note,))

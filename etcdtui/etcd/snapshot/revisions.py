@@ -27,6 +27,9 @@ from etcdtui.text import format_number
 REVISION_BYTES: Final = 17  # length of an entry's name
 TOMBSTONE_BYTES: Final = 18
 MAX_KEYS_IN_MEMORY: Final = 1 << 20  # about 80 MB
+_KEY_TAG: Final = 0x0A  # the protobuf tag of a KeyValue's first field, the user key
+_SEPARATOR_BYTE: Final = ord("_")
+_TOMBSTONE_BYTE: Final = ord("t")
 _BUMP_MARKER_HASH: Final = hash(b"")  # stands for the key of a bump marker
 
 
@@ -42,11 +45,14 @@ def parse_revision(name: bytes) -> tuple[int, int]:
 
 
 def _has_valid_revisions(page: Leaf) -> bool:
+    """Return whether all entries are named like revisions. This is a faster form of ``parse_revision``."""
     count, joined = len(page.keys), b"".join(page.keys)
     if len(joined) == REVISION_BYTES * count and page.key_sizes.count(REVISION_BYTES) == count:
+        # No tombstones, so all separators can be compared at once.
         return joined[8::REVISION_BYTES] == b"_" * count
     return all(
-        (len(key) == REVISION_BYTES or (len(key) == TOMBSTONE_BYTES and key[17] == 0x74)) and key[8] == 0x5F
+        (len(key) == REVISION_BYTES or (len(key) == TOMBSTONE_BYTES and key[17] == _TOMBSTONE_BYTE))
+        and key[8] == _SEPARATOR_BYTE
         for key in page.keys
     )
 
@@ -56,15 +62,14 @@ def parse_user_keys(page: Leaf) -> list[bytes]:
     if not page.keys:
         return []
     if not _has_valid_revisions(page):
-        parse_revision(
-            next(key for key in page.keys if _is_invalid_revision(key))
-        )  # raises for the invalid name
+        invalid_name = next(key for key in page.keys if _is_invalid_revision(key))
+        parse_revision(invalid_name)  # raises DamagedDatabase
     data, offsets, sizes = page.data, page.value_offsets, page.value_sizes
+    # Fast path: a value starts with the key's tag and its length, which takes one byte if it is below 0x80.
     if min(sizes) >= 2:
-        # itemgetter reads the first bytes of all values at C speed.
         lengths = _gather_bytes(data, [offset + 1 for offset in offsets])
-        bounded = min(lengths) > 0 and all(map(le, lengths, map(sub, sizes, repeat(2))))
-        if bounded and set(_gather_bytes(data, offsets)) == {0x0A}:
+        keys_fit_in_values = min(lengths) > 0 and all(map(le, lengths, map(sub, sizes, repeat(2))))
+        if keys_fit_in_values and set(_gather_bytes(data, offsets)) == {_KEY_TAG}:
             if max(lengths) < 0x80:
                 return [
                     data[offset + 2 : offset + 2 + length]
@@ -91,13 +96,16 @@ def _is_invalid_revision(name: bytes) -> bool:
 
 
 def _gather_bytes(data: bytes, offsets: Sequence[int]) -> tuple[int, ...]:
-    if len(offsets) == 1:
+    """Return the byte at each offset. ``itemgetter`` does this at C speed."""
+    if len(offsets) == 1:  # itemgetter would not return a tuple
         return (data[offsets[0]],)
     return itemgetter(*offsets)(data)  # type: ignore[no-any-return]
 
 
 def _parse_user_key(name: bytes, data: bytes, offset: int, size: int) -> bytes:
-    if size == 0 and len(name) == REVISION_BYTES and parse_revision(name)[1] == 0:
+    """Return the user key in the value of ``size`` bytes at ``offset``. ``name`` is the entry's revision."""
+    is_bump_marker = size == 0 and len(name) == REVISION_BYTES and parse_revision(name)[1] == 0
+    if is_bump_marker:
         return b""
     if size < 2 or data[offset : offset + 1] != b"\x0a":
         raise DamagedDatabase("an entry in the key bucket does not start with a key.")
@@ -149,7 +157,7 @@ class LiveKeyCounter:
                 for name, size in zip(leaf.keys, leaf.value_sizes, strict=True)
                 if not size
             ]
-            del self.bump_revisions[2:-1]
+            del self.bump_revisions[2:-1]  # only the first two and the last are checked later
         tombstones = leaf.key_sizes.count(TOMBSTONE_BYTES)
         if tombstones or self.shard_count > 1:
             self.tombstones += tombstones
@@ -164,6 +172,7 @@ class LiveKeyCounter:
         else:
             self._live_hashes.update(hashes)
         if len(self._live_hashes) > self._limit and self.shard == 0:
+            # Too many keys for memory: keep half of them, and leave the rest to further passes.
             self.shard_count *= 2
             mask = self.shard_count - 1
             self._live_hashes = {key_hash for key_hash in self._live_hashes if not key_hash & mask}
@@ -172,7 +181,7 @@ class LiveKeyCounter:
     @property
     def live_keys(self) -> int:
         """The number of live keys in this shard."""
-        return len(self._live_hashes) - self.has_bump_marker
+        return len(self._live_hashes) - int(self.has_bump_marker)  # the marker is not a key
 
     @property
     def has_bump_marker(self) -> bool:
@@ -183,11 +192,11 @@ class LiveKeyCounter:
 def flag_live_entries(
     iter_pages_backwards: Callable[[], Iterable[Leaf]], count: int, limit: int = MAX_KEYS_IN_MEMORY
 ) -> bytearray:
-    """Return one byte for each entry in the order of revisions, which is 1 for the newest entry of a live
-    key.
+    """Return one byte per entry, in revision order: 1 for the newest entry of a live key, otherwise 0.
 
     ``iter_pages_backwards`` returns the pages of keys from last to first, so the first entry found for a key
-    is its newest. ``count`` is the number of entries.
+    is its newest. ``count`` is the number of entries. Above ``limit`` entries, the keys are split by hash
+    into shards, with one pass for each.
     """
     flags = bytearray(count)
     shard_count = 1
@@ -207,7 +216,7 @@ def flag_live_entries(
                 and len(page_hashes) == len(hashes)
                 and page_hashes.isdisjoint(visited_hashes)
             ):
-                # All keys are new: the usual page of a compacted database.
+                # The usual page of a compacted database: all keys are new, so all but tombstones are live.
                 flags[start:end] = bytes(map(REVISION_BYTES.__eq__, page.key_sizes))
                 visited_hashes |= page_hashes
             else:

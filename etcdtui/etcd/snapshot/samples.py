@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
-from etcdtui.etcd.snapshot.stored_value import parse_key_value
+from etcdtui.etcd.snapshot.stored_value import VALUE_FIELD, parse_key_value
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +44,7 @@ def read_samples(
 
 
 def _choose_keys(entries: Iterator[LiveKey], count: int, seed: int) -> list[LiveKey]:
+    """Return ``count`` pseudo-random keys, then the first, the last and the newest. They may overlap."""
     first: LiveKey | None = None
     last: LiveKey | None = None
     newest: LiveKey | None = None
@@ -51,8 +52,10 @@ def _choose_keys(entries: Iterator[LiveKey], count: int, seed: int) -> list[Live
     def track_extremes() -> Iterator[LiveKey]:
         nonlocal first, last, newest
         for entry in entries:
-            first = entry if first is None or entry.key < first.key else first
-            last = entry if last is None or entry.key > last.key else last
+            if first is None or entry.key < first.key:
+                first = entry
+            if last is None or entry.key > last.key:
+                last = entry
             newest = entry
             yield entry
 
@@ -63,6 +66,12 @@ def _choose_keys(entries: Iterator[LiveKey], count: int, seed: int) -> list[Live
 
 def parse_sample(value: bytes) -> Sample:
     """Parse a stored KeyValue into a sample. Raises ``DamagedDatabase``."""
-    numbers, texts = parse_key_value(value)
-    digest = hashlib.sha256(texts[5]).hexdigest()
-    return Sample(texts[1], numbers[2], numbers[3], numbers[4], numbers[6], digest)
+    numbers, strings = parse_key_value(value)  # both by protobuf field number
+    return Sample(
+        key=strings[1],
+        created=numbers[2],
+        modified=numbers[3],
+        version=numbers[4],
+        lease=numbers[6],
+        sha256=hashlib.sha256(strings[VALUE_FIELD]).hexdigest(),
+    )

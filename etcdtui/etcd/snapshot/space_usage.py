@@ -23,6 +23,7 @@ MAX_ENTRIES_PER_PASS: Final = 1 << 19  # about 100 MB at worst
 MAX_PREFIXES: Final = 100_000  # further prefixes count as "other keys"
 MAX_TOP_KEYS: Final = 20  # length of each list of single keys
 OTHER_KEYS_LABEL: Final = "other keys"
+_LIVE_KEYS, _LIVE_BYTES, _HISTORY_BYTES = range(3)  # positions in the counts of a prefix
 
 
 def measure_space(
@@ -41,6 +42,7 @@ def measure_space(
         shard_count = contents.count_entries() // limit + 1
 
         def read_entries() -> Iterator[tuple[bytes, int, int]]:
+            """Yield (key, size of revision, size of value) for each entry, newest first."""
             for page in contents.iter_leaves_backwards():
                 progress(contents.page_reads, shard_count * contents.page_count)
                 yield from zip(
@@ -49,11 +51,9 @@ def measure_space(
 
         for shard in range(shard_count):
             entries = read_entries()
-            tally.add(
-                entries
-                if shard_count == 1
-                else (entry for entry in entries if hash(entry[0]) % shard_count == shard)
-            )
+            if shard_count > 1:
+                entries = _filter_shard(entries, shard, shard_count)
+            tally.add(entries)
         file_bytes, used_bytes = contents.measure_pages()
     return SpaceUsage(
         file_bytes,
@@ -64,13 +64,22 @@ def measure_space(
     )
 
 
+def _filter_shard(
+    entries: Iterable[tuple[bytes, int, int]], shard: int, shard_count: int
+) -> Iterator[tuple[bytes, int, int]]:
+    """Yield the entries whose key belongs to this shard."""
+    for key, revision_size, size in entries:
+        if hash(key) % shard_count == shard:
+            yield key, revision_size, size
+
+
 class _PrefixTally:
     """Counts by prefix (a key up to its last slash), because parsing each key would take most of the time."""
 
     def __init__(self) -> None:
         self.prefixes: dict[bytes, list[int]] = {}  # live keys, their bytes, bytes of history
-        self.largest: list[tuple[int, bytes]] = []  # a heap
-        self.rewritten: list[tuple[int, int, bytes]] = []
+        self.largest: list[tuple[int, bytes]] = []  # a min-heap of (size, key)
+        self.rewritten: list[tuple[int, int, bytes]] = []  # (old revisions, their bytes, key)
 
     def add(self, entries: Iterable[tuple[bytes, int, int]]) -> None:
         """Add all entries of some keys, newest first. An entry is (key, size of revision, size of value)."""
@@ -81,21 +90,23 @@ class _PrefixTally:
             if not key:  # the marker of a raised revision
                 continue
             prefix = key[: key.rfind(b"/") + 1]
-            counts = prefixes.get(prefix) or prefixes.setdefault(
-                prefix if len(prefixes) < MAX_PREFIXES else b"", [0, 0, 0]
-            )
+            counts = prefixes.get(prefix)
+            if counts is None:
+                if len(prefixes) >= MAX_PREFIXES:
+                    prefix = b""  # counted as "other keys"
+                counts = prefixes.setdefault(prefix, [0, 0, 0])
             key_hash = hash(key)
-            if key_hash in visited_hashes:
-                counts[2] += size
+            if key_hash in visited_hashes:  # an older revision of the key
+                counts[_HISTORY_BYTES] += size
                 count, total = history.get(key, (0, 0))
                 history[key] = count + 1, total + size
                 continue
             visited_hashes.add(key_hash)
             if revision_size != REVISION_BYTES:  # deleted
-                counts[2] += size
+                counts[_HISTORY_BYTES] += size
                 continue
-            counts[0] += 1
-            counts[1] += size
+            counts[_LIVE_KEYS] += 1
+            counts[_LIVE_BYTES] += size
             if len(largest) < MAX_TOP_KEYS:
                 heapq.heappush(largest, (size, key))
             elif size > largest[0][0]:
@@ -107,6 +118,10 @@ class _PrefixTally:
 
 
 def _group_by_kind(prefixes: dict[bytes, list[int]]) -> tuple[KeyGroup, ...]:
+    """Merge the counts of the prefixes by kind and namespace, largest first.
+
+    A group keeps its prefix only if that prefix selects exactly the group's keys.
+    """
     parents = {prefix for prefix, following in pairwise(sorted(prefixes)) if following.startswith(prefix)}
     groups: dict[tuple[str, str], KeyGroup] = {}
     for prefix, counts in prefixes.items():
@@ -114,25 +129,28 @@ def _group_by_kind(prefixes: dict[bytes, list[int]]) -> tuple[KeyGroup, ...]:
         if prefix in parents or len(prefixes) >= MAX_PREFIXES or group.prefix.encode() != prefix:
             group = replace(group, prefix="")
         if existing := groups.get((group.kind, group.namespace)):
-            keys, live, history = (
-                existing.keys + group.keys,
-                existing.live + group.live,
-                existing.history + group.history,
+            group = replace(
+                existing,
+                keys=existing.keys + group.keys,
+                live=existing.live + group.live,
+                history=existing.history + group.history,
+                prefix="",
             )
-            group = replace(existing, keys=keys, live=live, history=history, prefix="")
         groups[group.kind, group.namespace] = group
     return tuple(sorted(groups.values(), key=lambda group: (-group.live - group.history, group.name)))
 
 
 def _parse_prefix(prefix: str, keys: int, live: int, history: int) -> KeyGroup:
+    """Return a group with these counts, and the kind and namespace that the prefix stands for."""
     root, _, below = prefix.strip("/").partition("/")
     if not root or (root in KEY_ROOTS and not below):
         return KeyGroup(OTHER_KEYS_LABEL, "", keys, live, history, kubernetes=False)
     if root not in KEY_ROOTS:
         return KeyGroup(prefix, "", keys, live, history, prefix, kubernetes=False)
-    name = parse_object_name(f"{prefix}name")
+    name = parse_object_name(f"{prefix}name")  # a placeholder name completes the prefix to a key
     kind = f"{name.kind}.{name.group}" if name.group else name.kind
-    return KeyGroup(kind, "" if name.kind == "namespaces" else name.namespace, keys, live, history, prefix)
+    namespace = "" if name.kind == "namespaces" else name.namespace
+    return KeyGroup(kind, namespace, keys, live, history, prefix)
 
 
 def _decode_key(key: bytes) -> str:

@@ -10,6 +10,7 @@ from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PageReader
 from etcdtui.etcd.snapshot.bbolt_pages import Leaf, iter_data_spans, parse_leaf, parse_varint
 
 MAX_VALUE_BYTES: Final = 1 << 30
+VALUE_FIELD: Final = 5  # the field of a KeyValue that holds what the client wrote
 
 
 def read_stored_value(file: PageReader, pages: Sequence[int], name: bytes) -> bytes:
@@ -22,13 +23,17 @@ def read_stored_value(file: PageReader, pages: Sequence[int], name: bytes) -> by
     def read_leaf(number: int) -> Leaf:
         return parse_leaf(file, *file.read_page(number), number)
 
-    number = pages[max(0, bisect_right(pages, name, key=lambda page: read_leaf(page).keys[0]) - 1)]
+    # The revision is in the last page whose first key is not greater.
+    position = bisect_right(pages, name, key=lambda page: read_leaf(page).keys[0]) - 1
+    number = pages[max(0, position)]
     leaf_page = read_leaf(number)
     index = find_revision_index(leaf_page, name)
     data_spans = list(iter_data_spans(file, number))
-    preceding_bytes = sum(leaf_page.key_sizes[:index]) + sum(leaf_page.value_sizes[:index])
-    # One span for each entry, or a single one for entries without gaps.
-    offset = data_spans[index][0] if len(data_spans) > 1 else data_spans[0][0] + preceding_bytes
+    if len(data_spans) > 1:  # one span for each entry
+        offset, _ = data_spans[index]
+    else:  # a single span, because the entries have no gaps
+        offset, _ = data_spans[0]
+        offset += sum(leaf_page.key_sizes[:index]) + sum(leaf_page.value_sizes[:index])
     return file.read(offset + len(name), leaf_page.value_sizes[index])
 
 
@@ -51,18 +56,20 @@ def parse_key_value(value: bytes) -> tuple[dict[int, int], dict[int, bytes]]:
     The fields are 1 key, 2 create revision, 3 mod revision, 4 version, 5 value and 6 lease. Raises
     ``DamagedDatabase``.
     """
-    numbers, texts, offset = {2: 0, 3: 0, 4: 0, 6: 0}, {1: b"", 5: b""}, 0
+    numbers = {2: 0, 3: 0, 4: 0, 6: 0}
+    strings = {1: b"", VALUE_FIELD: b""}
+    offset = 0
     while offset < len(value):
         tag, offset = parse_varint(value, offset)
         field, wire_type = tag >> 3, tag & 7
-        if wire_type == 0:
+        if wire_type == 0:  # a varint
             numbers[field], offset = parse_varint(value, offset)
-        elif wire_type == 2:
+        elif wire_type == 2:  # a length, then that many bytes
             length, offset = parse_varint(value, offset)
             if length > min(MAX_VALUE_BYTES, len(value) - offset):
                 raise DamagedDatabase("a value extends beyond the end of its entry.")
-            texts[field] = value[offset : offset + length]
+            strings[field] = value[offset : offset + length]
             offset += length
         else:
             raise DamagedDatabase("an entry in the key bucket is not readable.")
-    return numbers, texts
+    return numbers, strings

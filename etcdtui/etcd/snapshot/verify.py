@@ -115,7 +115,7 @@ class _BackgroundHasher:
     def wait_for_digests(self, tracker: _ProgressTracker) -> tuple[bytes, bytes, str]:
         """Return the computed digest, the stored digest, and the digest of the whole file."""
         while self._thread.is_alive():
-            tracker.advance(0)
+            tracker.advance(0)  # reports the hashing progress, and raises if cancelled
             self._thread.join(0.05)
         if self._error is not None:
             raise self._error
@@ -157,17 +157,20 @@ def verify_snapshot(
             content_checks = [_summarize_structure(structure), _check_cluster(structure, facts, unreadable)]
             if etcd_hash and not structure.problem_count:
                 facts = replace(facts, etcd_hash=_compute_etcd_hash(file, structure, tracker))
-        sha256, digest = _check_digest(file, meta, hasher, tracker)
-        length, kind = _check_length(file, meta), _classify_file(file, valid, digest.ok)
-        if kind is not FileKind.SNAPSHOT:
-            length = Check("length", CheckOutcome.OK, "All pages of the database are present.")
-            if digest.ok:
-                digest = Check(ADDED_DIGEST_CHECK, CheckOutcome.OK, "It matches, but etcd did not write it.")
+        sha256, digest_check = _check_digest(file, meta, hasher, tracker)
+        length_check = _check_length(file, meta)
+        kind = _classify_file(file, valid, digest_check.ok)
+        if kind is not FileKind.SNAPSHOT:  # a copy of a database file needs no exact length and no digest
+            length_check = Check("length", CheckOutcome.OK, "All pages of the database are present.")
+            if digest_check.ok:
+                digest_check = Check(
+                    ADDED_DIGEST_CHECK, CheckOutcome.OK, "It matches, but etcd did not write it."
+                )
             else:
-                digest = Check("digest", CheckOutcome.NOT_APPLICABLE, "There is none.")
+                digest_check = Check("digest", CheckOutcome.NOT_APPLICABLE, "There is none.")
         checks = (
-            length,
-            digest,
+            length_check,
+            digest_check,
             _check_meta_pages(valid, problems, kind),
             *content_checks,
             check_unchanged(file),
@@ -179,6 +182,7 @@ def verify_snapshot(
 
 
 def _check_length(file: PagedFile, meta: MetaPage | None) -> Check:
+    """Check that the file is exactly as long as the database plus the digest."""
     name = "length"
     if file.size == 0:
         return Check(name, CheckOutcome.FAILED, "The file is empty.")
@@ -206,14 +210,17 @@ def _check_length(file: PagedFile, meta: MetaPage | None) -> Check:
 
 
 def _classify_file(file: PagedFile, valid: list[MetaPage], has_digest: bool) -> FileKind:
-    """Tell a snapshot from a copy of a database file, based on how bbolt writes each of them."""
-    length = file.size - DIGEST_BYTES * has_digest
+    """Tell a snapshot from a copy of a database file, based on how bbolt writes each of them.
+
+    ``valid`` are the valid meta pages, newest first. A damaged file counts as a snapshot, whose checks are
+    stricter.
+    """
+    length = file.size - DIGEST_BYTES if has_digest else file.size
     if len(valid) < 2 or length < valid[0].size or length % valid[0].page_size:
         return FileKind.SNAPSHOT
     newer, older = valid
-    if newer.page or not _is_snapshot_meta_pair(
-        newer, older
-    ):  # a snapshot writes the same meta page twice, the newer first
+    # A snapshot has the same meta page twice, with the newer one in page 0.
+    if newer.page != 0 or not _is_snapshot_meta_pair(newer, older):
         return FileKind.COPY
     # A clean stop can leave the same meta pages, but a database file has its even transactions in page 0.
     named_like_snapshot = file.path.name.endswith(".db") or "snapshot" in file.path.name.lower()
@@ -230,6 +237,7 @@ def _is_snapshot_meta_pair(newer: MetaPage, older: MetaPage) -> bool:
 
 
 def _check_meta_pages(valid: list[MetaPage], problems: list[str], layout: FileKind) -> Check:
+    """Check that both meta pages are valid and, unless the file is a copy, that they agree."""
     name = "meta pages"
     if problems:
         return Check(name, CheckOutcome.FAILED, problems[0], tuple(problems[1:]))
@@ -253,8 +261,12 @@ def _check_digest(
         return file_digest, Check(
             name, CheckOutcome.OK, f"The sha256 after the database matches: {trailer.hex()}."
         )
+    # A database is a multiple of 512 bytes long, so the remainder shows whether a digest follows it.
     if file.size % 512 != DIGEST_BYTES or (meta is not None and file.size <= meta.size):
-        text = "There is no sha256 after the database. If this is a copy of member/snap/db, name it db."
+        text = (
+            "The sha256 at the end of the snapshot is missing. If the file is a copy of member/snap/db, "
+            "rename it to db so that it is not checked as a snapshot."
+        )
     else:
         text = "The sha256 after the database does not match. The snapshot was modified after it was taken."
     return file_digest, Check(name, CheckOutcome.FAILED, text)
@@ -270,11 +282,8 @@ def _scan_database(
     )
     live = _count_live_keys(file, structure, collector.counter, tracker)
     snapshot_facts, unreadable = extract_facts(meta, structure, collector, live)
-    return (
-        structure,
-        replace(snapshot_facts, openshift=read_cluster_version(file, structure, collector)),
-        unreadable,
-    )
+    openshift = read_cluster_version(file, structure, collector)
+    return structure, replace(snapshot_facts, openshift=openshift), unreadable
 
 
 def _count_live_keys(
@@ -287,13 +296,14 @@ def _count_live_keys(
     for shard in range(1, first_pass.shard_count):
         counter = LiveKeyCounter(shard, first_pass.shard_count)
         for number in bucket.leaves:
-            tracker.advance(0)
+            tracker.advance(0)  # raises if cancelled
             counter.count_page(parse_leaf(file, *file.read_page(number), number))
         live_keys += counter.live_keys
     return live_keys
 
 
 def _summarize_structure(structure: StructureReport) -> Check:
+    """Turn the structure report into a check. The first problem is its message, the others its details."""
     if structure.problem_count:
         unlisted = structure.problem_count - len(structure.problems)
         details = tuple(structure.problems[1:])
@@ -336,6 +346,7 @@ def _check_cluster(structure: StructureReport, snapshot_facts: SnapshotFacts, pr
 
 
 def _compute_etcd_hash(file: PagedFile, structure: StructureReport, tracker: _ProgressTracker) -> int:
+    """Compute the hash that ``snapshot status`` prints: a CRC-32C of all bucket names, keys and values."""
     checksum = CRC32CHash()
     for name in sorted(structure.buckets):
         bucket = structure.buckets[name]
@@ -345,7 +356,7 @@ def _compute_etcd_hash(file: PagedFile, structure: StructureReport, tracker: _Pr
             for start, end in zip(page.starts, page.ends, strict=True):
                 checksum.update(page.data[start:end])
         for number in bucket.leaves:
-            tracker.advance(0)
+            tracker.advance(0)  # raises if cancelled
             for offset, length in iter_data_spans(file, number):
                 for chunk_start in range(0, length, 1 << 20):
                     checksum.update(file.read(offset + chunk_start, min(1 << 20, length - chunk_start)))

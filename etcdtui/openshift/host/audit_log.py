@@ -6,7 +6,8 @@ etcd cannot tell, because its only clients are the API servers.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from etcdtui.model.cluster.measurements.profile import AccountRequests, AuditSample, ResourceScope
 from etcdtui.openshift.json_values import parse_timestamp
@@ -19,6 +20,12 @@ TAIL_BYTES = 16 << 20  # of each log: about 15,000 events
 WINDOW_SECONDS = 300.0  # before the newest event
 MISSING_LOG_EXIT_CODE = 3
 _MAX_ROWS = 200
+
+
+class _AuditEvent(NamedTuple):
+    finished: float  # epoch seconds
+    duration: float  # seconds
+    group: tuple[str, ...]  # account, verb, resource, namespace
 
 
 def build_audit_script(layout: Layout) -> tuple[str, ...]:
@@ -35,27 +42,31 @@ def build_audit_script(layout: Layout) -> tuple[str, ...]:
 
 def parse_audit(outputs: Iterable[bytes], now: float, unread: tuple[str, ...] = ()) -> AuditSample:
     """Sum up list and write requests by account, verb and resource, the most time-consuming first."""
-    events = []
-    for line in (line for output in outputs for line in output.decode("utf-8", "replace").split("\n")):
-        fields = line.split(" ", 5)
-        if (
-            len(fields) == 6
-            and (started := parse_timestamp(fields[0]))
-            and (finished := parse_timestamp(fields[1]))
-        ):
-            events.append((finished, max(0.0, finished - started), (fields[5], *fields[2:5])))
-    newest = max((finished for finished, _, _ in events), default=0.0)
-    events = [event for event in events if event[0] >= newest - WINDOW_SECONDS]
-    counts = Counter(group for _, _, group in events)
+    events = [event for output in outputs for event in _parse_events(output)]
+    newest = max((event.finished for event in events), default=0.0)
+    events = [event for event in events if event.finished >= newest - WINDOW_SECONDS]
+    counts = Counter(event.group for event in events)
     seconds: dict[tuple[str, ...], float] = defaultdict(float)
-    for _, duration, group in events:
-        seconds[group] += duration
+    for event in events:
+        seconds[event.group] += event.duration
     requests = []
     for group in sorted(counts, key=lambda key: (-seconds[key], -counts[key]))[:_MAX_ROWS]:
+        # The script prints "-" for a missing value.
         account, verb, resource, namespace = ("" if value == "-" else sanitize(value, 200) for value in group)
         requests.append(
             AccountRequests(account, verb, ResourceScope(resource, namespace), counts[group], seconds[group])
         )
-    return AuditSample(
-        now, newest - min((finished for finished, _, _ in events), default=0.0), tuple(requests), unread
-    )
+    oldest = min((event.finished for event in events), default=0.0)
+    return AuditSample(now, newest - oldest, tuple(requests), unread)
+
+
+def _parse_events(output: bytes) -> Iterator[_AuditEvent]:
+    """Parse the output of the audit script. Invalid lines are skipped."""
+    for line in output.decode("utf-8", "replace").split("\n"):
+        fields = line.split(" ", 5)
+        if len(fields) != 6:
+            continue
+        start_text, end_text, verb, resource, namespace, account = fields
+        started, finished = parse_timestamp(start_text), parse_timestamp(end_text)
+        if started and finished:
+            yield _AuditEvent(finished, max(0.0, finished - started), (account, verb, resource, namespace))

@@ -24,9 +24,9 @@ def parse_manifests(output: bytes) -> list[bytes | None]:
     There are fewer entries than files if the output was truncated.
     """
     manifests: list[bytes | None] = []
-    lines: list[bytes] | None = None
+    lines: list[bytes] | None = None  # of the current file; None between files
     for line in output.split(b"\n"):
-        if line.startswith(b"|"):
+        if line.startswith(b"|"):  # the script puts this before each line of content
             if lines is not None:
                 lines.append(line[1:])
             continue

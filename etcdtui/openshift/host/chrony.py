@@ -5,7 +5,7 @@ from __future__ import annotations
 import calendar
 import re
 import time
-from typing import Final
+from typing import Literal
 
 from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.openshift.paths import Layout
@@ -35,46 +35,52 @@ def build_restart_command(layout: Layout) -> tuple[str, ...]:
 
 def parse_tracking(text: str, now: float | None = None) -> TimeSource:
     """Parse what ``probe/chrony.sh`` printed at ``now`` by the host's clock. Invalid values are skipped."""
-    fields = dict(
-        (key.strip(), value.strip()) for key, _, value in (line.partition(":") for line in text.splitlines())
-    )
-    source, offset_match = (
-        _SOURCE_PATTERN.match(fields.get("Reference ID", "")),
-        _OFFSET_PATTERN.match(fields.get("System time", "")),
-    )
+    fields = {}
+    for line in text.splitlines():
+        key, _, value = line.partition(":")
+        fields[key.strip()] = value.strip()
+    source_match = _SOURCE_PATTERN.match(fields.get("Reference ID", ""))
     synchronised = fields.get("Leap status", "") != "Not synchronised"
-    reference = source[1] if source and synchronised else _NO_SOURCE_ID
-    name = (
-        sanitize(source[2] or reference, 100)
-        if source and reference not in (_NO_SOURCE_ID, _LOCAL_CLOCK_ID)
-        else ""
-    )
-    try:
-        offset = float(offset_match[1]) * (1 if offset_match[2] == "fast" else -1) if offset_match else None
-    except ValueError:
-        offset = None
+    reference_id, name = _NO_SOURCE_ID, ""
+    if source_match and synchronised:
+        reference_id, address = source_match.groups()
+        if reference_id not in (_NO_SOURCE_ID, _LOCAL_CLOCK_ID):
+            name = sanitize(address or reference_id, 100)
+    offset = _parse_offset(fields.get("System time", ""))
     try:
         last_update = calendar.timegm(time.strptime(fields.get("Ref time (UTC)", ""), _REF_TIME_FORMAT))
     except ValueError:
         last_update = None
-    silent_seconds = (
-        max(0.0, now - last_update) if name and now is not None and last_update is not None else None
-    )
+    seconds_since_sync = None
+    if name and now is not None and last_update is not None:
+        seconds_since_sync = max(0.0, now - last_update)
     disabled = fields.get("Unit", "").startswith(("disabled", "masked"))
-    alternative_source: Final = (
-        "PTP" if "phc2sys" in fields else "local" if reference == _LOCAL_CLOCK_ID else ""
-    )
-    return TimeSource(name, offset, silent_seconds, alternative_source, disabled)
+    alternative_source: Literal["", "PTP", "local"] = ""
+    if "phc2sys" in fields:
+        alternative_source = "PTP"
+    elif reference_id == _LOCAL_CLOCK_ID:
+        alternative_source = "local"
+    return TimeSource(name, offset, seconds_since_sync, alternative_source, disabled)
+
+
+def _parse_offset(text: str) -> float | None:
+    """Parse ``0.5 seconds fast`` as 0.5 and ``0.5 seconds slow`` as -0.5. Return None if it is invalid."""
+    match = _OFFSET_PATTERN.match(text)
+    if match is None:
+        return None
+    try:
+        seconds = float(match[1])
+    except ValueError:
+        return None
+    return seconds if match[2] == "fast" else -seconds
 
 
 def describe_time_source(source: TimeSource) -> str:
     """Return a clause that says what sets the clock."""
     if not source.server:
-        return (
-            "chrony follows its own clock"
-            if source.alternative_source == "local"
-            else "chrony has no time server"
-        )
+        if source.alternative_source == "local":
+            return "chrony follows its own clock"
+        return "chrony has no time server"
     if source.is_unsynchronized:
         return f"chrony has not heard from {source.server} for {format_duration(source.seconds_since_sync)}"
     offset = "" if source.offset is None else f", {abs(source.offset):.1f} s off"

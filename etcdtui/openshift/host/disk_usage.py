@@ -38,6 +38,7 @@ def build_usage_script(layout: Layout) -> tuple[str, ...]:
 
 
 def parse_usage(lines: tuple[str, ...]) -> DiskUsage:
+    """Parse the output of ``build_usage_script``. Invalid lines are skipped."""
     sizes_by_keyword: dict[str, list[PathSize]] = {"old": [], "folder": []}
     for line in lines:
         keyword, _, rest = line.partition(" ")
@@ -50,7 +51,11 @@ def parse_usage(lines: tuple[str, ...]) -> DiskUsage:
 
 
 def _drop_overlaps(directories: list[PathSize]) -> tuple[PathSize, ...]:
-    """Return, for each directory, the deepest subdirectory that still accounts for most of its size."""
+    """Return the large directories without counting any space twice.
+
+    A directory gives way to a subdirectory that holds more than half of its size. Of the rest, only the
+    outermost are kept.
+    """
     deepest = [
         directory
         for directory in directories

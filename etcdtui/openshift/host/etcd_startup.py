@@ -39,4 +39,7 @@ def parse_startup_phase(lines: Sequence[str]) -> StartupPhase:
 
 def parse_own_peer_url(lines: Sequence[str]) -> str:
     """Return the peer URL that the container looks for in the member list, or "" if it is not logged."""
-    return next((match[1] for line in reversed(lines) if (match := _OWN_URL_PATTERN.search(line))), "")
+    for line in reversed(lines):
+        if match := _OWN_URL_PATTERN.search(line):
+            return match[1]
+    return ""

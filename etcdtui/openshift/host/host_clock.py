@@ -34,7 +34,8 @@ def parse_first_time(lines: Iterable[str]) -> float | None:
     for line in lines:
         match = _EPOCH_PATTERN.match(line.strip())
         if match:
-            return int(match[1]) + (float(f"0.{match[2]}") if match[2] else 0.5)
+            seconds, fraction = match.groups()
+            return int(seconds) + (float(f"0.{fraction}") if fraction else 0.5)
     return None
 
 
@@ -43,8 +44,9 @@ def parse_utc_offset(zone: str) -> int | None:
     match = _ZONE_PATTERN.match(zone)
     if match is None:
         return None
-    seconds = int(match[2]) * 3600 + int(match[3]) * 60
-    return -seconds if match[1] == "-" else seconds
+    sign, hours, minutes = match.groups()
+    seconds = int(hours) * 3600 + int(minutes) * 60
+    return -seconds if sign == "-" else seconds
 
 
 def measure_clock_offset(
@@ -63,5 +65,6 @@ def measure_clock_offset(
     middle, error = (lower_bound + upper_bound) / 2, (upper_bound - lower_bound) / 2
     if abs(upper_bound - lower_bound) <= MAX_EXACT_SPREAD_SECONDS:
         return middle, 0.0
-    # The bounds are in the wrong order if the local clock was set back in the meantime.
-    return (middle, error) if 0 < error < abs(middle) - MAX_CLOCK_SKEW_SECONDS else (None, 0.0)
+    # The error is negative if the local clock was set back in the meantime.
+    is_certainly_skewed = 0 < error < abs(middle) - MAX_CLOCK_SKEW_SECONDS
+    return (middle, error) if is_certainly_skewed else (None, 0.0)

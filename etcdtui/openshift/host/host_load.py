@@ -48,14 +48,14 @@ def parse_load(stdout: bytes, host: str) -> tuple[HostLoad, tuple[SlowRange, ...
     (seconds,) = _compute_deltas(sections, "uptime", 1)
     if "end" not in sections or not seconds:
         raise UnexpectedOutput(f"The load of {host} cannot be read: its /proc gave no counters.")
-    cpu = _compute_deltas(sections, "cpu", 8)
-    ticks = sum(cpu) or 1.0
-    (total,), (free,) = (
-        _parse_numbers(get_first_line(sections, f"Mem{kind}:"), 1) for kind in ("Total", "Available")
-    )
+    cpu_ticks = _compute_deltas(sections, "cpu", 8)
+    _user, _nice, _system, idle, iowait, _irq, _softirq, steal = cpu_ticks  # the columns of /proc/stat
+    total_ticks = sum(cpu_ticks) or 1.0
+    (total,) = _parse_numbers(get_first_line(sections, "MemTotal:"), 1)
+    (free,) = _parse_numbers(get_first_line(sections, "MemAvailable:"), 1)
     load = HostLoad(
-        idle=(cpu[3] + cpu[4]) / ticks,
-        steal=cpu[7] / ticks,
+        idle=(idle + iowait) / total_ticks,
+        steal=steal / total_ticks,
         memory_free=free / total if total else 1.0,
         device=_parse_device(sections, seconds),
         etcd=_parse_etcd(sections, seconds),
@@ -84,13 +84,16 @@ def _compute_deltas(sections: _Sections, keyword: str, count: int) -> list[float
 
 
 def _parse_device(sections: _Sections, seconds: float) -> DeviceLoad | None:
-    names = get_first_line(sections, "disk").split()[2:3]
-    if not names:
+    """Return the load of etcd's disk from two readings of its line in /proc/diskstats, if there is one."""
+    columns = get_first_line(sections, "disk").split()
+    if len(columns) < 3:
         return None
-    *_, writes, _, sectors, write_ms, _, busy_ms = _compute_deltas(sections, "disk", 13)
+    _major, _minor, device_name, *_ = columns
+    counters = _compute_deltas(sections, "disk", 13)
+    writes, _merged, sectors, write_ms, _in_flight, busy_ms = counters[7:]  # after the columns for reads
     write_latency = write_ms / 1000 / writes if writes else 0.0
     return DeviceLoad(
-        sanitize(names[0], 32),
+        sanitize(device_name, 32),
         sectors * _SECTOR_BYTES / seconds,
         write_latency,
         min(1, busy_ms / 1000 / seconds),
@@ -98,36 +101,43 @@ def _parse_device(sections: _Sections, seconds: float) -> DeviceLoad | None:
 
 
 def _parse_etcd(sections: _Sections, seconds: float) -> EtcdLoad | None:
+    """Return etcd's CPU use, throttling, page faults and writes, or None if it is not listed."""
     if "etcd" not in sections:
         return None
-    _, _, written, _, faults = _parse_numbers(get_first_line(sections, "etcd"), 5)
+    _pid, _ticks, written, _pages, faults = _parse_numbers(get_first_line(sections, "etcd"), 5)
     running, waiting = (nanoseconds / 1e9 / seconds for nanoseconds in _compute_deltas(sections, "sched", 2))
-    (periods,), (throttled,) = (
-        _compute_deltas(sections, "nr_periods", 1),
-        _compute_deltas(sections, "nr_throttled", 1),
-    )
+    (periods,) = _compute_deltas(sections, "nr_periods", 1)
+    (throttled,) = _compute_deltas(sections, "nr_throttled", 1)
     return EtcdLoad(
         running, waiting, throttled / periods if periods else 0.0, faults / seconds, written / seconds
     )
 
 
 def _parse_other_processes(sections: _Sections, seconds: float) -> Iterator[ProcessLoad]:
+    """Yield the load of each listed process except etcd, with the pod or systemd unit that owns it."""
     hertz, page_bytes = _parse_numbers(get_first_line(sections, "units"), 2)
     owners = {pid: lines[0] for pid, lines in group_by_keyword(sections.get("unit", ())).items()}
     platform_pids: set[str] = set()
     for pid, lines in group_by_keyword(sections.get("pod", ())).items():
-        pod, _, rest = lines[0].partition("_")  # POD_NAMESPACE_CONTAINER-ID.log
-        owners[pid] = f"pod {rest.partition('_')[0]}/{pod}"
+        log_name = lines[0]  # POD_NAMESPACE_CONTAINER-ID.log
+        pod, _, rest = log_name.partition("_")
+        namespace, _, _ = rest.partition("_")
+        owners[pid] = f"pod {namespace}/{pod}"
         if rest.startswith(_PLATFORM_PREFIXES):
             platform_pids.add(pid)
     etcd_pid = get_first_line(sections, "etcd").partition(" ")[0]
     for line in sections.get("process", ()):
         fields = line.split(" ", 5)
-        if len(fields) == 6 and fields[0] != etcd_pid:
-            number, ticks, written, pages, _ = _parse_numbers(line, 5)
-            name, owner = sanitize(fields[5], 20), sanitize(owners.get(fields[0], ""), 130)
-            cpu = ticks / (hertz or 100) / seconds
-            vital = fields[0] in platform_pids or name.startswith(_VITAL_PROCESS_PREFIXES)
-            yield ProcessLoad(
-                int(number), name, owner, cpu, written / seconds, int(pages * page_bytes), vital
-            )
+        if len(fields) != 6:
+            continue
+        pid, *_, command = fields
+        if pid == etcd_pid:
+            continue
+        pid_number, ticks, written, pages, _faults = _parse_numbers(line, 5)
+        name = sanitize(command, 20)
+        owner = sanitize(owners.get(pid, ""), 130)
+        cpu = ticks / (hertz or 100) / seconds
+        vital = pid in platform_pids or name.startswith(_VITAL_PROCESS_PREFIXES)
+        yield ProcessLoad(
+            int(pid_number), name, owner, cpu, written / seconds, int(pages * page_bytes), vital
+        )

@@ -202,12 +202,14 @@ def parse_quick_probe(
 
 
 def _find_backup_start_time(running: Sequence[tuple[str, float | None]]) -> float | None:
+    """Return when the oldest running backup job started, or None if there is none."""
     return min((started for name, started in running if name.startswith("backup-") and started), default=None)
 
 
 def _parse_files_digest(sections: Mapping[str, Sequence[str]]) -> str:
     """Return the digest of the directories, or "" (which never matches) if the host could not compute it."""
     digest = get_first_line(sections, "changes")
+    # The digest is the output of cksum, which ends with the number of bytes that it has read.
     return "" if digest.endswith(" 0") else digest
 
 
@@ -228,18 +230,18 @@ def parse_env(text: str) -> Mapping[str, str]:
 def parse_time_source(sections: Mapping[str, Sequence[str]]) -> TimeSource | None:
     """Parse chrony's output. Return None if chrony is not installed."""
     lines = sections.get("chrony")
-    return (
-        parse_tracking("\n".join(lines), host_clock.parse_first_time(sections.get("date", ())))
-        if lines
-        else None
-    )
+    if not lines:
+        return None
+    host_time = host_clock.parse_first_time(sections.get("date", ()))
+    return parse_tracking("\n".join(lines), host_time)
 
 
 def _split_sections(stdout: bytes | str, title: str, host: str) -> dict[str, list[str]]:
     """Group the lines by their first word. Raises UnexpectedOutput if the expected title is missing."""
     text = stdout.decode("utf-8", "replace") if isinstance(stdout, bytes) else stdout
     sections = group_by_keyword(text.split("\n")[:_MAX_LINES])
-    if title.partition(" ")[2] not in sections.get("etcdtui", ()):
+    script_name = title.removeprefix("etcdtui ")
+    if script_name not in sections.get("etcdtui", ()):
         excerpt = sanitize(text.strip(), 120) or "no output"
         raise UnexpectedOutput(f"{host or 'The host'} did not run etcdtui's script: {excerpt}.")
     return sections
@@ -263,13 +265,17 @@ def _parse_peers(env: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     nodes: dict[str, dict[str, str]] = {}
     for name, value in env.items():
         match = _NODE_VARIABLE_PATTERN.match(name)
-        if match and value and match[1] != "NODE_ENVVAR_NAME":
-            nodes.setdefault(match[1], {})[match[2]] = value
-    return tuple(
-        (variables["ETCD_NAME"], (variables.get("IP") or variables.get("ETCD_URL_HOST", "")).strip("[]"))
-        for variables in nodes.values()
-        if "ETCD_NAME" in variables
-    )
+        if match is None or not value:
+            continue
+        node, suffix = match.groups()
+        if node != "NODE_ENVVAR_NAME":  # a placeholder, not a node
+            nodes.setdefault(node, {})[suffix] = value
+    peers = []
+    for variables in nodes.values():
+        if "ETCD_NAME" in variables:
+            address = variables.get("IP") or variables.get("ETCD_URL_HOST", "")
+            peers.append((variables["ETCD_NAME"], address.strip("[]")))
+    return tuple(peers)
 
 
 def _find_own_member_name(peers: Sequence[tuple[str, str]], certificate: str, hostname: str) -> str:
@@ -304,14 +310,14 @@ def _parse_disk(sections: Mapping[str, Sequence[str]], disk_name: str) -> DiskSp
 
 
 def _parse_files(lines: Sequence[str], host: str) -> tuple[ListedFile, ...]:
+    """Parse lines of the form ``SIZE MTIME MODE PATH``. Invalid lines are skipped."""
     files = []
     for line in lines:
         match = _FILE_PATTERN.match(line)
         if match:
-            directory, _, name = match[4].rpartition("/")
-            files.append(
-                ListedFile(host, directory or "/", name, int(match[1]), float(match[2]), int(match[3], 8))
-            )
+            size, modified, mode, path = match.groups()
+            directory, _, name = path.rpartition("/")
+            files.append(ListedFile(host, directory or "/", name, int(size), float(modified), int(mode, 8)))
     return tuple(files)
 
 
@@ -331,11 +337,15 @@ def _parse_certificates(lines: Sequence[str]) -> tuple[Certificate, ...]:
     A bundle is represented by the signer that expires last, unless a member's certificate expires together
     with an earlier signer, which is then still in use.
     """
-    matches = filter(None, map(_CERTIFICATE_PATTERN.match, lines))
-    certificates = [
-        Certificate(match[2], end) for match in matches if (end := parse_openssl_date(match[1])) is not None
-    ]
+    certificates = []
+    for line in lines:
+        if match := _CERTIFICATE_PATTERN.match(line):
+            date_text, path = match.groups()
+            not_after = parse_openssl_date(date_text)
+            if not_after is not None:
+                certificates.append(Certificate(path, not_after))
     member_certificates = [certificate for certificate in certificates if not certificate.is_ca_bundle]
+    # Two certificates expire together if they do so within a minute of each other.
     signers_in_use = [
         ca
         for ca in certificates
@@ -343,11 +353,10 @@ def _parse_certificates(lines: Sequence[str]) -> tuple[Certificate, ...]:
         if member_certificate.is_capped_by(ca) and member_certificate.not_after < ca.not_after + 60
     ]
     by_expiry = sorted(certificates, key=lambda certificate: certificate.not_after)
-    return tuple(
-        {
-            certificate.path: certificate for certificate in (*certificates, *by_expiry, *signers_in_use)
-        }.values()
-    )
+    by_path = {certificate.path: certificate for certificate in certificates}  # sets the order of the files
+    for certificate in (*by_expiry, *signers_in_use):  # the last one for a path wins
+        by_path[certificate.path] = certificate
+    return tuple(by_path.values())
 
 
 def _normalize_routable_address(text: str) -> str:

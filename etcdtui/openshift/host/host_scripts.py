@@ -47,8 +47,9 @@ exit 127
 
 
 def build_access_script(layout: Layout) -> tuple[str, ...]:
-    """Return the command that finds out how to query etcd from a host: etcd.env, certificates, tools, HTTP
-    port.
+    """Return the command that finds out how to query etcd from a host.
+
+    It reports etcd.env, the certificates, the available tools and the HTTP port.
     """
     return (
         *layout.sudo,
@@ -70,6 +71,7 @@ def build_full_probe_script(layout: Layout, node: str = "") -> tuple[str, ...]:
 
     ``node`` names the node whose certificates are read. It defaults to the host name.
     """
+    other_backups = layout.backup_search_paths[1:] or ("",)  # always exactly one argument
     return (
         *layout.sudo,
         "sh",
@@ -86,7 +88,7 @@ def build_full_probe_script(layout: Layout, node: str = "") -> tuple[str, ...]:
         node,
         str(MAX_CERTIFICATES),
         str(MAX_BACKUP_FILES),
-        *(layout.backup_search_paths[1:] or ("",)),
+        *other_backups,
         layout.resolve(COROSYNC_CONFIG_PATH),
     )
 

@@ -20,11 +20,10 @@ _MAX_VALUE_CHARS = 200
 
 
 def format_lock_json_tail(who: str, title: str, cluster: str, broke: str = "") -> str:
-    """Return the part of the lock's JSON that follows the run's ID and the time, which the host writes
-    itself.
-    """
+    """Return the end of the lock's JSON. The host writes its start, with the run's ID and the time."""
     fields = {"who": who, "procedure": title, "cluster": cluster, "broke": broke}
-    return json.dumps({key: sanitize(value, _MAX_VALUE_CHARS) for key, value in fields.items()})[1:]
+    sanitized = {key: sanitize(value, _MAX_VALUE_CHARS) for key, value in fields.items()}
+    return json.dumps(sanitized).removeprefix("{")
 
 
 def parse_lock(line: str) -> Lock | None:
@@ -44,7 +43,14 @@ def parse_lock(line: str) -> Lock | None:
             raise ValueError(run)
         created = float(since)
     except (ValueError, KeyError, TypeError):
-        return Lock("", "", "", "", seconds_since_refresh, seconds_since_refresh)
+        return Lock(
+            run="",
+            owner="",
+            title="",
+            cluster="",
+            age=seconds_since_refresh,
+            seconds_since_refresh=seconds_since_refresh,
+        )
     who, title, cluster, broke = (
         sanitize(text_at(owner, key), _MAX_VALUE_CHARS) for key in ("who", "procedure", "cluster", "broke")
     )

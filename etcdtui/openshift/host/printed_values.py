@@ -31,13 +31,17 @@ def parse_disk_space(blocks: str, inodes: str = "") -> DiskSpace | None:
     block_match = _DF_PATTERN.search(" " + blocks)
     if block_match is None:
         return None
-    inode_match = _DF_PATTERN.search(" " + inodes)
+    total_kib, _used_kib, free_kib, mount_point = block_match.groups()
+    inodes_free = None
+    if inode_match := _DF_PATTERN.search(" " + inodes):
+        total_inodes, _used_inodes, free_inodes, _ = inode_match.groups()
+        if int(total_inodes):  # filesystems without a fixed number of inodes (btrfs) report 0 of 0
+            inodes_free = max(0, int(free_inodes))
     return DiskSpace(
-        path=block_match[4].strip(),
-        total=int(block_match[1]) * 1024,
-        free=max(0, int(block_match[3])) * 1024,
-        # Filesystems without a fixed number of inodes (btrfs) report 0 of 0.
-        inodes_free=max(0, int(inode_match[3])) if inode_match and int(inode_match[1]) else None,
+        path=mount_point.strip(),
+        total=int(total_kib) * 1024,
+        free=max(0, int(free_kib)) * 1024,
+        inodes_free=inodes_free,
     )
 
 
@@ -47,4 +51,5 @@ def parse_openssl_date(text: str) -> float | None:
     if match is None or match[1] not in _MONTHS:
         return None
     day, hour, minute, second, year = (int(match[i]) for i in range(2, 7))
-    return float(calendar.timegm((year, _MONTHS.index(match[1]) + 1, day, hour, minute, second, 0, 0, 0)))
+    month = _MONTHS.index(match[1]) + 1
+    return float(calendar.timegm((year, month, day, hour, minute, second, 0, 0, 0)))

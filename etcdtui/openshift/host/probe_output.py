@@ -60,14 +60,9 @@ def parse_connection_attempts(
     Raises UnexpectedOutput if there is no output.
     """
     lines = _split_output(stdout, "etcdtui try", host)
+    lines_by_port = group_by_keyword(line for line in lines if " " in line)
     return tuple(
-        _parse_attempt(
-            host,
-            port,
-            target,
-            [line.partition(" ")[2] for line in lines if line.startswith(f"{port} ")],
-            seconds,
-        )
+        _parse_attempt(host, port, target, lines_by_port.get(str(port), []), seconds)
         for port, target in targets.items()
     )
 
@@ -85,7 +80,7 @@ def parse_member_probe(
     )
     sections = group_by_keyword(lines[:first_container])
     date = host_clock.parse_first_time(sections.get("date", ()))
-    units = dict(line.partition("=")[::2] for line in sections.get("unit", ()))
+    units = _parse_assignments(sections.get("unit", ()))
     offset, error = host_clock.measure_clock_offset(
         sections.get("date", ()), group_by_keyword(lines).get("ended", ()), request_times
     )
@@ -123,6 +118,7 @@ def parse_machine_of_node(items: Sequence[Mapping[str, Any]], node: str) -> Mach
             bare_metal="BareMetal" in provider_kind,
             provider_kind=provider_kind,
         )
+    # A cluster without any control plane Machines counts as bare metal.
     return MachineInfo(bare_metal=not control_plane)
 
 
@@ -131,11 +127,18 @@ def _clean_text_at(item: Any, *path: str) -> str:
 
 
 def _split_output(stdout: bytes, title: str, host: str) -> list[str]:
+    """Return the lines after the script's title line. Raises UnexpectedOutput if the title is missing."""
     lines = stdout.decode("utf-8", "replace").split("\n")[:_MAX_LINES]
     if lines[0].strip() != title:
         excerpt = sanitize(lines[0], 200) or "an empty line"
         raise UnexpectedOutput(f"The state of etcd on {host} cannot be read: unexpected output, {excerpt}.")
     return lines[1:]
+
+
+def _parse_assignments(lines: Iterable[str]) -> dict[str, str]:
+    """Parse lines of the form ``NAME=VALUE``."""
+    parts = (line.partition("=") for line in lines)
+    return {name: value for name, _, value in parts}
 
 
 def _parse_float(text: str) -> float | None:
@@ -151,6 +154,7 @@ def _parse_float(text: str) -> float | None:
 def _parse_attempt(
     host: str, port: Port, target: str, lines: Sequence[str], seconds: int
 ) -> ConnectionAttempt:
+    """Parse the lines about one port: the connection, the certificate, and the HTTP responses in order."""
     sections = group_by_keyword(lines)
     output = "\n".join(sections.get("line", ()))
     certificate = _parse_certificate(sections.get("cert", ()))
@@ -235,17 +239,19 @@ def _parse_http_responses(lines: Sequence[str]) -> list[HealthResponse]:
     """Parse consecutive HTTP responses. They can share a line if a body does not end with a line break."""
     text = "\n".join(lines).strip().removesuffix("closed")
     starts = list(_HTTP_STATUS_PATTERN.finditer(text))
-    ends = [*(match.start() for match in starts), len(text)][1:]
-    return [
-        HealthResponse(int(match[1]), sanitize(text[match.end() : end].partition("\n\n")[2].strip(), 300))
-        for match, end in zip(starts, ends, strict=False)
-    ]
+    boundaries = [*(match.start() for match in starts), len(text)]
+    responses = []
+    for match, end in zip(starts, boundaries[1:], strict=True):  # each ends where the next one starts
+        _headers, _, body = text[match.end() : end].partition("\n\n")
+        responses.append(HealthResponse(int(match[1]), sanitize(body.strip(), 300)))
+    return responses
 
 
 def _parse_certificate(lines: Sequence[str]) -> ServerCertificate | None:
+    """Parse openssl's description of a server certificate. Return None if there is none."""
     if not lines:
         return None
-    fields = dict(line.strip().partition("=")[::2] for line in lines if "=" in line)
+    fields = _parse_assignments(line.strip() for line in lines if "=" in line)
     names: tuple[str, ...] = ()
     for line in lines:
         if "DNS:" in line or "IP Address:" in line:
@@ -263,6 +269,7 @@ def _parse_certificate(lines: Sequence[str]) -> ServerCertificate | None:
 
 
 def _parse_containers(lines: Sequence[str], now: float | None) -> Iterable[ContainerInfo]:
+    """Yield the state and the log findings of each container. A ``container`` line starts the next one."""
     groups: list[list[str]] = []
     for line in lines:
         if line.startswith("container "):
@@ -334,22 +341,22 @@ def _parse_crictl_time(text: str) -> float | None:
 
 
 def _parse_data_directory(sections: Mapping[str, Sequence[str]], layout: Layout) -> DataDirectoryInfo:
-    database, wal = (
-        _parse_int(get_first_line(sections, "database")),
-        _parse_int(get_first_line(sections, "wal")),
-    )
-    rewritten, created = (
-        _parse_float(get_first_line(sections, "rewritten")),
-        _parse_float(get_first_line(sections, "born")),
-    )
     return DataDirectoryInfo(
-        layout.resolve(layout.data), "data" in sections, database, wal, rewritten, created or None
+        path=layout.resolve(layout.data),
+        present="data" in sections,
+        database_size=_parse_int(get_first_line(sections, "database")),
+        wal_files=_parse_int(get_first_line(sections, "wal")),
+        defrag_written_at=_parse_float(get_first_line(sections, "rewritten")),
+        # stat prints 0 if the filesystem does not record when a file was created.
+        defrag_started_at=_parse_float(get_first_line(sections, "born")) or None,
     )
 
 
 def _parse_load_average(lines: Sequence[str]) -> float | None:
     """Return the runnable processes per processor, averaged over a minute."""
-    average, processors = ([_parse_float(line) for line in lines] + [None, None])[:2]
+    if len(lines) < 2:
+        return None
+    average, processors = _parse_float(lines[0]), _parse_float(lines[1])
     return average / processors if average is not None and processors else None
 
 

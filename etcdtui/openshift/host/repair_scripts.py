@@ -52,6 +52,7 @@ def build_state_script(layout: Layout) -> tuple[str, ...]:
     manifests = layout.resolve(layout.manifests)
     parent = posixpath.dirname(manifests)
     home = posixpath.dirname(layout.resolve(layout.backups))
+    # Where to search for a manifest that was moved by hand.
     directories = (
         manifests,
         parent,
@@ -76,10 +77,10 @@ def parse_state(lines: tuple[str, ...]) -> StaticPodState:
             if number.isdecimal() and path.startswith("/"):
                 manifests.append(ManifestCandidate(path, int(number), keyword == "moved"))
     return StaticPodState(
-        "manifest" in sections,
-        next(iter(sections.get("kubelet", ())), ""),
-        next(iter(sections.get("container", ())), ""),
-        tuple(manifests),
+        has_manifest="manifest" in sections,
+        kubelet=next(iter(sections.get("kubelet", ())), ""),
+        container=next(iter(sections.get("container", ())), ""),
+        candidates=tuple(manifests),
     )
 
 

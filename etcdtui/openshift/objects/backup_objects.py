@@ -53,6 +53,7 @@ class BackupKeyring:
 
     @cached_property
     def _snapshot_keys(self) -> list[EncryptionKey]:
+        """The keys in the snapshot's encryption-config Secrets. Unreadable Secrets are skipped."""
         keys: list[EncryptionKey] = []
         for entry, value in self._contents.read_live_values(
             lambda entry: entry.key.startswith(_ENCRYPTION_CONFIG_PREFIX)
@@ -60,7 +61,8 @@ class BackupKeyring:
             with suppress(Undecodable, LookupError, TypeError, ValueError):
                 if encrypted := split_encrypted(value):
                     value = decrypt_value(entry.key, *encrypted, self._archive_keys)
-                keys += parse_keys(b64decode(decode_value(value)[0]["data"]["encryption-config"]))
+                secret, _ = decode_value(value)
+                keys += parse_keys(b64decode(secret["data"]["encryption-config"]))
         return keys
 
     def _iter_keys(self) -> Iterator[EncryptionKey]:
@@ -93,5 +95,6 @@ def read_objects(
             except Undecodable as error:
                 yield StoredObject(entry.text, name, None, problem=error.message)
             else:
-                body["metadata"]["resourceVersion"] = str(entry.revision[0])
+                main_revision, _ = entry.revision
+                body["metadata"]["resourceVersion"] = str(main_revision)
                 yield StoredObject(entry.text, name, body, unknown_fields)

@@ -42,9 +42,11 @@ def decode_value(value: bytes) -> tuple[dict[str, Any], tuple[str, ...]]:
 
 
 def _decode_protobuf(data: bytes) -> tuple[dict[str, Any], tuple[str, ...]]:
+    """Decode Kubernetes' protobuf envelope. Field 1 has the API version and kind, and field 2 the object."""
     envelope = split_fields(data)
-    type_meta = split_fields(envelope.get(1, [b""])[-1])
-    api_version, kind = (read_text(type_meta.get(number, [b""])[-1]) for number in (1, 2))
+    type_meta = split_fields(_get_last(envelope, 1))
+    api_version = read_text(_get_last(type_meta, 1))
+    kind = read_text(_get_last(type_meta, 2))
     if not kind:
         raise Undecodable("It is damaged: it has no kind.")
     if (message := find_message(api_version, kind)) is None:
@@ -52,10 +54,15 @@ def _decode_protobuf(data: bytes) -> tuple[dict[str, Any], tuple[str, ...]]:
             f"etcdtui does not know the kind {sanitize(kind, 60)} of {sanitize(api_version, 60)}."
         )
     reader = _MessageReader()
-    body = reader.read_message(message, envelope.get(2, [b""])[-1], ())
+    body = reader.read_message(message, _get_last(envelope, 2), ())
     if "metadata" not in body:
         raise Undecodable("It is damaged: it has no metadata.")
     return {"apiVersion": api_version, "kind": kind, **body}, tuple(reader.unknown_fields)
+
+
+def _get_last(fields: dict[int, list[Raw]], number: int) -> Raw:
+    """Return the last occurrence of a field, which is the one that counts, or empty bytes if it is absent."""
+    return fields.get(number, [b""])[-1]
 
 
 class _MessageReader:
@@ -64,16 +71,21 @@ class _MessageReader:
         self._message_count = 0
 
     def read_message(self, message: str, raw: Raw, path: tuple[str, ...]) -> dict[str, Any]:
+        """Decode a protobuf message into its JSON form. ``path`` is its position in the object.
+
+        Fields that the field table lacks are recorded in ``unknown_fields``.
+        """
         self._message_count += 1
         if len(path) > MAX_NESTING_DEPTH:
             raise Undecodable(TOO_DEEP_MESSAGE)
         if self._message_count > MAX_MESSAGES:
             raise Undecodable(f"It has more than {MAX_MESSAGES} parts, which is too many for an object.")
-        stored, body = split_fields(raw), dict[str, Any]()
+        stored = split_fields(raw)
+        body: dict[str, Any] = {}
         for number, field in get_fields(message).items():
             if occurrences := stored.pop(number, None):
                 value = self._read_field(field.type, occurrences, (*path, field.name))
-                if not field.name:
+                if not field.name:  # an inlined message
                     body.update(value)
                 elif not _is_omitted(field, value):
                     body[field.name] = value
@@ -85,22 +97,23 @@ class _MessageReader:
         return body
 
     def _read_field(self, type_name: str, occurrences: list[Raw], path: tuple[str, ...]) -> Any:
+        """Decode a field's occurrences as ``type_name``, which uses the notation of ``field_table``."""
         type_name = type_name.removeprefix("*")
         if type_name in SPECIAL_TYPE_READERS:
             return SPECIAL_TYPE_READERS[type_name](occurrences[-1])
         container, item_type = type_name[:2], type_name[2:]
-        if container == "[]":
+        if container == "[]":  # a list
             return [self._read_field(item_type, [raw], path) for raw in occurrences]
-        if container == "()":
+        if container == "()":  # a message around a list or a map
             return self._read_field(item_type, split_fields(occurrences[-1]).get(1, []), path)
-        if container == "{}":
+        if container == "{}":  # a map: each occurrence has a key (field 1) and a value (field 2)
             zero_value: list[Raw] = [0 if item_type in ("int", "bool") else b""]
-            return {
-                read_text(entry.get(1, [b""])[-1]): self._read_field(
-                    item_type, entry.get(2, zero_value), path
-                )
-                for entry in map(split_fields, occurrences)
-            }
+            mapping = {}
+            for entry in map(split_fields, occurrences):
+                key = read_text(_get_last(entry, 1))
+                mapping[key] = self._read_field(item_type, entry.get(2, zero_value), path)
+            return mapping
+        # Protobuf merges the occurrences of a message, which is the same as joining their bytes.
         return self.read_message(type_name, b"".join(map(require_bytes, occurrences)), path)
 
 

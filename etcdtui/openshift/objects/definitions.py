@@ -18,9 +18,14 @@ def convert_crd_to_v1(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def _convert_spec(spec: dict[str, Any]) -> dict[str, Any]:
+    """Convert the spec of a CustomResourceDefinition from v1beta1 to v1, modifying it in place."""
     # v1beta1 has a single copy of what all versions have in common; v1 repeats it for each version.
-    moved = {name: name for name in ("subresources", "additionalPrinterColumns", "selectableFields")}
-    common = {new: spec.pop(old) for old, new in {"validation": "schema", **moved}.items() if old in spec}
+    common = {}
+    if "validation" in spec:
+        common["schema"] = spec.pop("validation")
+    for name in ("subresources", "additionalPrinterColumns", "selectableFields"):
+        if name in spec:
+            common[name] = spec.pop(name)
     spec.pop("version", None)
     spec["versions"] = [{**version, **common} for version in spec["versions"]]
     for version in spec["versions"]:
@@ -31,7 +36,8 @@ def _convert_spec(spec: dict[str, Any]) -> dict[str, Any]:
             ]
     if not spec.get("preserveUnknownFields"):
         spec.pop("preserveUnknownFields", None)
-    if (conversion := spec.get("conversion", {})).get("strategy") == "Webhook":
+    conversion = spec.get("conversion", {})
+    if conversion.get("strategy") == "Webhook":
         webhook = {
             "clientConfig": conversion["webhookClientConfig"],
             "conversionReviewVersions": conversion["conversionReviewVersions"],

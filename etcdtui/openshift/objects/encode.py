@@ -38,21 +38,22 @@ def _consume_fields(message: str, remaining: dict[str, Any]) -> bytes:
 
 
 def _encode_field(number: int, type_name: str, value: Any) -> bytes:
+    """Encode one field, including its tag. ``type_name`` uses the notation of ``field_table``."""
     container, item_type = type_name[:2], type_name[2:].removeprefix("*")
-    if container == "[]":
+    if container == "[]":  # a list
         return b"".join(_encode_field(number, item_type, item) for item in value)
-    if container == "{}":
+    if container == "{}":  # a map
         entries = (
             write_field(1, name.encode()) + _encode_field(2, item_type, item) for name, item in value.items()
         )
         return b"".join(write_field(number, entry) for entry in entries)
-    return write_field(
-        number,
-        _encode_field(1, item_type, value) if container == "()" else _encode_single_value(type_name, value),
-    )
+    if container == "()":  # a message around a list or a map
+        return write_field(number, _encode_field(1, item_type, value))
+    return write_field(number, _encode_single_value(type_name, value))
 
 
 def _encode_single_value(type_name: str, value: Any) -> Raw:
+    """Encode a scalar or a message, without its tag. Raises ValueError for an unknown field."""
     match type_name:
         case "string":
             return str(value).encode()
@@ -62,12 +63,12 @@ def _encode_single_value(type_name: str, value: Any) -> Raw:
             return b64decode(value)
         case "Time" | "MicroTime":
             since_epoch = datetime.fromisoformat(value.removesuffix("Z")) - EPOCH
-            return write_field(1, since_epoch // timedelta(seconds=1)) + write_field(
-                2, since_epoch.microseconds * 1000
-            )
+            seconds = since_epoch // timedelta(seconds=1)
+            nanoseconds = since_epoch.microseconds * 1000
+            return write_field(1, seconds) + write_field(2, nanoseconds)
         case "Quantity":
             return write_field(1, str(value).encode())
-        case "IntOrString":
+        case "IntOrString":  # field 1 says which of the two it is
             if isinstance(value, str):
                 return write_field(1, 1) + write_field(3, value.encode())
             return write_field(1, 0) + write_field(2, value)

@@ -28,11 +28,12 @@ def count_encrypted_values(snapshot: Path, resources: Path | None) -> Counter[tu
         keyring = BackupKeyring(contents, resources)
         for entry, value in contents.read_live_values(lambda _: True):
             if encrypted := split_encrypted(value):
+                key_id, _ = encrypted
                 try:
                     keyring.decrypt(entry.key, value)
-                    counts[True, encrypted[0]] += 1
+                    counts[True, key_id] += 1
                 except Undecodable:
-                    counts[False, encrypted[0]] += 1
+                    counts[False, key_id] += 1
     return counts
 
 
@@ -49,7 +50,8 @@ def check_encryption(counts: Mapping[tuple[bool, KeyId], int], *, has_resources:
         message += ", and the keys in the resources archive decrypt all of them."
         return Check(CHECK_NAME, CheckOutcome.OK, message, details), False
     without_key = sum(count for key, count in undecrypted.items() if key.provider in CIPHERS)
-    if without_key and has_resources:
+    archive_lacks_key = without_key > 0 and has_resources
+    if archive_lacks_key:
         message += (
             f", and the resources archive has no key for {format_number(without_key)} of them. "
             "Take a new backup."
@@ -60,6 +62,4 @@ def check_encryption(counts: Mapping[tuple[bool, KeyId], int], *, has_resources:
         message += ". A KMS key is never part of a backup, so a restore needs that KMS."
     else:
         message += " with a cipher that etcdtui does not support."
-    return Check(CHECK_NAME, CheckOutcome.NOT_APPLICABLE, message, details), bool(
-        without_key and has_resources
-    )
+    return Check(CHECK_NAME, CheckOutcome.NOT_APPLICABLE, message, details), archive_lacks_key

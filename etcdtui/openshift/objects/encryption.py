@@ -24,6 +24,7 @@ from etcdtui.text import sanitize
 
 CIPHERS: Final = ("aescbc", "aesgcm")
 MAX_CONFIG_BYTES: Final = 64 << 10  # real configurations have one or two kilobytes
+_CONFIG_PATH_SUFFIX: Final = "/secrets/encryption-config/encryption-config"
 _ENCRYPTED_PREFIX_PATTERN: Final = re.compile(rb"k8s:enc:([a-z]{1,20}):v\d:([^:]{0,253}):")
 
 
@@ -66,6 +67,7 @@ def parse_keys(config: bytes) -> list[EncryptionKey]:
 
 
 def _parse_config(config: bytes) -> Any:
+    """Parse an EncryptionConfiguration in JSON or YAML. YAML that could be slow to parse counts as empty."""
     if config.lstrip().startswith(b"{"):
         return parse_json(config)
     # PyYAML takes seconds for deep brackets, and aliases multiply without bound.
@@ -83,9 +85,7 @@ def read_archive_keys(resources: Path) -> list[EncryptionKey]:
     keys: list[EncryptionKey] = []
     with suppress(*ARCHIVE_ERRORS), gzip.open(resources, "rb") as inner:
         for archive, member in read_members(SizeLimitedStream(inner)):
-            is_config = member.isfile() and member.name.endswith(
-                "/secrets/encryption-config/encryption-config"
-            )
+            is_config = member.isfile() and member.name.endswith(_CONFIG_PATH_SUFFIX)
             if is_config and (file := archive.extractfile(member)):
                 keys += parse_keys(file.read(MAX_CONFIG_BYTES + 1))
     return keys
@@ -107,13 +107,19 @@ def decrypt_value(etcd_key: bytes, key_id: KeyId, data: bytes, keys: Iterable[En
             )
             with suppress(InvalidTag, ValueError):
                 if key_id.provider == "aesgcm":
-                    return AESGCM(key.secret).decrypt(data[:12], data[12:], etcd_key)
-                # CBC has no tag, and a wrong key gives valid padding once in 256 times.
-                if (plaintext := _decrypt_cbc(key.secret, data)).startswith((b"k8s\0", b'{"')):
+                    nonce, ciphertext = data[:12], data[12:]
+                    return AESGCM(key.secret).decrypt(nonce, ciphertext, etcd_key)
+                # CBC has no tag, and a wrong key gives valid padding once in 256 times. So check that the
+                # result starts like protobuf or JSON.
+                plaintext = _decrypt_cbc(key.secret, data)
+                if plaintext.startswith((b"k8s\0", b'{"')):
                     return plaintext
     raise Undecodable(problem)
 
 
 def _decrypt_cbc(secret: bytes, data: bytes) -> bytes:
-    cipher, padding = Cipher(algorithms.AES(secret), modes.CBC(data[:16])).decryptor(), PKCS7(128).unpadder()
-    return padding.update(cipher.update(data[16:]) + cipher.finalize()) + padding.finalize()
+    iv, ciphertext = data[:16], data[16:]
+    decryptor = Cipher(algorithms.AES(secret), modes.CBC(iv)).decryptor()
+    padded = decryptor.update(ciphertext) + decryptor.finalize()
+    unpadder = PKCS7(128).unpadder()
+    return unpadder.update(padded) + unpadder.finalize()

@@ -26,8 +26,10 @@ class Field(NamedTuple):
 
 @cache
 def _load_table() -> dict[str, str]:
+    """Return the text of each message's fields, by the name of the message."""
     lines = TABLE_PATH.read_text(encoding="utf-8").splitlines()
-    return dict(line.partition(" ")[::2] for line in lines if not line.startswith("#"))
+    rows = (line.partition(" ") for line in lines if not line.startswith("#"))
+    return {message: fields for message, _, fields in rows}
 
 
 def find_message(api_version: str, kind: str) -> str | None:
@@ -44,9 +46,12 @@ def find_message(api_version: str, kind: str) -> str | None:
 @cache
 def get_fields(message: str) -> Mapping[int, Field]:
     """Return the fields of a message by number, in the order that they have in the JSON."""
-    lines = _load_table()
-    text = lines[lines[message][1:]] if lines[message].startswith("=") else lines[message]
-    text = re.sub(r"(?<!\w)\.", message.rpartition(".")[0] + ".", text)
+    table = _load_table()
+    text = table[message]
+    if text.startswith("="):  # the same fields as another message
+        text = table[text.removeprefix("=")]
+    package, _, _ = message.rpartition(".")
+    text = re.sub(r"(?<!\w)\.", f"{package}.", text)  # a type that starts with a dot is in this package
     return {
         int(number): Field(name.rstrip("?!"), kind, "?" in name, "!" in name)
         for number, name, kind in (field.split(":") for field in text.split())

@@ -59,14 +59,16 @@ def mask_secrets(body: dict[str, Any]) -> dict[str, Any]:
 
 
 def _mask_path(value: Any, path: list[str]) -> None:
+    """Mask the value at ``path`` in place, if it is set. A list on the way stands for each of its items."""
     if isinstance(value, list):
         for item in value:
             _mask_path(item, path)
     elif isinstance(value, dict) and value.get(path[0]):
-        if path[1:]:
-            _mask_path(value[path[0]], path[1:])
+        key, *rest = path
+        if rest:
+            _mask_path(value[key], rest)
         else:
-            value[path[0]] = {"masked": True}  # any text would be accepted as the secret
+            value[key] = {"masked": True}  # not a string, which an API server would accept as the secret
 
 
 def _represent_text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:

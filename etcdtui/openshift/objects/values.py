@@ -31,7 +31,7 @@ def parse_json(data: bytes) -> Any:
         raise Undecodable(TOO_DEEP_MESSAGE) from exc
     except (msgspec.DecodeError, ValueError) as exc:
         raise Undecodable("It is damaged: its JSON cannot be read.") from exc
-    level = [value]
+    level = [value]  # all values at one depth; the loop descends until none are left
     for _ in range(MAX_NESTING_DEPTH):
         level = [
             inner
@@ -49,19 +49,22 @@ def _get_field(raw: Raw, number: int, default: Raw) -> Raw:
 
 
 def _read_time(raw: Raw, precision: str = "seconds") -> str | None:
+    """Decode a protobuf timestamp into RFC 3339 text, or None if it is unset."""
     if raw == b"":
         return None
     seconds, nanos = read_integer(_get_field(raw, 1, 0)), read_integer(_get_field(raw, 2, 0))
     try:
-        return (EPOCH + timedelta(0, seconds, nanos // 1000)).isoformat(timespec=precision) + "Z"
+        moment = EPOCH + timedelta(seconds=seconds, microseconds=nanos // 1000)
+        return moment.isoformat(timespec=precision) + "Z"
     except OverflowError as exc:
         raise Undecodable("It is damaged: a time is out of range.") from exc
 
 
 def _read_int_or_string(raw: Raw) -> int | str:
-    return (
-        read_text(_get_field(raw, 3, b"")) if _get_field(raw, 1, 0) else read_integer(_get_field(raw, 2, 0))
-    )
+    is_string = _get_field(raw, 1, 0)
+    if is_string:
+        return read_text(_get_field(raw, 3, b""))
+    return read_integer(_get_field(raw, 2, 0))
 
 
 def _read_embedded_json(raw: Raw) -> Any:

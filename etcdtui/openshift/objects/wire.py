@@ -7,6 +7,7 @@ from typing import Final
 from etcdtui.errors import EtcdTuiError
 
 Raw = int | bytes
+_VARINT, _LENGTH_DELIMITED = 0, 2  # wire types
 _FIXED_BYTES_BY_WIRE_TYPE: Final = {1: 8, 5: 4}
 _UINT64_MASK: Final = (1 << 64) - 1
 
@@ -31,20 +32,23 @@ def split_fields(data: Raw) -> dict[int, list[Raw]]:
     fields: dict[int, list[Raw]] = {}
     offset, end = 0, len(data)
     while offset < end:
-        tag, offset = (data[offset], offset + 1) if data[offset] < 0x80 else read_varint(data, offset)
+        if data[offset] < 0x80:  # a tag of one byte, read without a call for speed
+            tag, offset = data[offset], offset + 1
+        else:
+            tag, offset = read_varint(data, offset)
+        number, wire_type = tag >> 3, tag & 7
         value: Raw
-        if tag & 7 == 0:
+        if wire_type == _VARINT:
             value, offset = read_varint(data, offset)
         else:
-            length, offset = (
-                read_varint(data, offset)
-                if tag & 7 == 2
-                else (_FIXED_BYTES_BY_WIRE_TYPE.get(tag & 7, end + 1), offset)
-            )
+            if wire_type == _LENGTH_DELIMITED:
+                length, offset = read_varint(data, offset)
+            else:  # an unknown wire type gets a length that fails the check below
+                length = _FIXED_BYTES_BY_WIRE_TYPE.get(wire_type, end + 1)
             value, offset = data[offset : offset + length], offset + length
-        if offset > end or tag < 8:
+        if offset > end or number == 0:
             raise Undecodable("It is damaged: a field does not fit into its message.")
-        fields.setdefault(tag >> 3, []).append(value)
+        fields.setdefault(number, []).append(value)
     return fields
 
 
@@ -61,14 +65,17 @@ def read_text(raw: Raw) -> str:
 def read_integer(raw: Raw) -> int:
     if not isinstance(raw, int):
         raise Undecodable("It is damaged: there is a string where a number should be.")
-    return raw - (raw >> 63 << 64)
+    return raw - (1 << 64) if raw >= 1 << 63 else raw  # a signed 64-bit number
 
 
 def write_field(number: int, value: Raw) -> bytes:
     if isinstance(value, int):
-        return _write_varint(number << 3) + _write_varint(value & _UINT64_MASK)
-    return _write_varint(number << 3 | 2) + _write_varint(len(value)) + value
+        return _write_varint(number << 3 | _VARINT) + _write_varint(value & _UINT64_MASK)
+    return _write_varint(number << 3 | _LENGTH_DELIMITED) + _write_varint(len(value)) + value
 
 
 def _write_varint(number: int) -> bytes:
-    return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + _write_varint(number >> 7)
+    if number < 0x80:
+        return bytes([number])
+    # The lowest seven bits come first, and the top bit says that more follow.
+    return bytes([number & 0x7F | 0x80]) + _write_varint(number >> 7)

@@ -34,6 +34,7 @@ from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 REQUESTS_PER_ROUND = 3  # few enough that each can be read completely
 POLL_INTERVAL = 2.0  # seconds
+MAX_LISTED_OBJECTIONS = 3  # requests that cannot be approved and are explained in a message
 
 
 @dataclass(slots=True)
@@ -124,6 +125,7 @@ class CsrApprover:
         )
 
     def _check_nothing_to_approve(self, until: WaitCondition | None, context: StepContext) -> CheckResult:
+        """Check whether the step is already done: nothing can be approved, and ``until``, if given, holds."""
         waiting = self.list_approvable(context.get_api_client())
         if waiting:
             return CheckResult(False, f"{format_count(len(waiting), 'request')} can be approved.")
@@ -134,6 +136,7 @@ class CsrApprover:
         )
 
     def _build_gate(self, state: _ApprovalState, context: StepContext) -> Gate:
+        """Build the gate that shows the next few approvable requests, and record them in ``state``."""
         state.displayed = frozenset()
         try:
             waiting = self.list_approvable(context.get_api_client())
@@ -157,6 +160,7 @@ class CsrApprover:
     def _approve_displayed(
         self, state: _ApprovalState, until: WaitCondition | None, context: StepContext, report: Reporter
     ) -> CheckResult:
+        """Approve the requests that the user has confirmed, then wait for further ones or for ``until``."""
         api = retry_while_unreachable(report, context.get_api_client)
         for request in retry_while_unreachable(report, lambda: self.list_approvable(api)):
             if (request.name, request.uid) not in state.displayed:
@@ -166,9 +170,8 @@ class CsrApprover:
             ):
                 report.log(f"approved: {request.describe(context.now())}")
                 state.approved.append(sanitize(request.name))
-                state.approved_client_certificate = (
-                    state.approved_client_certificate or request.signer == csrs.CLIENT_SIGNER
-                )
+                if request.signer == csrs.CLIENT_SIGNER:
+                    state.approved_client_certificate = True
         state.displayed = frozenset()
         wait_result = self._wait_for_more(state, until, context, report)
         if not wait_result.allowed:
@@ -191,7 +194,8 @@ class CsrApprover:
         self, state: _ApprovalState, until: WaitCondition | None, context: StepContext, report: Reporter
     ) -> CheckResult:
         """Wait for a new request that has not been shown, or for the condition."""
-        deadline, last_reason = time.monotonic() + (until.timeout if until else 0.0), ""
+        deadline = time.monotonic() + (until.timeout if until else 0.0)
+        last_reason = ""
         while True:
             state.has_more = bool(
                 retry_while_unreachable(report, lambda: self.list_approvable(context.get_api_client()))
@@ -235,8 +239,9 @@ class CsrApprover:
         return True
 
     def _describe_skipped(self, context: StepContext) -> str:
+        """Return why pending requests stay unapproved, after a leading space. May be empty."""
         try:
             reasons = self.describe_unapprovable(context.get_api_client())
         except EtcdTuiError:
             return ""
-        return f" {' '.join(reasons[:3])}" if reasons else ""
+        return f" {' '.join(reasons[:MAX_LISTED_OBJECTIONS])}" if reasons else ""

@@ -13,7 +13,7 @@ from etcdtui.openshift import csrs
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import ClusterAccess, KubernetesApi, Procedure, StepContext
-from etcdtui.procedures.node_csrs.approval import CsrApprover, WaitCondition
+from etcdtui.procedures.node_csrs.approval import MAX_LISTED_OBJECTIONS, CsrApprover, WaitCondition
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.text import sanitize
 
@@ -51,13 +51,14 @@ def plan_csr_approval(
     approver = make_known_node_approver()
     try:
         api = cluster.get_api_client()
-        waiting, unapprovable = approver.list_approvable(api), approver.describe_unapprovable(api)
+        waiting = approver.list_approvable(api)
+        unapprovable = approver.describe_unapprovable(api)
     except EtcdTuiError as exc:
         raise NotAllowed(
             f"The certificate requests cannot be read: {exc.message}", exc.hint, code=Refusal.NO_API
         ) from exc
     if not waiting:
-        details = f" {' '.join(unapprovable[:3])}" if unapprovable else ""
+        details = f" {' '.join(unapprovable[:MAX_LISTED_OBJECTIONS])}" if unapprovable else ""
         raise NothingToDo(
             f"No certificate request from a known node is pending.{details}", "To list them all: oc get csr"
         )
@@ -73,6 +74,7 @@ def plan_csr_approval(
 
 
 def build(procedure_id: str, cluster: str, decision: CsrRequest, reasons: tuple[str, ...] = ()) -> Procedure:
+    """Build the approval procedure. If the decision names a node, its step also waits until that is Ready."""
     node = decision.node
     until = WaitCondition(
         _check_node_ready(node),
@@ -84,7 +86,13 @@ def build(procedure_id: str, cluster: str, decision: CsrRequest, reasons: tuple[
     )
     title = f"Approve certificate requests of {cluster}"
     return Procedure(
-        *(KIND, procedure_id, cluster, title, decision, (step,), reasons),
+        KIND,
+        procedure_id,
+        cluster,
+        title,
+        decision,
+        (step,),
+        reasons,
         action="Review requests",
         noun="approval",
     )

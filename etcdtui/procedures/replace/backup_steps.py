@@ -40,15 +40,16 @@ def describe_reused_backup(view: ClusterView) -> str:
 
 
 def make_backup_steps(procedure_id: str, cluster: str, decision: BackupDecision | None) -> tuple[Step, ...]:
-    """Build the optional steps that take a backup (none without ``decision``), then the check for a fresh
-    one.
+    """Build the optional steps that take a backup, followed by the step that requires a fresh one.
+
+    Without ``decision`` no backup can be taken from here, and only the last step is built.
     """
     prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
-    optional_steps = (
-        make_optional_backup_steps(procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup)
-        if decision
-        else ()
-    )
+    optional_steps: tuple[Step, ...] = ()
+    if decision:
+        optional_steps = make_optional_backup_steps(
+            procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup
+        )
     return (*(replace(step, phase=BACKUP_PHASE) for step in optional_steps), _make_fresh_backup_step())
 
 
@@ -76,7 +77,8 @@ def _make_offer_step(step: Step, offer: str, has_backup: Check | None) -> Step:
     """
 
     def build_gate(context: StepContext) -> Gate:
-        refusals = [reason for check in step.prechecks if (reason := _describe_check_failure(check, context))]
+        failures = [_describe_check_failure(check, context) for check in step.prechecks]
+        refusals = [failure for failure in failures if failure]
         step_prompt = step.make_gate(context).prompt if step.make_gate else ""
         preamble = " ".join(("A backup is not possible now:", *refusals)) if refusals else step_prompt
         return Gate(GateKind.CONFIRM, prompt=f"{preamble} {offer}".strip(), optional=True, action="Take it")
@@ -94,6 +96,8 @@ def _describe_check_failure(check: Check, context: StepContext) -> str:
 
 
 def _skip_unless_backup_taken(step: Step) -> Step:
+    """Return the step, changed so that it is skipped unless the step "take" has taken a backup."""
+
     def check_no_backup_taken(context: StepContext) -> CheckResult:
         # A failed attempt also leaves output behind.
         refused = any(

@@ -67,14 +67,13 @@ def check_same_member(context: StepContext, decision: ReplaceDecision) -> CheckR
 @precheck(Refusal.MEMBER_ALIVE)
 def check_member_down(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that two independent sources say that the member is down, and that none contradicts them."""
-    signs = collect_view_evidence(context.view(), decision.target)
-    if all(sign.is_down for sign in signs):
-        probed = collect_probe_evidence(
-            context.probe_member(decision.target.id, lambda progress: None), decision.host
-        )
+    evidence = collect_view_evidence(context.view(), decision.target)
+    if all(observation.is_down for observation in evidence):
+        probe = context.probe_member(decision.target.id, lambda progress: None)
+        probe_evidence = collect_probe_evidence(probe, decision.host)
         # The probe takes up to 25 s, in which the member may have returned.
-        signs = (*collect_view_evidence(context.view(), decision.target), *probed)
-    return weigh_evidence(decision.name, signs)
+        evidence = (*collect_view_evidence(context.view(), decision.target), *probe_evidence)
+    return weigh_evidence(decision.name, evidence)
 
 
 @precheck(Refusal.STATE_CHANGED)
@@ -99,11 +98,12 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
             False, "The state of the other members is unknown right now. Try again.", code=Refusal.STALE_DATA
         )
     failed = [row for row in rows if not row.member.learner and not row.is_voting]
+    # The members in decision.ailing had already failed when the plan was made.
     unhealthy = [row.member.label for row in failed if row.member.id not in decision.ailing]
     if unhealthy and _is_rolling_out_after_removal(context.view(), decision):
         return refuse_during_rollout(
-            f"{join_with_and(unhealthy)} is unhealthy while the etcd operator restarts the "
-            "members one by one. "
+            f"{join_with_and(unhealthy)} is unhealthy "
+            "while the etcd operator restarts the members one by one. "
             "That takes a few minutes. If it does not come back, "
             f"diagnose it ({format_diagnosis_hint('its row')})."
         )
@@ -148,8 +148,7 @@ def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView)
         return CheckResult(
             False,
             f"The member list is {format_duration(list_age)} old. Another member may have failed since, "
-            "and the removal "
-            "could cost quorum. Refresh and try again.",
+            "and the removal could cost quorum. Refresh and try again.",
         )
     if decision.cluster_id and member_list.cluster_id and member_list.cluster_id != decision.cluster_id:
         return CheckResult(
@@ -159,6 +158,7 @@ def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView)
             "cluster that was not checked. Plan again.",
         )
     current = next((member for member in member_list.members if member.id == target.id), None)
+    # Members that already shared the target's name at planning time are no conflict.
     same_name_ids = {member.id for member in decision.members if member.name == target.name}
     for other in member_list.members:
         shared_urls = sorted(set(other.peer_urls) & set(target.peer_urls))
@@ -202,10 +202,9 @@ def check_member_list_matches_plan(decision: ReplaceDecision, view: ClusterView)
 
 
 def _describe_membership_changes(decision: ReplaceDecision, members: tuple[Member, ...]) -> str:
-    before, after = (
-        {member.id: member for member in decision.members},
-        {member.id: member for member in members},
-    )
+    """List the members that were added, removed or promoted since the plan was made, or "" if none were."""
+    before = {member.id: member for member in decision.members}
+    after = {member.id: member for member in members}
     changes = [f"{after[member_id].label} is new" for member_id in after if member_id not in before]
     changes += [f"{before[member_id].label} is gone" for member_id in before if member_id not in after]
     changes += [
@@ -268,6 +267,7 @@ def build_name_gate(context: StepContext, decision: ReplaceDecision) -> Gate:
 
 
 def _build_removal_gate(decision: ReplaceDecision, view: ClusterView, now: float) -> Gate:
+    """Build the removal's confirmation, with the evidence, the effect on quorum and the newest backup."""
     target = decision.target
     return Gate(
         GateKind.PHRASE,

@@ -50,7 +50,11 @@ def _format_question(decision: ReplaceDecision, requests: Sequence[CertificateRe
 
 
 def list_expected_nodes(decision: ReplaceDecision, api: KubernetesApi) -> dict[str, set[str]]:
-    """Return the expected nodes, each with the known names and addresses of its machine and of the node."""
+    """Return the nodes that may be the new host, each with the known names and addresses.
+
+    They come from the new control plane Machines. Without any, the old name is expected, as are the other
+    names that a rebuilt host may have.
+    """
     remaining_names = {member.name for member in decision.remaining_members}
     names_by_node: dict[str, set[str]] = {}
     successor_metadata = decision.platform.successor.get("metadata")
@@ -95,10 +99,9 @@ def _list_possible_new_names(
         for request in csrs.parse_csrs(_list_if_supported(api, _get_csr_path(decision)))
         if request.requestor == csrs.BOOTSTRAPPER
     ]
-    old_name_in_use = any(node.name == old_name and node.ready for node in control_plane_nodes) or any(
-        request.node == old_name for request in bootstrap_requests
-    )
-    if old_name_in_use or decision.platform.rebuild is not MachineReplacement.BY_HAND:
+    old_node_is_ready = any(node.name == old_name and node.ready for node in control_plane_nodes)
+    old_name_requested = any(request.node == old_name for request in bootstrap_requests)
+    if old_node_is_ready or old_name_requested or decision.platform.rebuild is not MachineReplacement.BY_HAND:
         return set()
     requesting_names = {
         request.node
@@ -106,9 +109,9 @@ def _list_possible_new_names(
         if request.node and request.state is csrs.CsrState.PENDING
     }
     existing_names = {_get_name(document) for document in nodes}
-    return (
-        {node.name for node in control_plane_nodes} - {member.name for member in decision.remaining_members}
-    ) | (requesting_names - existing_names)
+    member_names = {member.name for member in decision.remaining_members}
+    nodes_without_member = {node.name for node in control_plane_nodes} - member_names
+    return nodes_without_member | (requesting_names - existing_names)
 
 
 def _get_name(document: dict[str, object]) -> str:

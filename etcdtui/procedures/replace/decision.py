@@ -100,7 +100,7 @@ class ReplaceDecision:
     @property
     def confirmation_phrase(self) -> str:
         """The text to type for the removal: the member's name, or its ID if the name is ambiguous."""
-        if self.target.apart:
+        if self.target.apart:  # another member has the same name
             return self.target.hex_id
         return self.target.name or self.target.hex_id
 
@@ -135,11 +135,13 @@ class ReplaceDecision:
 
     @property
     def final_voter_count(self) -> int:
+        """The number of voters once this member's removal or replacement is finished."""
         added = 0 if self.is_removal_only else 1 + len(self.replaced_earlier)
         return added + sum(1 for member in self.remaining_members if not member.learner)
 
     @property
     def final_failure_tolerance(self) -> int:
+        """How many more voters may fail afterwards, given those that had already failed."""
         return max(0, (self.final_voter_count - 1) // 2 - len(self.ailing))
 
     @property
@@ -169,10 +171,8 @@ class ReplaceDecision:
     @property
     def initial_cluster(self) -> str:
         """ETCD_INITIAL_CLUSTER for the new member. Like etcdctl, it leaves out members that have no name."""
-        present = (
-            *(member for member in self.remaining_members if member not in self.replaced_later),
-            *self.replaced_earlier,
-        )
+        not_removed = [member for member in self.remaining_members if member not in self.replaced_later]
+        present = (*not_removed, *self.replaced_earlier)
         existing = [(member.name, url) for member in present if member.name for url in member.peer_urls]
         new = [(self.target.name, url) for url in self.target.peer_urls]
         return ",".join(f"{name}={url}" for name, url in (*existing, *new))

@@ -61,15 +61,14 @@ class FailureEvidence:
 def is_only_lagging(observations: Sequence[FailureEvidence]) -> bool:
     """Return whether the member is reported down, contradicted only by sources that may not know it yet."""
     contradicting = [observation for observation in observations if not observation.is_down]
-    return 0 < len(contradicting) < len(observations) and all(
-        observation.may_lag for observation in contradicting
-    )
+    some_report_down = len(contradicting) < len(observations)
+    if not contradicting or not some_report_down:
+        return False
+    return all(observation.may_lag for observation in contradicting)
 
 
 def weigh_evidence(name: str, observations: Sequence[FailureEvidence]) -> CheckResult:
-    """Allow the removal if two sources say that the member is down and none contradicts. The reason lists
-    them.
-    """
+    """Allow the removal if two sources say that the member is down and none contradicts them."""
     supporting = [observation for observation in observations if observation.is_down]
     contradicting = [observation for observation in observations if not observation.is_down]
     supporting_text = "; ".join(observation.description for observation in supporting)
@@ -87,8 +86,7 @@ def weigh_evidence(name: str, observations: Sequence[FailureEvidence]) -> CheckR
         return CheckResult(
             False,
             f"The sources disagree about {name}: {supporting_text}; but {contradicting_text}. "
-            "Removing a healthy member "
-            "would cost a voter. Find out which source is wrong first.",
+            "Removing a healthy member would cost a voter. Find out which source is wrong first.",
         )
     sources = list(dict.fromkeys(observation.source for observation in supporting))
     if len(sources) < MIN_SOURCES:
@@ -96,8 +94,7 @@ def weigh_evidence(name: str, observations: Sequence[FailureEvidence]) -> CheckR
         return CheckResult(
             False,
             f"It is not certain that {name} is down. {shortfall}. If this is only a network fault, "
-            "removing it "
-            "would cost a healthy voter. Check it from a second host or through the API.",
+            "removing it would cost a healthy voter. Check it from a second host or through the API.",
         )
     return CheckResult(True, f"{name} is down according to {len(sources)} sources: {supporting_text}.")
 
@@ -116,14 +113,10 @@ def collect_view_evidence(view: ClusterView, target: Member) -> tuple[FailureEvi
 
 def collect_probe_evidence(probe: MemberProbeResult, own_host: str) -> tuple[FailureEvidence, ...]:
     """Collect evidence from a probe: connections to the member from other hosts, and its container."""
-    attempts = probe.get_attempts(Port.CLIENT) or probe.get_attempts(
-        Port.PEER
-    )  # a member that never started has no client port
-    observations = [
-        observation
-        for attempt in attempts
-        if (observation := _interpret_attempt(attempt, own_host)) is not None
-    ]
+    # A member that never started has no client port.
+    attempts = probe.get_attempts(Port.CLIENT) or probe.get_attempts(Port.PEER)
+    interpreted = (_interpret_attempt(attempt, own_host) for attempt in attempts)
+    observations = [observation for observation in interpreted if observation is not None]
     host_facts = probe.own_host
     if host_facts is not None and host_facts.runtime_responded:
         container = host_facts.latest_container
@@ -142,6 +135,7 @@ def collect_probe_evidence(probe: MemberProbeResult, own_host: str) -> tuple[Fai
 
 
 def _interpret_attempt(attempt: ConnectionAttempt, own_host: str) -> FailureEvidence | None:
+    """Return what a connection attempt says about the member, or None if it says nothing."""
     source = f"seen from {attempt.host}"
     if attempt.health is not None and attempt.health.status == 200:
         return FailureEvidence(
@@ -157,7 +151,9 @@ def _interpret_attempt(attempt: ConnectionAttempt, own_host: str) -> FailureEvid
 
 
 def _collect_etcd_evidence(view: ClusterView, row: MemberHealth) -> list[FailureEvidence]:
-    source, via = f"seen from {view.query_host}", f" (via {view.query_host})"
+    """Return what the member's state, as seen via the query host, says about whether it is down."""
+    source = f"seen from {view.query_host}"
+    via = f" (via {view.query_host})"
     if row.state in _ALIVE_STATES:
         return [
             FailureEvidence(source, False, f"its etcd {describe_member_state(row.state)} and answers{via}")
@@ -178,10 +174,11 @@ def _collect_etcd_evidence(view: ClusterView, row: MemberHealth) -> list[Failure
 
 
 def _collect_ssh_evidence(view: ClusterView, row: MemberHealth) -> list[FailureEvidence]:
+    """Count a host that does not answer over SSH as evidence, provided that other hosts do answer."""
     host = row.host
     if host is None or host.link.problem is None or host.link.problem.fault in _UNRELATED_FAULTS:
         return []
-    # any other transport depends on the kubelet, as the node's condition does
+    # Any other transport depends on the kubelet, so it is not independent of the node's condition.
     if host.access_method is not AccessMethod.SSH:
         return []
     others_reachable = any(
@@ -203,6 +200,7 @@ def _collect_api_evidence(view: ClusterView, target: Member) -> list[FailureEvid
 
 
 def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Member) -> list[FailureEvidence]:
+    """Return whether the etcd operator reports the member as unhealthy, as a piece of evidence."""
     if facts.member_report is None or not assess_cluster_health(view).quorum.has_majority:
         return []  # without a quorum the operator's conditions are outdated
     if _is_reported_unhealthy(facts.member_report.message, target):
@@ -218,7 +216,9 @@ def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Membe
 
 
 def _is_reported_unhealthy(message: str, target: Member) -> bool:
+    """Return whether the operator's message names this member as unhealthy or not started."""
     hosts = [url.partition("://")[2].rpartition(":")[0] for url in target.peer_urls]
+    # The operator's name for a member that has not started yet.
     names = [target.name] if target.name else [f"NAME-PENDING-{host}" for host in hosts]
     for name in names:
         if re.search(rf"(?<![\w.-]){re.escape(name)} (?:is unhealthy|has not started)", message):
@@ -227,6 +227,7 @@ def _is_reported_unhealthy(message: str, target: Member) -> bool:
 
 
 def _collect_node_evidence(facts: ApiFacts, name: str) -> list[FailureEvidence]:
+    """Return what the node's readiness and its etcd pod say about whether the member is down."""
     if not name or not facts.nodes:
         return []
     node = facts.find_node(name)
@@ -256,14 +257,10 @@ def summarize_evidence(observations: Sequence[FailureEvidence]) -> str:
     supporting = [observation for observation in observations if observation.is_down]
     if not supporting:
         return ""
-    others = [
-        source
-        for source in dict.fromkeys(observation.source for observation in supporting)
-        if source != supporting[0].source
-    ]
+    first = supporting[0]
+    sources = dict.fromkeys(observation.source for observation in supporting)
+    others = [source for source in sources if source != first.source]
+    if not others:
+        return first.description
     verb = "agrees" if len(others) == 1 else "agree"
-    return (
-        f"{supporting[0].description} · {join_with_and(others)} {verb}"
-        if others
-        else supporting[0].description
-    )
+    return f"{first.description} · {join_with_and(others)} {verb}"

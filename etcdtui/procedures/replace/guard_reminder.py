@@ -71,13 +71,14 @@ class GuardRequest:
 
 
 def _describe_missing_members(view: ClusterView) -> str:
+    """Return a warning if the cluster still lacks members, which the quorum guard could keep from joining."""
     health = assess_cluster_health(view)
     if not health.expected_members:
         return ""
     return (
         f"Only {health.quorum.voters} of {health.expected_members} members are voting. "
-        "With the quorum guard on, the "
-        "etcd operator might not add the others. Turn it on after they have joined."
+        "With the quorum guard on, the etcd operator might not add the others. "
+        "Turn it on after they have joined."
     )
 
 
@@ -103,22 +104,21 @@ def find_guard_reminders(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]
 
 def is_guard_back_on(reminder: GuardReminder, view: ClusterView) -> bool:
     """Return whether the API has since shown the quorum guard on, because somebody turned it on by hand."""
-    facts, read_time = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS), view.api.read_at or 0.0
+    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     # If there are no conditions, the operator's resource could not be read.
-    return (
-        bool(facts and facts.conditions and not facts.quorum_guard_off)
-        and read_time > reminder.since + API_MAX_AGE_SECONDS
-    )
+    if not facts or not facts.conditions or facts.quorum_guard_off:
+        return False
+    # A reading from around the time when the guard was turned off may still show the old state.
+    read_time = view.api.read_at or 0.0
+    return read_time > reminder.since + API_MAX_AGE_SECONDS
 
 
 def find_external_reminders(view: ClusterView) -> tuple[GuardReminder, ...]:
     """Return a reminder that belongs to no run if the API says that the quorum guard is off."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    return (
-        (GuardReminder("", view.name, "", "", view.now),)
-        if facts is not None and facts.quorum_guard_off
-        else ()
-    )
+    if facts is None or not facts.quorum_guard_off:
+        return ()
+    return (GuardReminder(run="", cluster=view.name, title="", who="", since=view.now),)
 
 
 def _find_guard_off_time(run: RunRecord) -> float | None:

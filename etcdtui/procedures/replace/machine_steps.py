@@ -59,28 +59,23 @@ def make_machine_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
         machine_steps += [_make_show_machine_step(decision), _make_create_machine_step(decision)]
     if not decision.platform.operator:
         return (*machine_steps, _make_new_host_step(decision))
-    join_steps = (
+    join_steps = [
         _make_new_host_step(decision),
         csr_steps.make_approval_step(decision, "csr client", "Approve the host's client certificate"),
         _make_node_registration_step(decision),
         csr_steps.make_approval_step(decision, "csr serving", "Approve the host's serving certificate"),
         _make_node_ready_step(decision),
-        *(
-            node_steps.make_late_node_deletion_steps(decision)
-            if rebuild is MachineReplacement.BY_HAND
-            else ()
-        ),
-    )
-    phase = (
-        "Rebuild the host, let it join" if rebuild is MachineReplacement.BY_HAND else "Let the new host join"
-    )
+    ]
+    if rebuild is MachineReplacement.BY_HAND:
+        join_steps += node_steps.make_late_node_deletion_steps(decision)
+        phase = "Rebuild the host, let it join"
+    else:
+        phase = "Let the new host join"
     return (*machine_steps, *(replace(step, phase=phase) for step in join_steps))
 
 
 def make_late_approval_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """Build a second approval step, because a kubelet may be Ready before it requests its serving
-    certificate.
-    """
+    """Build one more approval step: a node may be Ready before it requests its serving certificate."""
     if not decision.gets_new_node:
         return ()
     return (
@@ -92,6 +87,7 @@ def make_late_approval_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
 
 
 def _make_delete_machine_step(decision: ReplaceDecision) -> Step:
+    """Build the step that deletes the old Machine, after the user has typed its name."""
     name, uid = decision.platform.machine, decision.platform.machine_uid
     what_follows = (
         "The control plane machine set creates a new one."
@@ -138,6 +134,7 @@ def _make_delete_machine_step(decision: ReplaceDecision) -> Step:
 
 
 def _check_machine_deleted(api: KubernetesApi, name: str, uid: str) -> CheckResult:
+    """Check that the Machine with this UID is gone or is being deleted."""
     try:
         meta = api.get(build_machine_path(name)).get("metadata")
     except NotFound:
@@ -195,6 +192,7 @@ def _make_show_machine_step(decision: ReplaceDecision) -> Step:
 
 
 def _make_create_machine_step(decision: ReplaceDecision) -> Step:
+    """Build the step that creates the new Machine from the planned manifest, unless it already exists."""
     body = decision.platform.successor
     name = str(body["metadata"]["name"])
 
@@ -240,6 +238,7 @@ def _make_create_machine_step(decision: ReplaceDecision) -> Step:
 
 
 def _make_new_host_step(decision: ReplaceDecision) -> Step:
+    """Build the step that waits until the new host asks to join. The user may have to rebuild it."""
     rebuild = decision.platform.rebuild
     by_hand = rebuild is MachineReplacement.BY_HAND
     if by_hand:
@@ -307,6 +306,7 @@ def _check_csr_pending_or_node_ready(context: StepContext, decision: ReplaceDeci
 
 @deferred
 def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that the new node is Ready, and that no NotReady node with the old name holds up the rollout."""
     view = context.view()
     state = check_new_node(decision, view)
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
@@ -331,18 +331,14 @@ def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
     remaining_names = {member.name for member in decision.remaining_members}
     new_nodes = [node for node in facts.nodes if node.name not in remaining_names]
     # Members replaced earlier in the same procedure have new nodes, too.
-    ready_names = [node.name for node in new_nodes if node.ready][len(decision.replaced_earlier) :]
+    all_ready_names = [node.name for node in new_nodes if node.ready]
+    ready_names = all_ready_names[len(decision.replaced_earlier) :]
     if ready_names:
         return CheckResult(True, f"The node {ready_names[-1]} is Ready.")
-    unready = next(
-        (
-            node
-            for node in sorted(new_nodes, key=lambda node: node.name == decision.target.name)
-            if not node.ready
-        ),
-        None,
-    )
-    if unready is not None:
+    unready_nodes = [node for node in new_nodes if not node.ready]
+    if unready_nodes:
+        # Prefer a node with another name, because one with the old name may be the old node.
+        unready = min(unready_nodes, key=lambda node: node.name == decision.target.name)
         reason = f" ({sanitize(unready.reason, 80)})" if unready.reason else ""
         advice = _advise_on_unready_node(decision, unready.name)
         return CheckResult(False, f"The node {unready.name} is not Ready yet{reason}.{advice}")

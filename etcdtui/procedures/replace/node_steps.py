@@ -45,22 +45,22 @@ _OTHER_OPERATORS = tuple(name for name in CONTROL_PLANE_OPERATORS if name != "et
 
 
 def make_early_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """Build the node's deletion at its documented position: after the removal, before secrets and rebuild."""
+    """Build the step that deletes the old Node, unless there is none to delete.
+
+    As documented, it comes after the member's removal, and before the secrets and the rebuild.
+    """
     if not decision.platform.node_uid:
         return ()
     explanation = (
         "Every rollout waits for it, and a new host cannot take it over. The operator may then restart the "
         "other members one by one, which can interrupt the API for a short time."
     )
-    return (
-        _make_node_deletion_step(
-            decision, explanation, (check_member_removed(decision), _check_name_not_reused(decision))
-        ),
-    )
+    prechecks = (check_member_removed(decision), _check_name_not_reused(decision))
+    return (_make_node_deletion_step(decision, explanation, prechecks),)
 
 
 def make_late_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """Build the node's deletion for older records, which have it after the new host has joined."""
+    """Build the step that deletes the old Node after the new host has joined. Only older journals have it."""
     if decision.platform.node_uid is not None:
         return ()
     explanation = "If the new host has another name, every rollout waits for the old node."
@@ -70,6 +70,7 @@ def make_late_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]
 def _make_node_deletion_step(
     decision: ReplaceDecision, explanation: str, prechecks: tuple[Check, ...]
 ) -> Step:
+    """Build the step that deletes the old Node by its UID. A node that is Ready is kept."""
     name = decision.target.name
     path = f"{NODES_PATH}/{name}"
     check_gone = _check_old_node_gone(decision)
@@ -97,6 +98,7 @@ def _make_node_deletion_step(
 
 @deferred
 def _check_old_node_gone(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that no old Node is left to delete: it is gone, is a new one, or is Ready and therefore kept."""
     name, planned_uid = decision.target.name, decision.platform.node_uid
     api = context.get_api_client()
     node = next((node for node in parse_nodes(api.get_list(NODES_PATH)) if node.name == name), None)
@@ -167,6 +169,10 @@ def make_static_pods_steps(decisions: Sequence[ReplaceDecision]) -> tuple[Step, 
 
 @deferred
 def _check_static_pods(context: StepContext, kept_names: Collection[str]) -> CheckResult:
+    """Check that the operators of the other static pods have finished, and report no fault on a new node.
+
+    ``kept_names`` are the nodes that were not replaced.
+    """
     view = context.view()
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:

@@ -53,14 +53,15 @@ def confirm_unless_done(context: StepContext, already_done: Check, gate: Gate) -
 def make_disable_guard_step(
     *prechecks: Check, prompt: str = "Turn off the quorum guard until the new member votes?"
 ) -> Step:
+    """Build the step that turns the quorum guard off, after a confirmation."""
     body = quorum_guard.build_disable_patch()
     gate = Gate(GateKind.CONFIRM, prompt=prompt, action="Turn off")
     return Step(
         key=GUARD_OFF_KEY,
         title="Turn off the quorum guard",
         explanation="With one healthy member fewer, the etcd operator refuses the necessary rollout. "
-        "A later step "
-        "turns the quorum guard on again. If this run ends before then, etcdtui reminds you at every start.",
+        "A later step turns the quorum guard on again. "
+        "If this run ends before then, etcdtui reminds you at every start.",
         action=LocalWork(
             _set_guard_state(off=True), argv=oc_command.build_oc_command("patch", ETCD_PATH, body)
         ),
@@ -115,30 +116,30 @@ def _compare_guard_state(etcd: Mapping[str, Any], *, off: bool) -> CheckResult:
 
 @deferred_work
 def _set_guard_state(context: StepContext, report: Reporter, *, off: bool) -> CheckResult:
+    """Turn the quorum guard off or on unless it already is, then read it back."""
+
     def patch_if_needed() -> None:
         api = context.get_api_client()
         etcd = api.get(ETCD_PATH)
         if _compare_guard_state(etcd, off=off).allowed:
             return
         report.check_before_change()
-        # An empty overrides object that is left behind would block OpenShift updates.
-        api.patch(
-            ETCD_PATH,
-            quorum_guard.build_disable_patch()
-            if off
-            else quorum_guard.build_enable_patch(quorum_guard.get_overrides(etcd)),
-        )
+        if off:
+            patch = quorum_guard.build_disable_patch()
+        else:  # an empty overrides object that is left behind would block OpenShift updates
+            patch = quorum_guard.build_enable_patch(quorum_guard.get_overrides(etcd))
+        api.patch(ETCD_PATH, patch)
 
     retry_while_unreachable(report, patch_if_needed)
-    return _compare_guard_state(
-        retry_while_unreachable(report, lambda: context.get_api_client().get(ETCD_PATH)), off=off
-    )
+    patched_etcd = retry_while_unreachable(report, lambda: context.get_api_client().get(ETCD_PATH))
+    return _compare_guard_state(patched_etcd, off=off)
 
 
 # -- secrets
 
 
 def make_delete_secrets_step(decision: ReplaceDecision) -> Step:
+    """Build the step that deletes the secrets with the old member's certificates."""
     old_secrets = decision.platform.secrets
     description = f"the {format_count(len(old_secrets), 'secret')} of {decision.name}"
     gate = Gate(GateKind.CONFIRM, prompt=f"Delete {description}?", action="Delete")
@@ -210,6 +211,7 @@ def delete_by_uid(api: KubernetesApi, path: str, uid: str, report: Reporter) -> 
 
 
 def make_redeploy_step(decision: ReplaceDecision) -> Step:
+    """Build the step that forces an etcd rollout, unless the operator is already adding the member."""
     reason = f"single-master-recovery-{decision.stamp}"
     body = operators.build_redeployment_patch(reason)
     gate = Gate(GateKind.CONFIRM, prompt="Force an etcd redeployment?", action="Redeploy")

@@ -34,6 +34,7 @@ _HOST_SUMMARIES = {
 def build_summary(
     view: ClusterView, decisions: Sequence[ReplaceDecision], offers_backup: bool
 ) -> LabelledLines:
+    """Return the plan's summary: why each member is replaced, and the effect on quorum, host and backup."""
     first = decisions[0]
     new_backup = "taken first" if offers_backup else "not possible from here (press d on step 2)"
     return (
@@ -45,6 +46,7 @@ def build_summary(
 
 
 def list_reasons(view: ClusterView, decision: ReplaceDecision, now: float) -> tuple[str, ...]:
+    """Explain one replacement: why the member counts as down, why it may be removed, and the method."""
     evidence = describe_evidence(collect_view_evidence(view, decision.target))
     # Members earlier in the order are already removed at that point.
     view_at_removal = replace(
@@ -75,6 +77,7 @@ def explain_joint_replacement(decisions: Sequence[ReplaceDecision]) -> tuple[str
 
 
 def _describe_method(decision: ReplaceDecision) -> str:
+    """Describe what happens to the member's host, and who adds the new member."""
     if decision.is_removal_only:
         return "It is only removed from the member list, and nothing replaces it."
     platform = decision.platform

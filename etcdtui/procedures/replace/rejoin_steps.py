@@ -43,26 +43,26 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_count, join_with_and, sanitize
 
-SCALE_UP_TIMEOUT = (
-    900.0  # seconds for an image pull, a snapshot over the network, and a rollout on every host
-)
+# Seconds for an image pull, a snapshot over the network, and a rollout on every host.
+SCALE_UP_TIMEOUT = 900.0
 CLUSTER_HEALTH_TIMEOUT = 900.0
+CATCH_UP_TIMEOUT = 300.0  # seconds for a member that the user starts to catch up
+PROMOTION_TIMEOUT = 120.0  # seconds for a promoted learner to show as a healthy voter
+MAX_HASH_ATTEMPTS = 3
 RETRY_INTERVAL = 1.0  # seconds between two attempts
 
 
 def list_new_members(decision: ReplaceDecision, view: ClusterView) -> list[MemberHealth]:
-    """Return the members added since the plan was made, except those that replaced earlier members of this
-    run.
-    """
+    """Return the members added since the plan was made, except for earlier replacements in this run."""
     known_ids = {member.id for member in (*decision.members, *decision.together)}
     rows = [
         row
         for row in assess_cluster_health(view).members
         if row.member.listed and row.member.id not in known_ids
     ]
-    return sorted(rows, key=lambda row: not row.is_voting or row.member.learner)[
-        len(decision.replaced_earlier) :
-    ]
+    # The earlier replacements are voters by now, so they sort first.
+    voters_first = sorted(rows, key=lambda row: not row.is_voting or row.member.learner)
+    return voters_first[len(decision.replaced_earlier) :]
 
 
 def make_scale_up_step(decision: ReplaceDecision) -> Step:
@@ -124,7 +124,7 @@ def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             f"--name in its static pod).{_describe_manifest_reuse(decision)}",
             action=ManualTask(),
             host=decision.host,
-            goal=Goal(_check_member_caught_up(decision), 300.0),
+            goal=Goal(_check_member_caught_up(decision), CATCH_UP_TIMEOUT),
             cancel_note=f"{decision.name} is a member but is not running. Start it or remove it soon.",
         ),
     ]
@@ -137,7 +137,7 @@ def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
                 action=LocalWork(_promote_learner(decision)),
                 prechecks=(checks.check_others_healthy(decision),),
                 already_done=check_new_voter(decision),
-                goal=Goal(check_new_voter(decision), 120.0),
+                goal=Goal(check_new_voter(decision), PROMOTION_TIMEOUT),
                 cancel_note="It stays a learner.",
                 changes=(StepChange(f"{decision.name} becomes a voting member"),),
                 skippable=False,
@@ -197,9 +197,7 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
             _describe_api_progress(decision, view),
             _advise_on_old_disk(decision),
         )
-        return CheckResult(
-            False, " ".join(("No new member yet.", *(obstacle for obstacle in obstacles if obstacle)))
-        )
+        return CheckResult(False, " ".join(["No new member yet.", *filter(None, obstacles)]))
     if len(rows) > 1 + len(decision.replaced_later):
         names = join_with_and([f"{new_row.member.label} ({new_row.member.hex_id})" for new_row in rows])
         return CheckResult(False, f"{names} are new, but only one was expected. Find out who added them.")
@@ -241,8 +239,7 @@ def _advise_on_old_disk(decision: ReplaceDecision) -> str:
         return ""
     return (
         f"If {decision.name} came back with its old disk, the old data keeps it from joining. "
-        "On that host, run: "
-        f"sudo mv -T {decision.data_path} {decision.moved_data_path}"
+        f"On that host, run: sudo mv -T {decision.data_path} {decision.moved_data_path}"
     )
 
 
@@ -285,10 +282,12 @@ def _check_member_added(context: StepContext, decision: ReplaceDecision) -> Chec
 
 
 def _make_add_error_explainer(decision: ReplaceDecision) -> Callable[[int, str], str]:
+    """Return a function that turns etcd's known errors about adding a member into messages."""
+
     def explain_error(status: int, output: str) -> str:
         if "unhealthy cluster" in output:
             return (
-                "etcd refused the new member: another has been connected for less than 5 s. "
+                "etcd refused the new member because another member has been connected for less than 5 s. "
                 "Nothing was changed."
             )
         if "Peer URLs already exists" in output:
@@ -312,6 +311,7 @@ def _check_member_caught_up(context: StepContext, decision: ReplaceDecision) -> 
 
 @deferred_work
 def _promote_learner(context: StepContext, report: Reporter, decision: ReplaceDecision) -> CheckResult:
+    """Promote the new learner. Retries until it has caught up, an unknown error occurs, or the user stops."""
     last_message = ""
     while not report.cancelled.wait(RETRY_INTERVAL):
         rows = list_new_members(decision, context.view())
@@ -345,6 +345,10 @@ def _report_if_changed(report: Reporter, previous: str, message: str) -> str:
 
 @deferred
 def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check the final state: healthy members, enough voters, no alarm, failure tolerance, and ready pods.
+
+    Members that had already failed when the plan was made are not expected to be healthy.
+    """
     view = context.view()
     health = assess_cluster_health(view)
     voters = [row for row in health.members if not row.member.learner]
@@ -360,8 +364,11 @@ def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> C
         return CheckResult(
             False, f"{format_count(len(voters), 'voting member')}, {decision.final_voter_count} are needed."
         )
-    alarms = [f"{row.member.label} {' '.join(row.status.alarms)}" for row in voters if row.status]
-    alarms = [alarm for alarm in alarms if not alarm.endswith(" ")]
+    alarms = [
+        f"{row.member.label} {' '.join(row.status.alarms)}"
+        for row in voters
+        if row.status and row.status.alarms
+    ]
     if alarms:
         return CheckResult(False, f"Alarms: {join_with_and(alarms)}.")
     tolerance = decision.final_failure_tolerance
@@ -410,8 +417,9 @@ def _verify_key_hashes(context: StepContext, report: Reporter, decision: Replace
 def _compare_hashes_with_retries(
     decision: ReplaceDecision, context: StepContext, report: Reporter
 ) -> CheckResult:
+    """Compare the key hashes of all members, and retry a few times while the result is unknown."""
     message = "The keys were not compared."
-    for _ in range(3):
+    for _ in range(MAX_HASH_ATTEMPTS):
         try:
             comparison = compare_hashes(context, decision.ailing)
         except EtcdTuiError as exc:

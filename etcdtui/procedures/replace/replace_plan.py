@@ -62,6 +62,7 @@ from etcdtui.text import join_with_and, sanitize
 
 KIND = "replace"
 LEARNERS_SINCE = (3, 4, 0)  # the first etcd version with learners
+REMOVAL_VISIBLE_TIMEOUT = 30.0  # seconds until no remaining member lists the removed one
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +74,7 @@ class ReplaceRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
+        """Plan the replacement. Raises NotAllowed while another one is running or unfinished."""
         for run in context.list_runs():
             if run.kind == KIND and (run.is_alive or run.is_resumable or run.is_retriable):
                 state = "is still running" if run.is_alive else "was started but not finished"
@@ -133,13 +135,11 @@ def _combine_warnings(names: Sequence[str], judgements: Sequence[RemovalJudgemen
     ]
     if not warnings:
         return ""
-    (_, first), *others = warnings
-    more = (
-        f" Also diagnose {join_with_and([name for name, _ in others])} first (Enter on its row)."
-        if others
-        else ""
-    )
-    return f"{first}{more}"
+    (_, first_warning), *others = warnings
+    if not others:
+        return first_warning
+    other_names = join_with_and([name for name, _ in others])
+    return f"{first_warning} Also diagnose {other_names} first (Enter on its row)."
 
 
 def _describe_other_unready_nodes(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
@@ -189,14 +189,15 @@ def _include_other_failed_members(
         raise NotAllowed(
             f"{names} is unhealthy too, and {refuser} adds no member while another is unhealthy. "
             f"{first.name} would be removed but could not be replaced.",
-            f"Bring {names} back first, or mark it too (press x on its row).",
+            f"Either repair {names} first, or mark it for replacement too (press x on its row).",
             code=Refusal.QUORUM_AT_RISK,
         )
     order = [member_id for member_id in marked if member_id in rows]
     ids = (first.target.id, *order)
     members = {member.id: member for member in first.members}
     together = tuple(members[member_id] for member_id in ids)
-    decisions, judgements = [replace(first, together=together, ailing=())], []
+    decisions = [replace(first, together=together, ailing=())]
+    judgements: list[RemovalJudgement] = []
     for number, member_id in enumerate(order, 1):
         removed_ids = ids[:number]
         row, judgement = _require_removable_member(view, member_id, (member_id,), cluster, now)
@@ -217,9 +218,8 @@ def _include_other_failed_members(
             )
         )
     # The other failed members are not expected to answer until the last of them is removed.
-    return tuple(
-        replace(planned, ailing=ids[number + 1 :]) for number, planned in enumerate(decisions)
-    ), judgements
+    decisions = [replace(planned, ailing=ids[index + 1 :]) for index, planned in enumerate(decisions)]
+    return tuple(decisions), judgements
 
 
 def _build_decision(
@@ -230,6 +230,7 @@ def _build_decision(
     cluster: ClusterAccess,
     now: float,
 ) -> ReplaceDecision:
+    """Decide how to remove or replace one member: the case, the platform's part, and the etcdctl commands."""
     target, member_list = row.member, view.members.value
     assert member_list is not None
     other_members = [other for other in assess_cluster_health(view).members if other.member.id != target.id]
@@ -256,6 +257,7 @@ def _build_decision(
     else:
         member_host = target.name
     add = PlannedCommand("", ())
+    # Use a learner unless some member is too old for that. An unknown version counts as new enough.
     learner = all(
         (parse_version(other.status.version) or LEARNERS_SINCE) >= LEARNERS_SINCE
         for other in other_members
@@ -321,6 +323,7 @@ def _plan_backup(
 
 
 def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:
+    """Build the procedure: back up, remove all members, delete their nodes, add the new ones, and verify."""
     decisions = decision.members
     first, last = decisions[0], decisions[-1]
     toggles_guard = first.platform.operator and first.platform.guard
@@ -328,9 +331,9 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         _make_quorum_check_step(first),
         *backup_steps.make_backup_steps(procedure_id, cluster, decision.backup),
     ]
-    guard_steps = (
-        (operator_steps.make_disable_guard_step(checks.check_others_healthy(first)),) if toggles_guard else ()
-    )
+    guard_steps: tuple[Step, ...] = ()
+    if toggles_guard:
+        guard_steps = (operator_steps.make_disable_guard_step(checks.check_others_healthy(first)),)
     steps += _label_steps_for_member(0, first, _make_removal_steps(first, guard_steps), REMOVAL_PHASE)
     for index, member_decision in enumerate(decisions[1:], 1):
         steps += _label_steps_for_member(
@@ -357,7 +360,13 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
     verb = "Remove" if first.is_removal_only else "Replace"
     title = f"{verb} {join_with_and([decision.name for decision in decisions])} in {cluster}"
     return Procedure(
-        *(KIND, procedure_id, cluster, title, decision, tuple(steps), reasons),
+        KIND,
+        procedure_id,
+        cluster,
+        title,
+        decision,
+        tuple(steps),
+        reasons,
         action=verb,
         noun="removal" if first.is_removal_only else "replacement",
     )
@@ -367,17 +376,19 @@ def _number_step_key(key: str, index: int) -> str:
     return f"{key} {index + 1}" if index else key
 
 
-REMOVAL_PHASE, ADDITION_PHASE = (
-    "Remove {}",
-    "Add a new member for {}",
-)  # phases when several members are replaced
+# The phases when several members are replaced. {} stands for the member's name.
+REMOVAL_PHASE = "Remove {}"
+ADDITION_PHASE = "Add a new member for {}"
 NODE_DELETION_PHASE = "Delete the old nodes"
 
 
 def _label_steps_for_member(
     index: int, decision: ReplaceDecision, steps: Iterable[Step], phase: str
 ) -> tuple[Step, ...]:
-    """Give the steps of each member unique keys, and titles with its name. ``phase`` is one of the above."""
+    """Give a member's steps unique keys and, if several members are replaced, its name in titles and phases.
+
+    ``index`` is the member's position in the procedure. ``phase`` may contain ``{}`` for its name.
+    """
 
     def format_title(step: Step) -> str:
         unambiguous = (
@@ -443,6 +454,7 @@ def _make_quorum_check_step(decision: ReplaceDecision) -> Step:
 
 
 def _make_verify_down_step(decision: ReplaceDecision) -> Step:
+    """Build the step that verifies that this is still the planned member, is down, and may be removed."""
     target = decision.target
     surplus_checks = (
         (checks.check_still_surplus(decision),) if decision.case is ReplacementCase.SURPLUS else ()
@@ -463,6 +475,7 @@ def _make_verify_down_step(decision: ReplaceDecision) -> Step:
 
 
 def _make_remove_member_step(decision: ReplaceDecision) -> Step:
+    """Build the step that removes the member. It repeats all checks, and the user must type the name."""
     surplus_checks = (
         (checks.check_still_surplus(decision),) if decision.case is ReplacementCase.SURPLUS else ()
     )
@@ -478,13 +491,12 @@ def _make_remove_member_step(decision: ReplaceDecision) -> Step:
             checks.check_host_reachable(decision.remove.host),
             checks.check_same_member(decision),
             checks.check_member_down(decision),
-            checks.check_removal_allowed(
-                decision
-            ),  # after the probe, which takes long enough for another member to fail
+            # This comes after the probe, which takes long enough for another member to fail.
+            checks.check_removal_allowed(decision),
             *surplus_checks,
         ),
         already_done=checks.check_member_removed(decision),
-        goal=Goal(checks.check_removed_everywhere(decision), 30.0),
+        goal=Goal(checks.check_removed_everywhere(decision), REMOVAL_VISIBLE_TIMEOUT),
         cancel_note="Once removed, it can only return as a new member.",
         changes=(StepChange(f"{decision.name} is removed from the member list", "cannot be undone"),),
         skippable=False,

@@ -59,6 +59,7 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
 
 
 def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepContext) -> Iterator[str]:
+    """Yield the report in Markdown: what was removed, kept and created, the new members, and the health."""
     for decision in decisions:
         target = decision.target
         verb = "removed" if decision.is_removal_only else "replaced"

@@ -26,15 +26,11 @@ def find_alias(view: ClusterView, host: str, node: str) -> str:
 
     Not every cluster names its nodes after their host names.
     """
-    facts = next(
-        (
-            candidate.facts.value
-            for candidate in view.hosts
-            if candidate.name == host and is_same_host(candidate.node, node)
-        ),
-        None,
-    )
-    return facts.hostname if facts else ""
+    for candidate in view.hosts:
+        if candidate.name == host and is_same_host(candidate.node, node):
+            facts = candidate.facts.value
+            return facts.hostname if facts else ""
+    return ""
 
 
 @deferred
@@ -45,7 +41,7 @@ def _check_host_identity(context: StepContext, decision: ReplaceDecision) -> Che
 
 
 def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
-    """Build the steps that move away first the manifest, so that the kubelet stops etcd, and then the data.
+    """Build two steps: move the manifest away so that the kubelet stops etcd, then move the data away.
 
     The data is moved only once nothing writes to it.
     """
@@ -150,6 +146,7 @@ def _check_etcd_stopped(context: StepContext, decision: ReplaceDecision) -> Chec
 @precheck(Refusal.OWN_MOUNT)
 def _check_same_filesystem(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     state = read_host_state(decision, context)
+    # The script prints "apart" if the data and its destination are on different filesystems.
     different_filesystems = None if state is None else {"data", "apart"} <= state
     return check_move_is_rename(
         decision.host, decision.data_path, decision.moved_data_path, crosses_mounts=different_filesystems
@@ -158,6 +155,7 @@ def _check_same_filesystem(context: StepContext, decision: ReplaceDecision) -> C
 
 @deferred
 def _check_data_moved(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that the member's data is no longer in etcd's data directory."""
     state = read_host_state(decision, context)
     if state is None:
         return CheckResult(False, describe_unreadable_host(decision.host))
@@ -166,8 +164,8 @@ def _check_data_moved(context: StepContext, decision: ReplaceDecision) -> CheckR
             return CheckResult(
                 False,
                 f"Both {decision.moved_data_path} and {decision.data_path} exist, "
-                "so etcd was started again on "
-                f"{decision.host}. Move the second directory elsewhere, then try again.",
+                f"so etcd was started again on {decision.host}. "
+                "Move the second directory elsewhere, then try again.",
             )
         return CheckResult(False, f"{decision.data_path} is still on {decision.host}.")
     if "data-kept" in state:

@@ -35,20 +35,18 @@ def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
     row = assess_cluster_health(view).find_member(target.id)
     host = row.host if row else None
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    node = (
-        next((candidate for candidate in facts.nodes if candidate.name == target.name), None)
-        if facts
-        else None
-    )
+    nodes = facts.nodes if facts else ()
+    node = next((candidate for candidate in nodes if candidate.name == target.name), None)
     hostname = host.facts.value.hostname if host is not None and host.facts.value is not None else ""
     foreign_hostname = (
         find_unexpected_hostname(assess_cluster_health(view), row, hostname) if row is not None else ""
     )
-    if (
+    own_host_answers = (
         host is not None
         and not foreign_hostname
         and host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
-    ):
+    )
+    if own_host_answers:
         if node is not None and not node.ready:
             return ReplacementCase.NOT_READY
         return ReplacementCase.CRASHING
@@ -102,11 +100,7 @@ def survey_platform(
     creates earlier. Raises NotAllowed if the API does not answer, or would refuse a later step.
     """
     if api is None:
-        return PlatformDecision(
-            rebuild=MachineReplacement.NONE
-            if case is ReplacementCase.CRASHING
-            else MachineReplacement.BY_HAND
-        )
+        return _decide_without_operator(case)
     try:
         return _query_platform(api, target, case, reserved_machine_names)
     except NotAllowed:
@@ -127,27 +121,28 @@ def survey_platform(
         ) from exc
 
 
+def _decide_without_operator(case: ReplacementCase) -> PlatformDecision:
+    """Keep the host if only its etcd is failing. Otherwise the user rebuilds it."""
+    if case is ReplacementCase.CRASHING:
+        return PlatformDecision(rebuild=MachineReplacement.NONE)
+    return PlatformDecision(rebuild=MachineReplacement.BY_HAND)
+
+
 def _query_platform(
     api: KubernetesApi, target: Member, case: ReplacementCase, reserved_machine_names: Sequence[str]
 ) -> PlatformDecision:
+    """Read the release, quorum guard, secrets, Node and Machine, and test the deletions in a dry run."""
     etcd = _get_if_exists(api, ETCD_PATH)
     if etcd is None:  # Kubernetes without OpenShift's operator
-        return PlatformDecision(
-            rebuild=MachineReplacement.NONE
-            if case is ReplacementCase.CRASHING
-            else MachineReplacement.BY_HAND
-        )
+        return _decide_without_operator(case)
     version = _get_if_exists(api, CLUSTER_VERSION_PATH)
     release = parse_version(version)[0] if version is not None else ""
-    features = get_release_features(
-        release
-    )  # an unknown release is treated as new: an unnecessary step does no harm
+    # The features of an unknown release are None and count as present: an unnecessary step does no harm.
+    features = get_release_features(release)
     spec = etcd.get("spec")
-    secrets = (
-        _fetch_secret_uids(api, target.name)
-        if features.needs_secret_deletion is not False and target.name
-        else {}
-    )
+    secrets: dict[str, str] = {}
+    if features.needs_secret_deletion is not False and target.name:
+        secrets = _fetch_secret_uids(api, target.name)
     base = PlatformDecision(
         operator=True,
         version=release,
@@ -160,9 +155,8 @@ def _query_platform(
         return base
     node_path = f"{NODES_PATH}/{target.name}"
     node = _get_if_exists(api, node_path)
-    platform = _add_machine_decision(
-        api, replace(base, node_uid=_get_uid(node) if node else ""), target, reserved_machine_names
-    )
+    node_uid = _get_uid(node) if node else ""
+    platform = _add_machine_decision(api, replace(base, node_uid=node_uid), target, reserved_machine_names)
     if platform.machine:
         _dry_run_deletion(api, machine_api.build_machine_path(platform.machine))
     if node:
@@ -171,8 +165,10 @@ def _query_platform(
 
 
 def _dry_run_deletion(api: KubernetesApi, path: str) -> None:
-    """Delete in a dry run, because an access review does not see admission webhooks, such as those of ROSA.
-    Raises Forbidden or Invalid."""
+    """Test a deletion in a dry run. Raises Forbidden or InvalidObject if the API would refuse it.
+
+    An access review is not enough, because it does not see admission webhooks, such as those of ROSA.
+    """
     try:
         api.delete(path, dry_run=True)
     except NotFound:
@@ -195,6 +191,7 @@ def _fetch_secret_uids(api: KubernetesApi, node: str) -> dict[str, str]:
 def _add_machine_decision(
     api: KubernetesApi, base: PlatformDecision, target: Member, reserved_machine_names: Sequence[str]
 ) -> PlatformDecision:
+    """Add how the machine is replaced: by hand, by the machine set, or by a copy. Refuses bare metal."""
     machines = _list_if_supported(api, MACHINES_PATH)
     old_machine = find_machine_of_node(machines, target.name)
     if old_machine is None:

@@ -115,7 +115,8 @@ def judge_removal(
         return RemovalJudgement(RemovalStatus.DIAGNOSING, message, verdict.member_counts)
     diagnosis = diagnose_member(view, member_id, probe)
     if not has_host and diagnosis.advice is not RecommendedAction.REMOVE:
-        message = f"Cannot remove {row.member.label}: {diagnosis.summary.removeprefix(f'{diagnosis.name} ')}."
+        finding = diagnosis.summary.removeprefix(f"{diagnosis.name} ")
+        message = f"Cannot remove {row.member.label}: {finding}."
         hint = "Press Enter on its row to diagnose it."
         return RemovalJudgement(
             RemovalStatus.REFUSED, message, verdict.member_counts, hint, code=Refusal.MEMBER_ALIVE
@@ -128,6 +129,7 @@ def judge_removal(
 def _allow_unless_nospace(
     view: ClusterView, verdict: RemovalVerdict, *, only_removed: bool
 ) -> RemovalJudgement:
+    """Allow the removal, but advise against it if a NOSPACE alarm would make its steps fail."""
     if not list_blocking_nospace_members(view, assess_cluster_health(view), by_operator=not only_removed):
         return RemovalJudgement(
             RemovalStatus.ALLOWED, verdict.summary, verdict.member_counts, is_removal_only=only_removed
