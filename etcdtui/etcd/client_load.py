@@ -6,7 +6,7 @@ import base64
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from typing import Final
+from typing import Final, NamedTuple
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd import json_fields
@@ -16,6 +16,7 @@ from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.model.cluster.measurements.profile import ResourceScope, SlowRange, WriteSample
 from etcdtui.text import sanitize
 
+# A key and a range end of "\0" (in base64) select all keys.
 WATCH_ALL_REQUEST: Final = HttpRequest(
     "POST", "/v3/watch", b'{"create_request":{"key":"AA==","range_end":"AA=="}}'
 )
@@ -27,30 +28,43 @@ _TIMESTAMP_PATTERN = re.compile(r'"ts":"([^"]+)"')
 _RANGE_PATTERN = re.compile(r'range_end:\\"([^"\\]*)0\\".*range_response_count:(\d{1,12}) size:(\d{1,12})')
 
 
+class _RangeResponse(NamedTuple):
+    """One response to a read. Responses compare by size first."""
+
+    size: int
+    objects: int
+
+
 def parse_resource(key: str) -> ResourceScope:
     """Return the resource that a key or prefix belongs to, with the kind as the API names it."""
+    # A prefix gets a placeholder name, so that its last part is not taken for the name of an object.
     name = parse_object_name(f"{key}-" if key.endswith("/") else key)
     namespace = "" if name.kind == "namespaces" else name.namespace
     return ResourceScope(sanitize(name.kind or key, 64), sanitize(namespace, 64))
 
 
 def parse_slow_ranges(lines: Iterable[str], now: float | None) -> tuple[SlowRange, ...]:
-    """Return the slow reads logged shortly before ``now``, starting with the resource with the most bytes."""
-    responses: dict[ResourceScope, list[tuple[int, int]]] = {}
+    """Return the slow reads logged shortly before ``now`` per resource, with the most bytes first."""
+    responses_by_resource: dict[ResourceScope, list[_RangeResponse]] = {}
     for line in lines:
-        time_match, range_match = _TIMESTAMP_PATTERN.search(line), _RANGE_PATTERN.search(line)
+        time_match = _TIMESTAMP_PATTERN.search(line)
+        range_match = _RANGE_PATTERN.search(line)
         logged_at = parse_time(time_match[1]) if time_match else None
-        if (
-            range_match
-            and logged_at is not None
-            and now is not None
-            and logged_at >= now - LOG_WINDOW_SECONDS
-        ):
-            responses.setdefault(parse_resource(f"{range_match[1]}/"), []).append(
-                (int(range_match[3]), int(range_match[2]))
-            )
-    ranked = sorted(responses.items(), key=lambda item: -sum(size for size, _ in item[1]))
-    return tuple(SlowRange(resource, len(sizes), max(sizes)[1], max(sizes)[0]) for resource, sizes in ranked)
+        is_recent = logged_at is not None and now is not None and logged_at >= now - LOG_WINDOW_SECONDS
+        if range_match and is_recent:
+            prefix, objects, size = range_match.groups()
+            responses = responses_by_resource.setdefault(parse_resource(f"{prefix}/"), [])
+            responses.append(_RangeResponse(int(size), int(objects)))
+
+    def count_bytes(resource: ResourceScope) -> int:
+        return sum(response.size for response in responses_by_resource[resource])
+
+    slow_ranges: list[SlowRange] = []
+    for resource in sorted(responses_by_resource, key=count_bytes, reverse=True):
+        responses = responses_by_resource[resource]
+        largest = max(responses)
+        slow_ranges.append(SlowRange(resource, len(responses), largest.objects, largest.size))
+    return tuple(slow_ranges)
 
 
 def sample_writes(body: Iterable[bytes]) -> WriteSample | None:
@@ -58,22 +72,27 @@ def sample_writes(body: Iterable[bytes]) -> WriteSample | None:
 
     Raises UnexpectedOutput.
     """
-    writes: Counter[str] = Counter()
-    sizes: Counter[ResourceScope] = Counter()
+    writes_by_key: Counter[str] = Counter()
+    bytes_by_resource: Counter[ResourceScope] = Counter()
     for key, size in _parse_events(body):
-        writes[key] += 1
-        sizes[parse_resource(key)] += size
-        if writes.total() >= MAX_SAMPLE_WRITES:
+        writes_by_key[key] += 1
+        bytes_by_resource[parse_resource(key)] += size
+        if writes_by_key.total() >= MAX_SAMPLE_WRITES:
             break
-    if not writes:
+    if not writes_by_key:
         return None
-    resource, size = sizes.most_common(1)[0]
-    resource_writes = Counter(
-        {key: count for key, count in writes.items() if parse_resource(key) == resource}
+    top_resource, top_resource_bytes = bytes_by_resource.most_common(1)[0]
+    top_resource_writes = Counter(
+        {key: count for key, count in writes_by_key.items() if parse_resource(key) == top_resource}
     )
-    key, count = resource_writes.most_common(1)[0]
+    top_key, top_key_writes = top_resource_writes.most_common(1)[0]
     return WriteSample(
-        writes.total(), resource, resource_writes.total(), size, str(parse_object_name(key)), count
+        count=writes_by_key.total(),
+        resource=top_resource,
+        resource_writes=top_resource_writes.total(),
+        resource_bytes=top_resource_bytes,
+        key=str(parse_object_name(top_key)),
+        key_writes=top_key_writes,
     )
 
 
@@ -89,10 +108,8 @@ def _parse_events(body: Iterable[bytes]) -> Iterator[tuple[str, int]]:
             try:
                 for event in response.get("result", {}).get("events", ()):
                     key = base64.b64decode(event["kv"]["key"])
-                    yield (
-                        key.decode("utf-8", "replace"),
-                        len(key) + len(event["kv"].get("value", "")) * 3 // 4,
-                    )
+                    value_bytes = len(event["kv"].get("value", "")) * 3 // 4  # the value is in base64
+                    yield key.decode("utf-8", "replace"), len(key) + value_bytes
             except (AttributeError, KeyError, TypeError, ValueError) as error:
                 raise UnexpectedOutput("The watch response does not contain valid etcd events.") from error
         bytes_read += len(data)

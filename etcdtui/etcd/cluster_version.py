@@ -19,11 +19,11 @@ _MAX_FIELD_CHARS: Final = 60  # of an ID or a version
 
 def parse_resource(resource: object) -> ClusterVersion:
     """Parse the JSON object. Missing or invalid fields are left empty."""
-    spec, status = (_dict_or_empty(_dict_or_empty(resource).get(part)) for part in ("spec", "status"))
-    return ClusterVersion(
-        _text_or_empty(spec.get("clusterID")),
-        _text_or_empty(_dict_or_empty(status.get("desired")).get("version")),
-    )
+    fields = _dict_or_empty(resource)
+    spec = _dict_or_empty(fields.get("spec"))
+    status = _dict_or_empty(fields.get("status"))
+    desired = _dict_or_empty(status.get("desired"))
+    return ClusterVersion(_text_or_empty(spec.get("clusterID")), _text_or_empty(desired.get("version")))
 
 
 def parse_value(value: bytes) -> ClusterVersion:
@@ -45,6 +45,7 @@ def parse_etcdctl_output(output: str) -> ClusterVersion:
     response = json_fields.require_object(
         json_fields.parse_json(output, "etcdctl get"), "The output of etcdctl get"
     )
+    # There is at most one row, because a single key was requested.
     for row in json_fields.require_list(response.get("kvs"), "The output of etcdctl get"):
         value = json_fields.require_string(json_fields.require_object(row, "A key").get("value"), "value")
         try:

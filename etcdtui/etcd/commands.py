@@ -65,26 +65,29 @@ def make_etcdctl_command(
     used here are unset.
     """
     urls = tuple(access.endpoints if endpoints is None else endpoints)
-    prefix = access.sudo
+    prefix: tuple[str, ...]
     if access.container:
-        prefix = (*_make_container_prefix(access), "env", "-u", _ETCDCTL_VARIABLES[0])
+        prefix = (*_make_container_prefix(access), "env", "-u", "ETCDCTL_ENDPOINTS")
         tls_flags: tuple[str, ...] = ()
         program = "etcdctl"
     else:
-        prefix = (*prefix, "env", *(arg for name in _ETCDCTL_VARIABLES for arg in ("-u", name)))
+        unset_args = [arg for name in _ETCDCTL_VARIABLES for arg in ("-u", name)]
+        prefix = (*access.sudo, "env", *unset_args)
         tls_options = (("--cacert", access.ca), ("--cert", access.certificate), ("--key", access.key))
         tls_flags = tuple(f"{flag}={value}" for flag, value in tls_options if value)
         program = access.etcdctl
+    endpoint_flags = (f"--endpoints={','.join(urls)}",) if urls else ()
     timeout_flags = (f"--command-timeout={timeout}",) if timeout else ()
+    output_flags = ("-w", "json") if json else ()
     return (
         *prefix,
         "ETCDCTL_API=3",
         program,
-        *((f"--endpoints={','.join(urls)}",) if urls else ()),
+        *endpoint_flags,
         *tls_flags,
         f"--dial-timeout={DIAL_TIMEOUT}",
         *timeout_flags,
-        *(("-w", "json") if json else ()),
+        *output_flags,
         *args,
     )
 
@@ -176,8 +179,8 @@ def make_move_leader_command(access: ClientAccess, member_id: int, leader_url: s
     )
     if not access.container:
         return argv
-    args = argv[argv.index("etcdctl") + 1 :]
-    return (*_make_container_prefix(access), "sh", "-c", _ENV_TO_FLAGS_SCRIPT, "etcdctl", *args)
+    etcdctl_args = argv[argv.index("etcdctl") + 1 :]
+    return (*_make_container_prefix(access), "sh", "-c", _ENV_TO_FLAGS_SCRIPT, "etcdctl", *etcdctl_args)
 
 
 def make_alarm_list_command(access: ClientAccess, endpoints: Sequence[str] | None = None) -> tuple[str, ...]:
@@ -241,7 +244,10 @@ def make_openssl_pipe_command(
     outlive the SSH channel. ``-nocommands`` keeps input that starts with Q or R from being read as a command.
     """
     host = address.strip("[]")
-    verify_flag = "-verify_ip" if is_ip_address(host) else "-verify_hostname"
+    if is_ip_address(host):
+        host_flags: tuple[str, ...] = ("-verify_ip", host)
+    else:
+        host_flags = ("-verify_hostname", host, "-servername", host)
     return (
         *sudo,
         openssl,
@@ -259,9 +265,7 @@ def make_openssl_pipe_command(
         ca,
         "-no-CApath",
         "-verify_return_error",
-        verify_flag,
-        host,
-        *(("-servername", host) if verify_flag == "-verify_hostname" else ()),
+        *host_flags,
     )
 
 
@@ -274,7 +278,7 @@ def format_host_port(address: str, port: int) -> str:
 def is_ip_address(name: str) -> bool:
     """Return whether ``name`` is an IPv4 or IPv6 address."""
     try:
-        ipaddress.ip_address(name.partition("%")[0])
+        ipaddress.ip_address(name.partition("%")[0])  # without an IPv6 zone such as %eth0
     except ValueError:
         return False
     return True

@@ -63,9 +63,9 @@ def parse_endpoint_statuses(output: str) -> dict[str, EndpointStatus]:
     statuses: dict[str, EndpointStatus] = {}
     for item in entries:
         entry = json_fields.require_object(item, "An entry of the endpoint status")
-        statuses[json_fields.require_string(entry.get("Endpoint"), "Endpoint")] = (
-            json_fields.parse_endpoint_status(entry.get("Status"))
-        )
+        status = json_fields.parse_endpoint_status(entry.get("Status"))
+        endpoint = json_fields.require_string(entry.get("Endpoint"), "Endpoint")
+        statuses[endpoint] = status
     return statuses
 
 
@@ -94,9 +94,11 @@ def parse_go_duration(text: str) -> float | None:
     """Return the seconds in a Go duration such as 5.2ms, 1m2.5s or 812µs, or None if it is invalid."""
     total, position = 0.0, 0
     while match := _DURATION_PART_PATTERN.match(text, position):
-        total += float(match[1]) * _SECONDS_PER_UNIT[match[2]]
+        amount, unit = match.groups()
+        total += float(amount) * _SECONDS_PER_UNIT[unit]
         position = match.end()
-    return total if position and position == len(text) else None
+    is_fully_parsed = position > 0 and position == len(text)
+    return total if is_fully_parsed else None
 
 
 def _parse_health_entry(item: object) -> EndpointHealth:
@@ -116,11 +118,11 @@ def _parse_hash_entry(item: object) -> EndpointHash:
     entry = json_fields.require_object(item, "An entry of the endpoint hashes")
     hash_kv = json_fields.require_object(entry.get("HashKV"), "HashKV")
     header = json_fields.require_object(hash_kv.get("header") or {}, "The header of the hash")
-    return EndpointHash(
-        json_fields.require_string(entry.get("Endpoint"), "Endpoint"),
-        json_fields.parse_uint64(hash_kv.get("hash"), "hash"),
-        json_fields.parse_uint64(hash_kv.get("hash_revision") or header.get("revision"), "revision"),
-        -1
-        if hash_kv.get("compact_revision") == -1
-        else json_fields.parse_uint64(hash_kv.get("compact_revision"), "compact"),
-    )
+    endpoint = json_fields.require_string(entry.get("Endpoint"), "Endpoint")
+    key_hash = json_fields.parse_uint64(hash_kv.get("hash"), "hash")
+    revision = json_fields.parse_uint64(hash_kv.get("hash_revision") or header.get("revision"), "revision")
+    if hash_kv.get("compact_revision") == -1:  # never compacted
+        compacted = -1
+    else:
+        compacted = json_fields.parse_uint64(hash_kv.get("compact_revision"), "compact")
+    return EndpointHash(endpoint, key_hash, revision, compacted)

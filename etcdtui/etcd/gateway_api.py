@@ -18,6 +18,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.text import sanitize
 
 _GRPC_CODE_NAMES = {2: "unknown", 4: "deadline exceeded", 8: "resource exhausted", 14: "unavailable"}
+_GRPC_DEADLINE_EXCEEDED = 4
 _NOT_SERVED_STATUSES = frozenset({404, 405, 415, 426})
 
 
@@ -35,7 +36,7 @@ class GatewayError(EtcdTuiError):
         message = self.etcd_message.lower()
         if "no leader" in message or "leader changed" in message:
             return Fault.NO_LEADER
-        if "timed out" in message or "deadline" in message or self.code == 4:
+        if "timed out" in message or "deadline" in message or self.code == _GRPC_DEADLINE_EXCEEDED:
             return Fault.NO_QUORUM_READ
         return Fault.UNEXPECTED_RESPONSE
 
@@ -103,7 +104,7 @@ def check_read_response(response: HttpResponse) -> None:
 
 
 def parse_metrics(response: HttpResponse) -> bytes:
-    """Return the body of the metrics page, for ``make_metrics_request.parse_scrape``."""
+    """Return the body of the metrics page, for ``metrics.parse_scrape``."""
     if response.status != 200:
         raise _make_response_error(response, "the metrics page")
     return response.body
@@ -137,15 +138,14 @@ def _make_response_error(response: HttpResponse, request_name: str) -> EtcdTuiEr
         message = next((body[key] for key in ("error", "message") if isinstance(body.get(key), str)), "")
         code = body.get("code")
         # etcd's own "not found" starts with "etcdserver:"; this one is from the HTTP router (3.6 and newer).
-        unrouted = response.status == 404 and message == "Not Found"
-        if (message or isinstance(code, int)) and not unrouted:
+        is_router_error = response.status == 404 and message == "Not Found"
+        if (message or isinstance(code, int)) and not is_router_error:
             return GatewayError(request_name, response.status, code if type(code) is int else 0, message)
-    message = sanitize(response.body[:400].decode("utf-8", "replace").strip(), 120)
+    excerpt = sanitize(response.body[:400].decode("utf-8", "replace").strip(), 120)
+    capitalized_name = request_name[0].upper() + request_name[1:]
     if response.status in _NOT_SERVED_STATUSES:
         return NoGateway(
-            f"{request_name[0].upper()}{request_name[1:]} is not served there: {response.status} {message}.",
+            f"{capitalized_name} is not served there: {response.status} {excerpt}.",
             "etcd may serve HTTP on another port, or its gateway may be disabled.",
         )
-    return UnexpectedOutput(
-        f"{request_name[0].upper()}{request_name[1:]} was answered with {response.status}: {message}."
-    )
+    return UnexpectedOutput(f"{capitalized_name} was answered with {response.status}: {excerpt}.")

@@ -12,6 +12,7 @@ from etcdtui.text import sanitize
 MAX_HEADER_BYTES = 64 * 1024
 MAX_BODY_BYTES = 32 * 1024 * 1024
 _MAX_LINE_BYTES = 1024
+_MAX_TRAILER_LINES = 100
 _STATUS_LINE_PATTERN = re.compile(rb"HTTP/1\.[01] ([1-5]\d\d)(?: [^\r\n]*)?\Z")
 _CHUNK_SIZE_PATTERN = re.compile(rb"([0-9A-Fa-f]{1,8})[ \t]*(?:;.*)?\Z", re.DOTALL)
 _HEADER_NAME_PATTERN = re.compile(rb"[!#$%&'*+\-.^_`|~0-9A-Za-z]+\Z")
@@ -39,6 +40,8 @@ class HttpResponse:
     body: bytes = b""
 
 
+# A parser state consumes buffered bytes, appends any completed response to the list, and returns whether
+# parsing can continue without more data.
 _State = Callable[[list[HttpResponse]], bool]
 
 
@@ -98,7 +101,10 @@ class ResponseParser:
         return responses
 
     def take_partial_body(self) -> HttpResponse:
-        """Remove and return the body of a successful response so far, so that it can be any length."""
+        """Remove and return the body received so far, so that a long response need not fit in memory.
+
+        The body of an error response stays buffered, and an empty part is returned instead.
+        """
         if self._status != 200:
             return HttpResponse(200)
         part = HttpResponse(200, self._headers, bytes(self._body))
@@ -118,10 +124,11 @@ class ResponseParser:
         return responses
 
     def _parse_head(self, responses: list[HttpResponse]) -> bool:
+        """Parse the status line and the headers. Return False if more data is needed."""
         buffer = self._buffer
         if not buffer:
             return False
-        if buffer[:7] != b"HTTP/1."[: len(buffer)]:
+        if buffer[:7] != b"HTTP/1."[: len(buffer)]:  # the buffer may hold only part of that prefix
             raise self._make_not_http_error(bytes(buffer[:40]))
         end = buffer.find(b"\r\n\r\n", 0, MAX_HEADER_BYTES + 4)
         if end < 0:
@@ -135,7 +142,7 @@ class ResponseParser:
             raise self._make_not_http_error(status_line)
         headers = tuple(self._parse_header(line) for line in header_lines)
         status = int(match[1])
-        if status < 200:
+        if status < 200:  # an interim response, which is skipped
             if status == 101:
                 raise UnexpectedOutput("The server unexpectedly switched to another protocol.")
             return True
@@ -146,12 +153,12 @@ class ResponseParser:
 
     def _choose_body_state(self, responses: list[HttpResponse]) -> _State:
         """Return the parser state for the body of the current response. An empty body completes it."""
-        fields = dict(reversed(self._headers))
+        fields = dict(reversed(self._headers))  # the first of repeated headers wins
         if "close" in fields.get("connection", "").lower():
             self.closing = True
         encoding = fields.get("transfer-encoding", "").lower().strip()
         length = fields.get("content-length")
-        if self._status in (204, 304):
+        if self._status in (204, 304):  # these never have a body
             length, encoding = "0", ""
         if encoding == "chunked":
             return self._parse_chunk_size
@@ -162,7 +169,8 @@ class ResponseParser:
         if length is None:
             self.closing = True
             return self._parse_body_until_eof
-        if not (length.isascii() and length.isdigit() and len(length) <= 12) or int(length) > MAX_BODY_BYTES:
+        is_number = length.isascii() and length.isdigit() and len(length) <= 12
+        if not is_number or int(length) > MAX_BODY_BYTES:
             raise UnexpectedOutput(f"A response has the invalid length {sanitize(length, 40)!r}.")
         self._remaining_bytes = int(length)
         if self._remaining_bytes:
@@ -192,10 +200,12 @@ class ResponseParser:
         self._remaining_bytes = int(match[1], 16)
         if self._remaining_bytes > MAX_BODY_BYTES:
             raise UnexpectedOutput("A chunk of a response is too large.")
+        # A chunk of size 0 ends the body.
         self._state = self._parse_chunk if self._remaining_bytes else self._parse_trailer
         return True
 
     def _parse_chunk(self, responses: list[HttpResponse]) -> bool:
+        """Parse the data of a chunk and the line break after it. Return False if more data is needed."""
         if self._remaining_bytes:
             if not self._take_body_bytes(self._remaining_bytes):
                 return False
@@ -209,12 +219,13 @@ class ResponseParser:
         return True
 
     def _parse_trailer(self, responses: list[HttpResponse]) -> bool:
+        """Skip one line of the trailer. An empty line completes the response."""
         line = self._take_line()
         if line is None:
             return False
         if line:
             self._trailer_count += 1
-            if self._trailer_count > 100:
+            if self._trailer_count > _MAX_TRAILER_LINES:
                 raise UnexpectedOutput("The trailer of a response is too long.")
             return True
         self._finish_response(responses)
@@ -229,6 +240,7 @@ class ResponseParser:
         return not self._remaining_bytes
 
     def _take_line(self) -> bytes | None:
+        """Remove and return the next line from the buffer, or None if it is not complete yet."""
         end = self._buffer.find(b"\r\n", 0, _MAX_LINE_BYTES + 2)
         if end < 0:
             if len(self._buffer) > _MAX_LINE_BYTES:

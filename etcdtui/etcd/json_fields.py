@@ -121,10 +121,9 @@ def parse_endpoint_status(value: Any) -> EndpointStatus:
     member_id = parse_uint64(header.get("member_id"), "member_id")
     if not member_id or not version:
         raise UnexpectedOutput("The status is missing the member ID or the version.")
-    size, quota = (
-        parse_uint64(response.get("dbSize"), "dbSize"),
-        parse_uint64(response.get("dbSizeQuota"), "dbSizeQuota"),
-    )
+    size = parse_uint64(response.get("dbSize"), "dbSize")
+    quota = parse_uint64(response.get("dbSizeQuota"), "dbSizeQuota")
+    is_quota_known = quota > 0 and not reports_wrong_quota(version)
     return EndpointStatus(
         cluster_id=parse_uint64(header.get("cluster_id"), "cluster_id"),
         member_id=member_id,
@@ -140,7 +139,7 @@ def parse_endpoint_status(value: Any) -> EndpointStatus:
         errors=tuple(
             error.strip() for error in require_strings(response.get("errors"), "errors") if error.strip()
         ),
-        quota=None if reports_wrong_quota(version) else quota or None,
+        quota=quota if is_quota_known else None,
     )
 
 

@@ -192,17 +192,17 @@ _RULES = (
 def find_signatures(
     lines: Iterable[str], *, running: bool, now: float | None = None
 ) -> tuple[LogSignature, ...]:
-    """Return the known messages in ``lines`` (oldest first), ordered by weight, each with its last line.
+    """Return the known messages in ``lines``, most severe first, each with its latest line.
 
-    Only the last ``LOG_WINDOW_SECONDS`` count. They end at ``now`` (by the host's clock) for a running
-    process, and at the last line for one that has exited.
+    ``lines`` must be oldest first. Only the last ``LOG_WINDOW_SECONDS`` count. They end at ``now`` (by the
+    host's clock) for a running process, and at the last line for one that has exited.
     """
     messages = _parse_timed_messages(lines)
     times = [logged_at for logged_at, _ in messages if logged_at is not None]
-    end = now if running and now is not None else max(times, default=None)
+    window_end = now if running and now is not None else max(times, default=None)
     signatures: dict[str, LogSignature] = {}
     for logged_at, message in messages:
-        if end is not None and logged_at is not None and logged_at < end - LOG_WINDOW_SECONDS:
+        if window_end is not None and logged_at is not None and logged_at < window_end - LOG_WINDOW_SECONDS:
             continue
         rule = next((candidate for candidate in _RULES if candidate.pattern.search(message)), None)
         if rule is None:
@@ -220,8 +220,9 @@ def extract_message(line: str) -> str:
     entry = _parse_json_entry(line)
     if entry is not None:
         return _format_entry(entry)
-    truncated = _MESSAGE_PATTERN.search(line) if line.startswith("{") else None
-    return truncated[1] if truncated else line
+    # A truncated line is not valid JSON, but its message may be complete.
+    message_match = _MESSAGE_PATTERN.search(line) if line.startswith("{") else None
+    return message_match[1] if message_match else line
 
 
 def _parse_timed_messages(lines: Iterable[str]) -> list[tuple[float | None, str]]:
@@ -234,8 +235,8 @@ def _parse_timed_messages(lines: Iterable[str]) -> list[tuple[float | None, str]
             last_time = parse_time(entry.get("ts")) or last_time
             messages.append((last_time, _format_entry(entry)))
         else:
-            match = _TIMESTAMP_PATTERN.match(line)
-            last_time = (parse_time(match[0]) if match else None) or last_time
+            if match := _TIMESTAMP_PATTERN.match(line):
+                last_time = parse_time(match[0]) or last_time
             messages.append((last_time, line))
     return messages
 
@@ -256,6 +257,7 @@ def _format_entry(entry: dict[str, object]) -> str:
 
 
 def parse_time(timestamp: object) -> float | None:
+    """Convert a number or an ISO 8601 string to epoch seconds, or return None. The default zone is UTC."""
     if isinstance(timestamp, int | float) and not isinstance(timestamp, bool):
         return float(timestamp)
     if not isinstance(timestamp, str):

@@ -84,20 +84,18 @@ def parse_scrape(page: bytes | str, taken_at: float) -> Scrape:
     gauges: dict[str, float] = {}
     calls: Counter[tuple[str, str]] = Counter()
     for name, labels, value in _parse_samples(data[:_MAX_PAGE_BYTES]):
-        metric, method = _HISTOGRAM_BY_BUCKET_NAME.get(name), labels.get("grpc_method", "")
-        if metric is None:
-            if name in _SCALAR_METRICS and method in ("", "Snapshot"):
-                gauges[name] = value
-            elif name == GRPC_CALLS_METRIC and len(calls) < _MAX_SERIES:
-                calls[method, labels.get("grpc_code", "")] += _to_count(value) or 0
-            continue
-        bound = _parse_float(labels.get("le", ""))
-        if (
-            bound is not None
-            and len(buckets) < _MAX_SERIES
-            and (metric != GRPC_LATENCY_METRIC or method in _TIMED_METHODS)
-        ):
-            buckets.setdefault((metric, labels.get("To", method)), {})[bound] = value
+        histogram = _HISTOGRAM_BY_BUCKET_NAME.get(name)
+        method = labels.get("grpc_method", "")
+        if histogram is not None:
+            bound = _parse_float(labels.get("le", ""))
+            is_needed = histogram != GRPC_LATENCY_METRIC or method in _TIMED_METHODS
+            if bound is not None and is_needed and len(buckets) < _MAX_SERIES:
+                peer_or_method = labels.get("To", method)
+                buckets.setdefault((histogram, peer_or_method), {})[bound] = value
+        elif name in _SCALAR_METRICS and method in ("", "Snapshot"):  # see SENT_MESSAGES_METRIC
+            gauges[name] = value
+        elif name == GRPC_CALLS_METRIC and len(calls) < _MAX_SERIES:
+            calls[method, labels.get("grpc_code", "")] += _to_count(value) or 0
     histograms = {key: tuple(sorted(bounds.items())) for key, bounds in buckets.items()}
     return Scrape(taken_at, MappingProxyType(histograms), MappingProxyType(gauges), MappingProxyType(calls))
 
@@ -111,11 +109,13 @@ def compute_disk_metrics(before: Scrape | None, after: Scrape, oldest: Scrape | 
     if before is not None and has_restarted(before, after):
         before = oldest = None
     window = None if before is None else max(0.0, after.taken_at - before.taken_at)
-    fsync, commit = (
-        _get_histogram_increase(before, after, FSYNC_METRIC),
-        _get_histogram_increase(before, after, COMMIT_METRIC),
-    )
-    peers, calls = tuple(_measure_peer_round_trips(oldest, after)), _count_calls(before, after)
+    fsync = _get_histogram_increase(before, after, FSYNC_METRIC)
+    commit = _get_histogram_increase(before, after, COMMIT_METRIC)
+    peers = tuple(_measure_peer_round_trips(oldest, after))
+    calls = _count_calls(before, after)
+    requests_per_second = None
+    if window and after.calls:
+        requests_per_second = sum(method_calls.count for method_calls in calls) / window
     return DiskMetrics(
         fsync_p99=estimate_quantile(fsync, 0.99),
         commit_p99=estimate_quantile(commit, 0.99),
@@ -124,9 +124,7 @@ def compute_disk_metrics(before: Scrape | None, after: Scrape, oldest: Scrape | 
         quota=_to_count(after.gauges.get(QUOTA_METRIC)) or None,
         window=window,
         started=_to_count(after.gauges.get(START_TIME_METRIC)) or None,
-        requests_per_second=sum(method_calls.count for method_calls in calls) / window
-        if window and after.calls
-        else None,
+        requests_per_second=requests_per_second,
         peers=peers,
         fsync=_summarize_histogram(fsync, _get_counter_increase(before, after, f"{FSYNC_METRIC}_sum")),
         commit=_summarize_histogram(commit),
@@ -143,48 +141,61 @@ def estimate_quantile(buckets: Buckets, fraction: float) -> float | None:
 
     Returns None for a histogram without samples.
     """
-    total = buckets[-1][1] if buckets else 0.0
+    total = _count_samples(buckets)
     if not total > 0 or not math.isfinite(total):
         return None
     rank = fraction * total
-    lower, count_below = 0.0, 0.0
+    lower_bound, count_below = 0.0, 0.0
     for bound, count in buckets:
         if count >= rank:
-            if math.isinf(bound):
-                return lower or None
+            if math.isinf(bound):  # the last bucket has no upper bound to interpolate to
+                return lower_bound or None
             count_in_bucket = count - count_below
-            return lower + (bound - lower) * (
-                (rank - count_below) / count_in_bucket if count_in_bucket > 0 else 1.0
-            )
-        lower, count_below = bound, count
+            position_in_bucket = (rank - count_below) / count_in_bucket if count_in_bucket > 0 else 1.0
+            return lower_bound + (bound - lower_bound) * position_in_bucket
+        lower_bound, count_below = bound, count
     return None
 
 
+def _count_samples(buckets: Buckets) -> float:
+    """Return the number of samples in a histogram, which is the cumulative count of its last bucket."""
+    if not buckets:
+        return 0.0
+    _, count = buckets[-1]
+    return count
+
+
 def _get_counter_increase(before: Scrape | None, after: Scrape, counter: str) -> float:
-    increase = after.gauges.get(counter, 0.0) - (before.gauges.get(counter, 0.0) if before else 0.0)
+    earlier = before.gauges.get(counter, 0.0) if before else 0.0
+    increase = after.gauges.get(counter, 0.0) - earlier
     return increase if math.isfinite(increase) and increase > 0 else 0.0
 
 
 def _measure_traffic(before: Scrape | None, after: Scrape, window: float) -> Traffic:
-    sent, received, puts, paused_ms, _, snapshot_messages = (
-        _get_counter_increase(before, after, name) / window for name in _TRAFFIC_METRICS
-    )
+    def compute_rate(counter: str) -> float:
+        return _get_counter_increase(before, after, counter) / window
+
     return Traffic(
-        sent,
-        received,
-        puts,
-        paused_ms / 1000,
-        snapshot_messages > 0,
-        after.gauges.get(DEFRAG_INFLIGHT_METRIC) == 1,
+        sent=compute_rate(SENT_BYTES_METRIC),
+        received=compute_rate(RECEIVED_BYTES_METRIC),
+        writes=compute_rate(PUTS_METRIC),
+        compacting=compute_rate(COMPACTION_PAUSE_METRIC) / 1000,  # the metric is in milliseconds
+        snapshot=compute_rate(SENT_MESSAGES_METRIC) > 0,
+        defragmenting=after.gauges.get(DEFRAG_INFLIGHT_METRIC) == 1,
     )
 
 
 def _summarize_histogram(buckets: Buckets, total_seconds: float = 0.0) -> Timing:
-    count = _to_count(buckets[-1][1]) if buckets else None
+    count = _to_count(_count_samples(buckets))
     if not count:
         return Timing()
-    tail = estimate_quantile(buckets, min(0.99, (count - 2.5) / count)) if count >= 3 else None
-    return Timing(count, estimate_quantile(buckets, 0.5) or 0.0, tail or 0.0, total_seconds / count)
+    tail = None
+    if count >= 3:
+        # The p99 is capped at the third slowest sample, so that a single stall does not determine it.
+        third_slowest_fraction = (count - 2.5) / count
+        tail = estimate_quantile(buckets, min(0.99, third_slowest_fraction))
+    median = estimate_quantile(buckets, 0.5)
+    return Timing(count=count, median=median or 0.0, tail=tail or 0.0, mean=total_seconds / count)
 
 
 def _get_histogram_increase(before: Scrape | None, after: Scrape, metric: str, label: str = "") -> Buckets:
@@ -201,12 +212,15 @@ def _measure_peer_round_trips(before: Scrape | None, after: Scrape) -> Iterator[
 
 
 def _count_calls(before: Scrape | None, after: Scrape) -> tuple[MethodCalls, ...]:
+    """Count the calls and the failed calls of each gRPC method between two scrapes."""
     counts: Counter[str] = Counter()
     failed: Counter[str] = Counter()
     for (method, code), total in after.calls.items():
-        increase = max(0, total - (before.calls.get((method, code), 0) if before else 0))
+        earlier = before.calls.get((method, code), 0) if before else 0
+        increase = max(0, total - earlier)
         counts[method] += increase
-        failed[method] += increase if _FAILURE_CODE_PATTERN.fullmatch(code) else 0
+        if _FAILURE_CODE_PATTERN.fullmatch(code):
+            failed[method] += increase
     return tuple(
         MethodCalls(method, count, failed[method]) for method, count in sorted(counts.items()) if count
     )
@@ -224,22 +238,25 @@ def _subtract_buckets(before: Buckets, after: Buckets) -> Buckets:
 
 def has_restarted(before: Scrape, after: Scrape) -> bool:
     """Return whether the two scrapes come from different processes."""
-    old_start, new_start = before.gauges.get(START_TIME_METRIC), after.gauges.get(START_TIME_METRIC)
+    old_start = before.gauges.get(START_TIME_METRIC)
+    new_start = after.gauges.get(START_TIME_METRIC)
     if old_start is not None and new_start is not None:
         return abs(old_start - new_start) > 0.5
+    # Without start times, a histogram that has lost samples reveals the restart.
     return any(
-        after.histograms[key][-1][1] < buckets[-1][1]
+        _count_samples(after.histograms[key]) < _count_samples(buckets)
         for key, buckets in before.histograms.items()
         if key in after.histograms
     )
 
 
 def _parse_samples(page: bytes) -> Iterator[tuple[str, Mapping[str, str], float]]:
+    """Yield the name, labels and value of each valid line of the metrics that etcdtui uses."""
     for line in page.split(b"\n"):
-        # Nearly all of the 700 pairs of method and code never occur.
-        if not line.startswith(_PREFIXES) or (
-            line.endswith(b"} 0") and line.startswith(GRPC_CALLS_METRIC.encode())
-        ):
+        if not line.startswith(_PREFIXES):
+            continue
+        # Skip call counters at zero: nearly all of the 700 pairs of method and code never occur.
+        if line.endswith(b"} 0") and line.startswith(GRPC_CALLS_METRIC.encode()):
             continue
         text = line[:2000].decode("utf-8", "replace").strip()
         if "{" in text:
@@ -249,7 +266,8 @@ def _parse_samples(page: bytes) -> Iterator[tuple[str, Mapping[str, str], float]
         else:
             name, _, tail = text.partition(" ")
             labels = {}
-        value = _parse_float(tail.split()[0]) if tail.split() else None
+        fields = tail.split()  # the value, and optionally a timestamp
+        value = _parse_float(fields[0]) if fields else None
         if labels is not None and value is not None and not math.isnan(value):
             yield name, labels, value
 

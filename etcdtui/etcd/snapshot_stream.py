@@ -20,7 +20,9 @@ SNAPSHOT_REQUEST: Final = HttpRequest("POST", "/v3/maintenance/snapshot", b"{}")
 
 def decode_snapshot(body: Iterable[bytes]) -> Iterator[bytes]:
     """Yield the database in chunks, without its digest. Raises UnexpectedOutput if invalid or incomplete."""
-    digest, partial_line, last_chunk = hashlib.sha256(), b"", b""
+    digest = hashlib.sha256()
+    partial_line = b""
+    last_chunk = b""  # held back until another one follows, because the final chunk is the digest
     for data in body:
         *lines, partial_line = (partial_line + data).split(b"\n")
         if len(partial_line) > MAX_BODY_BYTES:

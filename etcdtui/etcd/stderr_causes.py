@@ -176,11 +176,9 @@ def find_cause(stderr: str) -> Problem | None:
 
 def choose_error_class(problem: Problem) -> type[errors.EtcdTuiError]:
     """Return the exception class to raise for a cause that ``find_cause`` returned."""
-    return (
-        errors.ClientCertificateInvalid
-        if problem.caused_by_query_host
-        else _ERROR_BY_FAULT.get(problem.fault, errors.Unreachable)
-    )
+    if problem.caused_by_query_host:
+        return errors.ClientCertificateInvalid
+    return _ERROR_BY_FAULT.get(problem.fault, errors.Unreachable)
 
 
 def find_last_error_line(stderr: str, limit: int = 200) -> str:
@@ -193,7 +191,8 @@ def find_last_error_line(stderr: str, limit: int = 200) -> str:
 
 def _extract_messages(stderr: str) -> list[str]:
     """Return the lines of the output without warnings, with zap JSON reduced to its message and error."""
-    lines = sanitize_lines(stderr[-64_000:], 16_000)[-_MAX_LINES:]
+    stderr_tail = stderr[-64_000:]
+    lines = sanitize_lines(stderr_tail, 16_000)[-_MAX_LINES:]
     return [
         _extract_zap_message(line) if line.startswith("{") else line
         for line in lines
@@ -214,7 +213,10 @@ def _extract_zap_message(line: str) -> str:
 
 def _extract_reason(line: str) -> str:
     """Return the reason in a gRPC or openssl error line, without thread, code, library and source line."""
+    # openssl prints THREAD:error:CODE:LIBRARY:FUNCTION:REASON:FILE:LINE:DETAIL.
     reason = re.sub(r"^[0-9A-Fa-f]+:error:[0-9A-Fa-f]+:", "", line.strip())
     reason = re.sub(r"^[^:]*:[^:]*:([^:]+):\S+\.[ch]:\d+:.*$", r"\1", reason)
-    match = re.search(r'desc = "?(transport: )?(authentication handshake failed: )?([^"]+)', reason)
-    return sanitize(match[3] if match else reason, 160).strip().rstrip(".")
+    grpc_match = re.search(r'desc = "?(?:transport: )?(?:authentication handshake failed: )?([^"]+)', reason)
+    if grpc_match:
+        reason = grpc_match[1]
+    return sanitize(reason, 160).strip().rstrip(".")

@@ -87,13 +87,16 @@ def start_job(
     runner: Runner, job: Job, timeout: float, *, started_by: str = ""
 ) -> Literal["started", "already"]:
     """Start ``job`` unless its record exists. Raises CommandFailed and the errors of ``Runner.run``."""
-    owner = " ".join((started_by or f"{get_user_name()}@{socket.gethostname()}").split())
+    raw_owner = started_by or f"{get_user_name()}@{socket.gethostname()}"
+    owner = " ".join(raw_owner.split())  # it is stored as a single line
     # The script runs with the command's sudo. A second one would write its warnings into the job's output.
-    result = _run_job_script(runner, job, "start", (owner, *split_sudo_prefix(job.argv)[1]), timeout)
+    _, command = split_sudo_prefix(job.argv)
+    result = _run_job_script(runner, job, "start", (owner, *command), timeout)
     tokens = result.stdout_text().split()
-    if result.ok and tokens and tokens[-1] == "started":
+    outcome = tokens[-1] if result.ok and tokens else ""  # the script prints it last
+    if outcome == "started":
         return "started"
-    if result.ok and tokens and tokens[-1] == "already":
+    if outcome == "already":
         return "already"
     raise _make_job_error(runner, job, f"the job {job.id} was not started in {job.directory}", result)
 
@@ -116,16 +119,14 @@ def poll_job(
     fields, body = _parse_response(runner, job, result, f"the state of the job {job.id} cannot be read")
     try:
         state, status, start_field, now, end_field, stdout_length, stderr_length, more, measured = fields
-        stdout, stderr = (
-            body[: int(stdout_length)],
-            body[int(stdout_length) : int(stdout_length) + int(stderr_length)],
-        )
-        if len(body) != int(stdout_length) + int(stderr_length):
+        stdout_end = int(stdout_length)
+        if len(body) != stdout_end + int(stderr_length):
             raise ValueError
+        stdout, stderr = body[:stdout_end], body[stdout_end : stdout_end + int(stderr_length)]
         started_at = _parse_optional_int(start_field)
-        measured_until = (
-            _parse_optional_int(end_field) if _parse_optional_int(end_field) is not None else int(now)
-        )
+        finished_at = _parse_optional_int(end_field)
+        elapsed_until = int(now) if finished_at is None else finished_at
+        elapsed = None if started_at is None else max(0, elapsed_until - started_at)
         return JobState(
             state=_JOB_PHASES[state],
             status=_parse_optional_int(status),
@@ -135,9 +136,7 @@ def poll_job(
             stderr_offset=stderr_offset + len(stderr),
             has_more_output=more == "1",
             started=started_at,
-            elapsed=max(0, measured_until - started_at)
-            if started_at is not None and measured_until is not None
-            else None,
+            elapsed=elapsed,
             measured_bytes=_parse_optional_int(measured),
         )
     except (ValueError, KeyError) as exc:
@@ -183,7 +182,8 @@ def _run_job_script(
 ) -> CommandResult:
     # With a trailing slash the host would follow a symbolic link instead of checking it.
     args = ("sh", "-c", load_script(f"jobs/{script_name}"), "etcdtui-job", job.directory.rstrip("/"), job.id)
-    return runner.run((*split_sudo_prefix(job.argv)[0], *args, *arguments), timeout=timeout)
+    sudo, _ = split_sudo_prefix(job.argv)
+    return runner.run((*sudo, *args, *arguments), timeout=timeout)
 
 
 def _parse_response(
@@ -194,9 +194,8 @@ def _parse_response(
         raise _make_job_error(runner, job, failure_text, result)
     if _RESPONSE_MARKER not in result.stdout:
         raise _make_parse_error(runner, result)
-    line, _, body = result.stdout[result.stdout.index(_RESPONSE_MARKER) + len(_RESPONSE_MARKER) :].partition(
-        b"\n"
-    )
+    _, _, response = result.stdout.partition(_RESPONSE_MARKER)
+    line, _, body = response.partition(b"\n")
     return line.decode("ascii", "replace").split(), body
 
 

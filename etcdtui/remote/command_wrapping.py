@@ -98,11 +98,9 @@ def wrap_to_exit_on_eof(argv: Sequence[str]) -> tuple[str, ...]:
 def wrap_with_markers(argv: Sequence[str]) -> tuple[str, ...]:
     """Wrap ``argv`` so that both of its outputs are enclosed in markers, for ``MarkerFilter``."""
     sudo, command = split_sudo_prefix(argv)
-    return (
-        (*sudo, "sh", "-c", _MARKER_SCRIPT, START_MARKER.decode().strip(), *command)
-        if command
-        else tuple(argv)
-    )
+    if not command:
+        return tuple(argv)
+    return (*sudo, "sh", "-c", _MARKER_SCRIPT, START_MARKER.decode().strip(), *command)
 
 
 class MarkerFilter:
@@ -111,7 +109,9 @@ class MarkerFilter:
     MAX_PREAMBLE_BYTES = 65536
 
     def __init__(self, *, marked: bool = True) -> None:
-        self._marked, self.started, self._finished = marked, not marked, False
+        self._marked = marked
+        self.started = not marked  # output without markers belongs to the command from the first byte
+        self._finished = False
         # Holds everything before the start marker, and later any bytes that may be the start of the end
         # marker.
         self._buffer = b""
@@ -134,11 +134,13 @@ class MarkerFilter:
         if marker:
             self._buffer = b""
             return printed
-        overlap = next(
-            (length for length in range(len(END_MARKER) - 1, 0, -1) if data.endswith(END_MARKER[:length])), 0
-        )
-        self._buffer = data[len(data) - overlap :]
-        return data[: len(data) - overlap] if overlap else data
+        # The end marker may be split across two reads, so hold back what could be its beginning.
+        for length in range(len(END_MARKER) - 1, 0, -1):
+            if data.endswith(END_MARKER[:length]):
+                self._buffer = data[-length:]
+                return data[:-length]
+        self._buffer = b""
+        return data
 
     def flush(self) -> bytes:
         """Return the buffered bytes at the end. If the command never started, that is all of the output."""
@@ -163,7 +165,8 @@ class CommandOutputFilter:
     MAX_STDERR_BYTES = 65536
 
     def __init__(self, *, marked: bool = True) -> None:
-        self._stdout_filter, self._stderr_filter = MarkerFilter(marked=marked), MarkerFilter(marked=marked)
+        self._stdout_filter = MarkerFilter(marked=marked)
+        self._stderr_filter = MarkerFilter(marked=marked)
         self._stderr = bytearray()
 
     def feed(self, out: bytes, err: bytes) -> bytes:

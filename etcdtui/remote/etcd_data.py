@@ -33,15 +33,17 @@ class DatabaseOnDisk:
 
 
 class RemotePages(PageReader):
-    """The database at ``path`` on a host. Reading raises Unreadable and the Runner's errors."""
+    """The database at ``path`` on a host. Reading raises UnreadableDatabase and the Runner's errors."""
 
     def __init__(self, runner: Runner, sudo: Sequence[str], path: str, size: int) -> None:
         self._runner, self._sudo, self._path, self.size = runner, tuple(sudo), path, size
 
     def read(self, offset: int, length: int) -> bytes:
+        """Return ``length`` bytes at ``offset``. The host reads the whole sectors that contain them."""
         if offset < 0 or length < 0 or offset + length > self.size:
             raise DamagedDatabase(f"The file ends at byte {self.size}, but byte {offset + length} is needed.")
-        first_sector, end_sector = offset // SECTOR_BYTES, -(-(offset + length) // SECTOR_BYTES)
+        first_sector, offset_in_sector = divmod(offset, SECTOR_BYTES)
+        end_sector = (offset + length + SECTOR_BYTES - 1) // SECTOR_BYTES  # rounded up
         args = (
             "sh",
             "-c",
@@ -52,7 +54,7 @@ class RemotePages(PageReader):
             str(end_sector - first_sector),
         )
         result = self._runner.run((*self._sudo, *args), timeout=READ_TIMEOUT)
-        data = result.stdout[offset - first_sector * SECTOR_BYTES :][:length]
+        data = result.stdout[offset_in_sector : offset_in_sector + length]
         if not result.ok or len(data) < length:
             raise UnreadableDatabase(f"{self._path} on {self._runner.host} cannot be read at byte {offset}.")
         return data
@@ -61,7 +63,8 @@ class RemotePages(PageReader):
 def read_database_position(runner: Runner, sudo: Sequence[str], data_dir: str) -> DatabaseOnDisk:
     """Return the position of the database in etcd's data directory.
 
-    Raises NotFound if there is no database, and also Damaged, Unreadable and the Runner's errors.
+    Raises NotFound if there is no database, and also DamagedDatabase, UnreadableDatabase and the Runner's
+    errors.
     """
     for attempts_left in reversed(range(MAX_READ_ATTEMPTS)):
         size, modified_at = _stat_database(runner, sudo, data_dir)
@@ -80,6 +83,7 @@ def read_database_position(runner: Runner, sudo: Sequence[str], data_dir: str) -
 
 
 def _stat_database(runner: Runner, sudo: Sequence[str], data_dir: str) -> tuple[int, float]:
+    """Return the size and the mtime of the database. Raises CommandFailed, or NotFound if there is none."""
     result = runner.run(
         (*sudo, "sh", "-c", _STAT_DATABASE_SCRIPT, "etcdtui-database", data_dir), timeout=READ_TIMEOUT
     )
@@ -91,4 +95,5 @@ def _stat_database(runner: Runner, sudo: Sequence[str], data_dir: str) -> tuple[
     database = _DATABASE_LINE_PATTERN.search(output)
     if database is None:
         raise NotFound(f"There is no etcd database in {data_dir} on {runner.host}.")
-    return int(database[1]), float(database[2])
+    size, modified_at = database.groups()
+    return int(size), float(modified_at)

@@ -60,8 +60,8 @@ class GatewayPipe:
         self._host = runner.host
         self._clock = clock
         self._parser = ResponseParser()
-        self._waiting: deque[int] = deque()
-        self._ready: deque[PipeResponse] = deque()
+        self._waiting: deque[int] = deque()  # indexes of the requests that have no response yet
+        self._ready: deque[PipeResponse] = deque()  # received, but not yet delivered
         self._sent_at = 0.0
         self._closed = False
         self._lost = False  # closed while responses were outstanding
@@ -96,7 +96,8 @@ class GatewayPipe:
         if self.pending_count:
             raise ValueError("responses to the last requests are still outstanding: use receive_responses()")
         self._check_open()
-        data = encode_requests(requests, self.endpoint.partition("://")[2] or self.endpoint)
+        host_header = self.endpoint.partition("://")[2] or self.endpoint  # without the scheme
+        data = encode_requests(requests, host_header)
         try:
             self._stream.send(data, timeout)
         except TimedOut as exc:
@@ -155,7 +156,10 @@ class GatewayPipe:
                 raise self._last_error
 
     def _read_and_parse(self, timeout: float) -> None:
-        """Read the next bytes from the stream and parse them."""
+        """Read the next bytes and queue the responses that they complete.
+
+        Any error other than a timeout closes the pipe.
+        """
         self._check_open()
         try:
             data = self._stream.receive(timeout)
@@ -182,9 +186,11 @@ class GatewayPipe:
             raise self._close_after_exit()
 
     def _queue_responses(self, responses: Sequence[HttpResponse], arrived_at: float) -> None:
+        """Match each response to the oldest unanswered request, and queue it for delivery."""
         for response in responses:
             try:
-                # In this order, so that ``close`` in another thread always finds it outstanding.
+                # Append before removing, so that ``close`` in another thread always sees the request as
+                # pending.
                 self._ready.append(PipeResponse(self._waiting[0], response, arrived_at - self._sent_at))
                 self._waiting.popleft()
             except IndexError:
@@ -232,6 +238,7 @@ class GatewayPipe:
         return self._last_error
 
     def _diagnose_exit(self, error: EtcdTuiError | None) -> EtcdTuiError:
+        """Wait briefly for the command's exit code and standard error, and return the error they show."""
         stream = self._stream
         deadline = self._clock() + STDERR_TIMEOUT
         # Standard error arrives with the output: a command that ended early has already printed its reason.
@@ -244,13 +251,14 @@ class GatewayPipe:
         problem = find_cause(stderr)
         if problem is not None:
             return self._make_problem_error(problem, stderr, status)
-        if status in (126, 127):
+        if status in (126, 127):  # the shell's codes for "not executable" and "not found"
             return CommandFailed(
                 f"openssl could not be run on {self._host}: {find_last_error_line(stderr) or 'not found'}.",
                 argv=self._argv,
                 status=status,
                 stderr=stderr[-2000:],
             )
+        # openssl prints "depth=" during the TLS handshake, so the connection itself worked.
         if not self.is_warm and error is None and "depth=" in stderr:
             return NoGateway(
                 f"{self._label} accepts the connection but closes it at the first HTTP request.",
@@ -261,7 +269,8 @@ class GatewayPipe:
         return ConnectionDropped(f"{self._label} closed the connection{detail}.")
 
     def _make_problem_error(self, problem: Problem, stderr: str, status: int | None) -> EtcdTuiError:
-        prefix = f"On {self._host}" if problem.fault in (Fault.LOGIN, Fault.NO_TOOLS) else f"{self._label}:"
+        is_host_problem = problem.fault in (Fault.LOGIN, Fault.NO_TOOLS)
+        prefix = f"On {self._host}" if is_host_problem else f"{self._label}:"
         message = f"{prefix} {problem.message}."
         if problem.fault is Fault.NO_TOOLS:
             code = -1 if status is None else status

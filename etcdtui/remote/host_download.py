@@ -128,6 +128,7 @@ def compute_digest_on_host(runner: Runner, sudo: Sequence[str], path: str) -> st
 
 
 def _count_missing_bytes(source: HostFileSpec, directory: Path) -> int:
+    """Return how many bytes are left to download, counting a complete or partial local file."""
     for name in (source.name, f"{source.name}.part"):
         with contextlib.suppress(OSError):
             return max(0, source.size - (directory / name).stat().st_size)
@@ -143,15 +144,18 @@ class _HostFileSource:
         self, runner: Runner, sudo: Sequence[str], source: HostFileSpec, retry_timeout: float
     ) -> None:
         self._runner, self._sudo, self._path, self._retry_timeout = runner, sudo, source.path, retry_timeout
-        self.location, self.name, self.size, self.sha256 = (
-            runner.host,
-            source.name,
-            source.size,
-            source.sha256,
-        )
-        self._version = self._digest = ""
+        self.location = runner.host
+        self.name = source.name
+        self.size = source.size
+        self.sha256 = source.sha256
+        self._version = ""  # the mtime and inode when the file was first checked
+        self._digest = ""
 
     def read(self, start: int) -> OffsetBlocks:
+        """Yield the file from byte ``start`` as (offset, block), and check that it does not change meanwhile.
+
+        While no data arrives, empty blocks are yielded so that the caller can cancel.
+        """
         if not self._version:
             self._check_unchanged()
         # A snapshot contains its own digest, so the host computes one only if that does not match.
@@ -168,19 +172,19 @@ class _HostFileSource:
                     block = stream.receive(_CANCEL_POLL_INTERVAL)
                 except TimedOut as exc:
                     # Short waits, to notice a cancellation; only a long silence counts as a timeout.
-                    limit = (
-                        _DIGEST_TIMEOUT if digest_mode == "sum" and offset == self.size else _STALL_TIMEOUT
-                    )
+                    is_computing_digest = digest_mode == "sum" and offset == self.size
+                    limit = _DIGEST_TIMEOUT if is_computing_digest else _STALL_TIMEOUT
                     if time.monotonic() - last_received_at >= limit:
                         raise TimedOut(f"{self.location} sent nothing for {limit:g} s.", exc.hint) from exc
                     yield offset, b""
                     continue
                 if not block:
                     break
-                if offset + len(block) > self.size:
+                if offset + len(block) > self.size:  # the file may have grown
                     self._check_unchanged()
                 yield offset, block
-                offset, last_received_at = offset + len(block), time.monotonic()
+                offset += len(block)
+                last_received_at = time.monotonic()
             stderr = stream.stderr()
         self._check_unchanged()
         if offset < self.size and _find_error_line(stderr):
@@ -192,6 +196,9 @@ class _HostFileSource:
         return self._digest or compute_digest_on_host(self._runner, self._sudo, self._path)
 
     def choose_retry_delay(self, error: EtcdTuiError, failures: int, silence: float) -> float:
+        """Return the seconds to wait before the next attempt. Raises if retrying is pointless or has timed
+        out.
+        """
         if not isinstance(error, Unreachable):
             raise error
         if silence >= self._retry_timeout:
@@ -233,10 +240,11 @@ class _HostFileSource:
 
 def _find_error_line(stderr: bytes) -> str:
     """Return the last line of standard error that is an error message, or an empty string."""
-    lines = [line.strip() for line in stderr.decode("utf-8", "replace").splitlines()]
-    return next(
-        (sanitize(line, 200) for line in reversed(lines) if line and not _NOISE_PATTERN.search(line)), ""
-    )
+    for raw_line in reversed(stderr.decode("utf-8", "replace").splitlines()):
+        line = raw_line.strip()
+        if line and not _NOISE_PATTERN.search(line):
+            return sanitize(line, 200)
+    return ""
 
 
 def _make_read_error(host: str, path: str, stderr: str) -> CommandFailed | SudoRefused:

@@ -40,7 +40,8 @@ class LocalRunner:
         """
         deadline = time.monotonic() + timeout
         command: Sequence[str] = argv
-        if command_wrapping.split_sudo_prefix(argv)[0]:
+        sudo, _ = command_wrapping.split_sudo_prefix(argv)
+        if sudo:
             # Only a process inside sudo can kill what sudo started. sudo also prints messages of its own.
             command = command_wrapping.wrap_with_markers(
                 command_wrapping.wrap_with_timeout(argv, timeout, _has_gnu_timeout())
@@ -50,17 +51,17 @@ class LocalRunner:
         with self._start_process(command) as process:
             timeout_error = make_timeout_error(self.host, argv, timeout)
             unsent = process.write_input(unsent)
-            if not len(unsent):
+            if not unsent:
                 process.close_input()
             while not process.is_output_closed:
-                ready = process.wait_for_io(deadline, writing=bool(len(unsent)))
+                ready = process.wait_for_io(deadline, writing=bool(unsent))
                 if process.stopped:
                     raise self._make_closed_error()
                 if not ready:
                     raise timeout_error
-                if len(unsent):
+                if unsent:
                     unsent = process.write_input(unsent)
-                    if not len(unsent):
+                    if not unsent:
                         process.close_input()
                 capture.add(*process.read_output())
             status = process.wait_for_exit(max(deadline, time.monotonic() + EXIT_GRACE_SECONDS))
@@ -73,12 +74,10 @@ class LocalRunner:
             return capture.make_result(status)
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> LocalStream:
-        uses_sudo = bool(command_wrapping.split_sudo_prefix(argv)[0])
-        return LocalStream(
-            self._start_process(command_wrapping.wrap_with_markers(argv) if uses_sudo else argv),
-            self.host,
-            marked=uses_sudo,
-        )
+        sudo, _ = command_wrapping.split_sudo_prefix(argv)
+        # The markers separate sudo's own messages from the command's output.
+        command = command_wrapping.wrap_with_markers(argv) if sudo else argv
+        return LocalStream(self._start_process(command), self.host, marked=bool(sudo))
 
     def reconnect(self) -> None:
         """Do nothing, because there is no connection."""
@@ -91,6 +90,7 @@ class LocalRunner:
             process.close()
 
     def _start_process(self, argv: Sequence[str]) -> LocalProcess:
+        """Start a process and track it for ``close``. Raises Unreachable if it cannot be started."""
         with self._lock:
             if self._closed:
                 raise self._make_closed_error()
@@ -120,12 +120,10 @@ class LocalRunner:
 def _has_gnu_timeout() -> bool:
     """Return whether ``TIMEOUT_PROBE_COMMAND`` succeeds on this machine."""
     try:
-        return (
-            subprocess.run(command_wrapping.TIMEOUT_PROBE_COMMAND, capture_output=True, timeout=5).returncode
-            == 0
-        )
+        result = subprocess.run(command_wrapping.TIMEOUT_PROBE_COMMAND, capture_output=True, timeout=5)
     except (OSError, subprocess.TimeoutExpired):
         return False
+    return result.returncode == 0
 
 
 class LocalStream:
@@ -142,7 +140,7 @@ class LocalStream:
             unsent = self._process.write_input(unsent)
             if self._process.input_closed or self._process.stopped:
                 raise Unreachable(f"The command on {self._host} has exited.")
-            if not len(unsent):
+            if not unsent:
                 return
             if not self._process.wait_until_writable(deadline):
                 raise TimedOut(f"{self._host} accepted no more input within {timeout:g} s.")

@@ -42,11 +42,9 @@ class LocalProcess:
         # A byte in this pipe wakes the reader and the writer for good. The descriptors are closed only
         # while neither of them is using one.
         self._wakeup_read_fd, self._wakeup_write_fd = os.pipe()
-        self._read_lock, self._write_lock, self._stop_lock = (
-            threading.Lock(),
-            threading.Lock(),
-            threading.Lock(),
-        )
+        self._read_lock = threading.Lock()
+        self._write_lock = threading.Lock()
+        self._stop_lock = threading.Lock()
         self._open_output_fds = {self._stdout_fd, self._stderr_fd}
         self._stdin_open = True
         self._closed = False
@@ -89,12 +87,13 @@ class LocalProcess:
         with self._write_lock:
             try:
                 while len(data) and not self.input_closed and not self.stopped:
-                    data = data[os.write(self._stdin_fd, data[:PIPE_CHUNK_BYTES]) :]
+                    written_bytes = os.write(self._stdin_fd, data[:PIPE_CHUNK_BYTES])
+                    data = data[written_bytes:]
             except BlockingIOError:
                 return data
             except OSError:  # a command may exit without reading its input
                 self.input_closed = True
-            return data[len(data) :] if self.input_closed else data
+            return memoryview(b"") if self.input_closed else data
 
     def close_input(self) -> None:
         """Close the standard input of the process."""
@@ -107,7 +106,7 @@ class LocalProcess:
             code = self._popen.wait(max(0.0, deadline - time.monotonic()))
         except subprocess.TimeoutExpired:
             return None
-        return code if code >= 0 else 128 - code
+        return code if code >= 0 else 128 - code  # Popen reports a signal as a negative code
 
     def stop(self) -> None:
         """Kill the process with its children and wake waiting threads. Safe from any thread."""
@@ -163,9 +162,11 @@ class LocalProcess:
 
     def _kill_group(self) -> None:
         # After the leader is reaped, its PID may be reused; until then the group is ours.
+        """Send SIGTERM and then SIGKILL to the process group, unless its leader has already been reaped."""
         if self._popen.returncode is not None:
             return
-        # SIGKILL is for the rest of the group: its ID is not reused while it has a member.
+        # SIGKILL is sent even if the leader has exited, for the rest of the group. A group's ID is not reused
+        # while it has a member.
         for signal_number in (signal.SIGTERM, signal.SIGKILL):
             signal_group(self._popen.pid, signal_number)
             with contextlib.suppress(subprocess.TimeoutExpired):

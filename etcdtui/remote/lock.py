@@ -79,7 +79,7 @@ def take_over_lock(
 
     The result is TAKEN, MINE or HELD.
     """
-    return _replace_lock(runner, layout, claim, other_run, "", timeout, "")
+    return _replace_lock(runner, layout, claim, other_run, reason="", timeout=timeout, stale_seconds="")
 
 
 def break_stale_lock(
@@ -107,6 +107,7 @@ def _replace_lock(
     timeout: float,
     stale_seconds: str,
 ) -> LockReply:
+    """Replace the lock of ``other_run``. If ``stale_seconds`` is empty, the lock need not be stale."""
     if other_run and not lock_state.RUN_ID_PATTERN.match(other_run):
         raise ConfigError(f"{other_run!r} is not a valid run name.")
     lock_fields = lock_state.format_lock_json_tail(claim.operator, claim.title, claim.cluster, reason)
@@ -123,6 +124,7 @@ def _run_lock_script(
     runner: Runner, layout: Layout, script: str, arguments: tuple[str, ...], timeout: float
 ) -> LockReply:
     # With a trailing slash the host would follow a symbolic link instead of checking it.
+    """Run a lock script on the host and parse its reply. Raises CommandFailed or UnexpectedOutput."""
     directory = layout.resolve(layout.jobs).rstrip("/")
     # Use sudo only in the form that jobs recognise, because both must access the directory as the same user.
     sudo, _ = split_sudo_prefix(layout.sudo)
@@ -134,7 +136,8 @@ def _run_lock_script(
     try:
         return LockReply(LockResult(outcome), lock_state.parse_lock(lock_text))
     except ValueError as exc:
-        excerpt = sanitize(result.stdout_text().strip(), 80) if not marker else sanitize(outcome, 80)
+        unreadable_text = outcome if marker else result.stdout_text().strip()
+        excerpt = sanitize(unreadable_text, 80)
         raise UnexpectedOutput(f"{runner.host} returned an unreadable lock status: {excerpt!r}.") from exc
 
 

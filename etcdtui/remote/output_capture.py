@@ -41,10 +41,14 @@ class OutputCapture:
 
 def format_short_command(argv: Sequence[str]) -> str:
     """Format a command on one line of at most 80 characters. etcdtui's own scripts appear by name."""
-    args = split_sudo_prefix(argv)[1] or tuple(argv)
-    if len(args) > 3 and args[1] == "-c" and "\n" in args[2]:
-        return sanitize(args[3], 80)
-    return sanitize(shlex.join(arg.strip().partition("\n")[0] for arg in args), 80)
+    _, command = split_sudo_prefix(argv)
+    args = command or tuple(argv)
+    is_named_script = len(args) > 3 and args[1] == "-c" and "\n" in args[2]  # sh -c SCRIPT NAME …
+    if is_named_script:
+        script_name = args[3]
+        return sanitize(script_name, 80)
+    first_lines = [arg.strip().partition("\n")[0] for arg in args]
+    return sanitize(shlex.join(first_lines), 80)
 
 
 def make_timeout_error(host: str, argv: Sequence[str], timeout: float) -> TimedOut:

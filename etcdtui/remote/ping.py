@@ -44,7 +44,7 @@ class Ping:
         deadline = time.monotonic() + timeout
         if self._stream is None:
             self._stream = self._runner.stream(self._command, timeout=timeout)
-            # The first round trip also includes the time for cat to start.
+            # Discard the first round trip, which includes the time for cat to start.
             self._time_round_trip(deadline, timeout)
         return self._time_round_trip(deadline, timeout)
 
@@ -55,6 +55,10 @@ class Ping:
             stream.close()
 
     def _time_round_trip(self, deadline: float, timeout: float) -> float:
+        """Send one line and return the seconds until its echo arrives. Any failure closes the stream.
+
+        ``timeout`` is only for the error message.
+        """
         stream = self._stream
         if stream is None:
             raise Unreachable(f"{self._runner.host} is no longer monitored: etcdtui has disconnected.")

@@ -1,8 +1,8 @@
 """A temporary, isolated etcd on this machine, restored from a snapshot for a rehearsal.
 
 It listens only on Unix sockets in a directory with mode 0700. No port is opened, no other user has access,
-and it cannot reach a cluster. No matter how etcdtui exits, a small process (``children.reaper``) kills this
-etcd and deletes its directory.
+and it cannot reach a cluster. No matter how etcdtui exits, a small process (``child_processes.reaper``) kills
+this etcd and deletes its directory.
 """
 
 from __future__ import annotations
@@ -39,14 +39,23 @@ WAL_BYTES = 160 << 20  # written besides the database; each log file is prealloc
 RESTORE_TIMEOUT = 900.0  # seconds; the restore reads and writes the whole database
 START_TIMEOUT = 120.0  # seconds until it serves reads
 REQUEST_TIMEOUT = 30.0  # seconds
+_STOP_TIMEOUT = 10.0  # seconds for etcd to stop cleanly
+_QUOTA_BYTES = 64 << 30
 _POLL_INTERVAL = 0.05
 _DISK_SPACE_HINT = "Free up space there, or set TMPDIR to another directory."
 _DISK_FULL_ERROR = "no space left on device"
 _LOCAL_ERRORS = (
     _DISK_FULL_ERROR,
-    *("no such file or directory", "permission denied", "operation not permitted", "read-only file system"),
-    *("cannot allocate memory", "too many open files", "disk quota exceeded", "input/output error"),
-    *("unknown command", "unknown flag"),
+    "no such file or directory",
+    "permission denied",
+    "operation not permitted",
+    "read-only file system",
+    "cannot allocate memory",
+    "too many open files",
+    "disk quota exceeded",
+    "input/output error",
+    "unknown command",
+    "unknown flag",
 )
 """Errors that are caused by this machine rather than by the snapshot."""
 _ETCD_VARIABLE_PREFIXES = ("ETCD_", "ETCDCTL_", "ETCDUTL_")  # these would change how the programs behave
@@ -74,7 +83,7 @@ class KeyRecord:
 class ScratchEtcd:
     """A context manager for the temporary etcd.
 
-    Its methods raise LocalFault (for example on a full disk), ScratchEtcdFailed, Cancelled or
+    Its methods raise LocalFileError (for example on a full disk), ScratchEtcdFailed, Cancelled or
     UnexpectedOutput.
     """
 
@@ -114,16 +123,14 @@ class ScratchEtcd:
     def read_snapshot_status(self, snapshot: Path) -> Mapping[str, Any]:
         """Return the output of etcd's own ``snapshot status``: revision, totalKey, totalSize and hash."""
         output = self._run_program(
-            "status", [*self._snapshot_tool, "snapshot", "status", str(snapshot.absolute()), "-w", "json"]
+            "status", [self._snapshot_tool, "snapshot", "status", str(snapshot.absolute()), "-w", "json"]
         )
         try:
             status = json.loads(output)
         except ValueError:
             status = None
         if not isinstance(status, dict):
-            raise UnexpectedOutput(
-                f"{self._snapshot_tool[0]} printed an unreadable status for {snapshot.name}."
-            )
+            raise UnexpectedOutput(f"{self._snapshot_tool} printed an unreadable status for {snapshot.name}.")
         return status
 
     def restore(self, snapshot: Path, *, has_digest: bool = True) -> None:
@@ -143,10 +150,8 @@ class ScratchEtcd:
         ]
         peer = f"unix://{PEER_SOCKET}"
         cluster_flags = ["--initial-cluster", f"{MEMBER_NAME}={peer}", "--initial-advertise-peer-urls", peer]
-        self._run_program(
-            "restore",
-            [*self._snapshot_tool, *args, *cluster_flags, *([] if has_digest else ["--skip-hash-check"])],
-        )
+        hash_flags = [] if has_digest else ["--skip-hash-check"]
+        self._run_program("restore", [self._snapshot_tool, *args, *cluster_flags, *hash_flags])
 
     def start(self) -> None:
         """Start etcd and wait until it serves reads."""
@@ -154,13 +159,14 @@ class ScratchEtcd:
         args = [str(self._binaries.etcd), "--name", MEMBER_NAME, "--data-dir", str(self.directory / "data")]
         args += ["--listen-client-urls", client, "--advertise-client-urls", client]
         args += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]
-        args += ["--initial-cluster", f"{MEMBER_NAME}={peer}", "--quota-backend-bytes", str(64 << 30)]
+        args += ["--initial-cluster", f"{MEMBER_NAME}={peer}", "--quota-backend-bytes", str(_QUOTA_BYTES)]
         self._etcd = self._start_program("etcd", args)
         started_at = time.monotonic()
         while True:
             self._check_running()
             with contextlib.suppress(OSError, UnexpectedOutput, http.client.HTTPException):
-                if int(self._send_request("maintenance/status", {}).get("leader", 0)):
+                status = self._send_request("maintenance/status", {})
+                if int(status.get("leader", 0)):  # it serves reads once it has elected itself
                     return
             if time.monotonic() - started_at > START_TIMEOUT:
                 raise ScratchEtcdFailed(
@@ -175,7 +181,7 @@ class ScratchEtcd:
         """Stop etcd cleanly, so that its database can be read."""
         process, self._etcd = self._etcd, None
         if process is not None:
-            processes.stop_process_group(process, 10.0)
+            processes.stop_process_group(process, _STOP_TIMEOUT)
             assert self._reaper is not None
             self._reaper.unregister_process(process.pid)
 
@@ -201,7 +207,7 @@ class ScratchEtcd:
         try:
             return self._send_request(path, body)
         except (OSError, http.client.HTTPException) as exc:
-            time.sleep(_POLL_INTERVAL)
+            time.sleep(_POLL_INTERVAL)  # if etcd is exiting, let it finish so that its own error is raised
             self._check_running()
             raise ScratchEtcdFailed(
                 f"The restored etcd does not answer: {describe_exception(exc)}.", is_local_fault=True
@@ -221,11 +227,14 @@ class ScratchEtcd:
         kvs = self.query("kv/range", {"key": _encode_base64(name), "revision": revision}).get("kvs") or []
         if not kvs:
             return None
-        numbers = [
-            int(kvs[0].get(field, 0)) for field in ("create_revision", "mod_revision", "version", "lease")
-        ]
-        created, modified, version, lease = numbers
-        return KeyRecord(created, modified, version, lease, base64.b64decode(kvs[0].get("value", "")))
+        fields = kvs[0]
+        return KeyRecord(
+            created=int(fields.get("create_revision", 0)),
+            modified=int(fields.get("mod_revision", 0)),
+            version=int(fields.get("version", 0)),
+            lease=int(fields.get("lease", 0)),
+            value=base64.b64decode(fields.get("value", "")),
+        )
 
     def close(self) -> None:
         """Kill etcd and delete its directory. It is safe to call this twice."""
@@ -233,16 +242,16 @@ class ScratchEtcd:
         if process is not None:
             processes.signal_group(process.pid, signal.SIGKILL)
             process.wait()
-        if self.directory.parts:
+        if self.directory.parts:  # the path is empty until the directory is created
             shutil.rmtree(self.directory, ignore_errors=True)
         reaper, self._reaper = self._reaper, None
         if reaper is not None:
             reaper.finish()
 
     @property
-    def _snapshot_tool(self) -> tuple[str, ...]:
+    def _snapshot_tool(self) -> str:
         """The program that handles snapshots: etcdutl since 3.5, and etcdctl before."""
-        return (str(self._binaries.etcdutl or self._binaries.etcdctl),)
+        return str(self._binaries.etcdutl or self._binaries.etcdctl)
 
     def _run_program(self, name: str, args: Sequence[str]) -> bytes:
         """Run a program to completion and return its standard output."""
@@ -267,6 +276,7 @@ class ScratchEtcd:
         return (self.directory / f"{name}.out").read_bytes()
 
     def _start_program(self, name: str, args: Sequence[str]) -> subprocess.Popen[bytes]:
+        """Start a program in the temporary directory. Its output goes to NAME.out and NAME.log there."""
         assert self._reaper is not None
         environment = {
             key: value for key, value in os.environ.items() if not key.startswith(_ETCD_VARIABLE_PREFIXES)
@@ -300,14 +310,16 @@ class ScratchEtcd:
             raise self._make_exit_error("etcd", status, "the restored etcd")
 
     def _make_exit_error(self, name: str, status: int, subject: str) -> ScratchEtcdFailed:
+        """Return the error for a program that exited with ``status``, with the reason from its log."""
         error_line = self._read_error_line(name)
-        outcome = (
-            f"was killed by {signal.Signals(-status).name}" if status < 0 else f"exited with code {status}"
-        )
+        if status < 0:
+            outcome = f"was killed by {signal.Signals(-status).name}"
+        else:
+            outcome = f"exited with code {status}"
         disk_full = _DISK_FULL_ERROR in error_line.lower()
-        is_local_fault = status == -signal.SIGKILL or any(
-            pattern in error_line.lower() for pattern in _LOCAL_ERRORS
-        )
+        has_local_error = any(pattern in error_line.lower() for pattern in _LOCAL_ERRORS)
+        # SIGKILL comes from outside the program, for example from the out-of-memory killer.
+        is_local_fault = has_local_error or status == -signal.SIGKILL
         hint = "Free up space for it, or set TMPDIR to another directory." if disk_full else ""
         return ScratchEtcdFailed(
             f"{subject[:1].upper()}{subject[1:]} {outcome}: {error_line}.",
@@ -320,7 +332,7 @@ class ScratchEtcd:
         lines: list[str] = []
         for suffix in ("log", "out"):
             with contextlib.suppress(OSError), (self.directory / f"{name}.{suffix}").open("rb") as file:
-                file.seek(max(0, os.fstat(file.fileno()).st_size - 16_000))
+                file.seek(max(0, os.fstat(file.fileno()).st_size - 16_000))  # read only the end
                 lines += file.read().decode("utf-8", "replace").splitlines()
         return sanitize(_find_error_line(lines), 400).rstrip(". ") or "no output"
 
@@ -347,7 +359,8 @@ def _find_error_line(lines: Sequence[str]) -> str:
     """Return the last error in etcd's log, or otherwise the last line."""
     entries = list(_parse_log_entries(lines))
     errors = [message for level, message in entries if level in ("panic", "fatal", "error")]
-    return (errors or [message for _, message in entries] or [""])[-1]
+    messages = errors or [message for _, message in entries]
+    return messages[-1] if messages else ""
 
 
 def _parse_log_entries(lines: Sequence[str]) -> Iterator[tuple[str, str]]:
@@ -359,7 +372,8 @@ def _parse_log_entries(lines: Sequence[str]) -> Iterator[tuple[str, str]]:
             entry = json.loads(line)
         except ValueError:
             first_word = line.split(" ", 1)[0]
-            yield ("error" if first_word in ("Error:", "panic:") else ""), line.strip()
+            level = "error" if first_word in ("Error:", "panic:") else ""
+            yield level, line.strip()
             continue
         if isinstance(entry, dict):
             parts = [str(entry.get("msg", "")), str(entry.get("error", ""))]

@@ -46,7 +46,7 @@ def upload_to_host(
     """Upload ``source`` to the absolute path ``target`` (mode 0600), creating its directory (0700).
 
     Raises NotAllowed if a different file exists, UnexpectedOutput if the digest is wrong after the upload,
-    CommandFailed, LocalFault, Cancelled, and Unreachable with its subclasses. After a failure,
+    CommandFailed, LocalFileError, Cancelled, and Unreachable with its subclasses. After a failure,
     ``<target>.part`` is kept unless its content is wrong or the host cannot write it, since a full disk would
     stop etcd there.
     """
@@ -101,7 +101,7 @@ class _HostUpload:
         """Make one attempt, resuming after the bytes that are already on the host."""
         host = self._runner.host
         state = self._run_script(_UPLOAD_STATE_SCRIPT).strip()
-        if state == "whole":
+        if state == "whole":  # the target exists; otherwise the state is the size of the partial file
             if compute_digest_on_host(self._runner, self._sudo, self._target) != self._sha256:
                 raise NotAllowed(
                     f"A different file already exists at {self._target} on {host}; it was not overwritten.",
@@ -113,7 +113,7 @@ class _HostUpload:
         resumed = bytes_on_host > 0
         if bytes_on_host > self.size:
             self._run_script(_DISCARD_SCRIPT)
-            self._run_script(_UPLOAD_STATE_SCRIPT)
+            self._run_script(_UPLOAD_STATE_SCRIPT)  # creates the partial file again
             bytes_on_host = 0
         if bytes_on_host > self.confirmed_bytes:
             self.failures = 0
@@ -148,8 +148,9 @@ class _HostUpload:
             except Unreachable:
                 with suppress(Unreachable):
                     stream.receive(_EXIT_STATUS_TIMEOUT)
+                # Without a failing exit code, the connection broke. With one, the command itself exited, for
+                # example on a full disk, which is reported below.
                 if not stream.status():
-                    # The connection broke. Otherwise the command itself exited, for example on a full disk.
                     raise
             error_line = find_last_error_line(stream.stderr().decode("utf-8", "replace"))
             if stream.status() not in (0, None):

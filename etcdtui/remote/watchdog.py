@@ -39,7 +39,7 @@ class Watchdog:
             timer_id = next(self._timer_ids)
             self._callbacks[timer_id] = callback
             # Most timers are cancelled long before they are due, so wake the thread only for the earliest.
-            is_earliest = not self._deadlines or deadline < self._deadlines[0][0]
+            is_earliest = not self._deadlines or deadline < self._next_deadline
             heapq.heappush(self._deadlines, (deadline, timer_id))
             if is_earliest:
                 self._changed.notify()
@@ -51,15 +51,31 @@ class Watchdog:
             self._callbacks.pop(timer_id, None)
 
     def _run_timer_loop(self) -> None:
+        """Start the callbacks that are due, then sleep until the next deadline. This never returns."""
         with self._changed:
             while True:
-                if self._deadlines and time.monotonic() - self._deadlines[0][0] > SUSPEND_THRESHOLD_SECONDS:
+                if self._deadlines and time.monotonic() - self._next_deadline > SUSPEND_THRESHOLD_SECONDS:
+                    # The process was suspended. Sleep without the lock, so that timers can be cancelled.
                     self._changed.wait_for(lambda: False, RESUME_GRACE_SECONDS)
                 now = time.monotonic()
-                while self._deadlines and (
-                    self._deadlines[0][0] <= now or self._deadlines[0][1] not in self._callbacks
-                ):
-                    callback = self._callbacks.pop(heapq.heappop(self._deadlines)[1], None)
-                    if callback is not None:
-                        threading.Thread(target=callback, name="watchdog callback", daemon=True).start()
-                self._changed.wait(self._deadlines[0][0] - now if self._deadlines else None)
+                self._start_due_callbacks(now)
+                seconds_until_next = self._next_deadline - now if self._deadlines else None
+                self._changed.wait(seconds_until_next)
+
+    def _start_due_callbacks(self, now: float) -> None:
+        """Start the callbacks that are due, and drop cancelled timers from the top of the heap."""
+        while self._deadlines:
+            deadline, timer_id = self._deadlines[0]
+            is_cancelled = timer_id not in self._callbacks
+            if deadline > now and not is_cancelled:
+                return
+            heapq.heappop(self._deadlines)
+            if not is_cancelled:
+                callback = self._callbacks.pop(timer_id)
+                threading.Thread(target=callback, name="watchdog callback", daemon=True).start()
+
+    @property
+    def _next_deadline(self) -> float:
+        """The earliest deadline. The heap must not be empty."""
+        deadline, _ = self._deadlines[0]
+        return deadline

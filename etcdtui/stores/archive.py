@@ -34,8 +34,8 @@ MAX_PATH_DEPTH: Final = 12
 def unpack_archive(archive: Path, is_wanted: Callable[[str], bool]) -> Iterator[Path]:
     """Yield a temporary directory with the files (mode 0600) whose names pass ``is_wanted``.
 
-    The directory is removed no matter how etcdtui exits. Raises Damaged, LocalFault, or NotAllowed if the
-    archive is unsafe or exceeds a limit.
+    The directory is removed no matter how etcdtui exits. Raises DamagedDatabase, LocalFileError, or
+    NotAllowed if the archive is unsafe or exceeds a limit.
     """
     reaper = Reaper()
     try:
@@ -44,12 +44,8 @@ def unpack_archive(archive: Path, is_wanted: Callable[[str], bool]) -> Iterator[
             reaper.register_for_removal(directory)
             with archive.open("rb") as file:
                 is_gzipped = file.peek(2).startswith(b"\x1f\x8b")
-                _extract_members(
-                    archive,
-                    SizeLimitedStream(gzip.GzipFile(fileobj=file) if is_gzipped else file),
-                    directory,
-                    is_wanted,
-                )
+                stream = SizeLimitedStream(gzip.GzipFile(fileobj=file) if is_gzipped else file)
+                _extract_members(archive, stream, directory, is_wanted)
         yield directory
     finally:
         reaper.finish()
@@ -58,15 +54,19 @@ def unpack_archive(archive: Path, is_wanted: Callable[[str], bool]) -> Iterator[
 def _extract_members(
     archive: Path, stream: SizeLimitedStream, directory: Path, is_wanted: Callable[[str], bool]
 ) -> None:
+    """Extract the wanted files into ``directory``, refusing unsafe paths and archives that exceed a limit."""
+
     def make_refusal(reason: str, code: Refusal) -> NotAllowed:
         hint = "Inspect it with tar -tvf, unpack the backup yourself, and specify its directory."
         return NotAllowed(f"{archive} was not unpacked: {reason}.", hint, code=code)
 
-    total = 0
+    total_bytes = 0
     try:
         for count, (tar, member) in enumerate(read_members(stream), 1):
-            name, total = posixpath.normpath(member.name), total + max(0, member.size)
-            if count > MAX_ARCHIVE_FILES or total > MAX_UNPACKED_BYTES or name.count("/") >= MAX_PATH_DEPTH:
+            name = posixpath.normpath(member.name)
+            total_bytes += max(0, member.size)
+            is_too_deep = name.count("/") >= MAX_PATH_DEPTH
+            if count > MAX_ARCHIVE_FILES or total_bytes > MAX_UNPACKED_BYTES or is_too_deep:
                 limits = (
                     f"{format_number(MAX_ARCHIVE_FILES)} entries, "
                     f"{format_size(MAX_UNPACKED_BYTES)} or {MAX_PATH_DEPTH} levels"
@@ -75,7 +75,8 @@ def _extract_members(
             if is_outside_target(member.name):
                 reason = f"{sanitize(member.name, 120)} points outside the target directory"
                 raise make_refusal(reason, Refusal.UNSAFE_ARCHIVE)
-            stream.limit += tar.offset - member.offset_data  # the rest of the limit is for headers
+            # Raise the limit by this member's content, so that only headers count against it.
+            stream.limit += tar.offset - member.offset_data
             if is_wanted(posixpath.basename(name)) and not member.isdir():
                 if not member.isreg() or os.path.lexists(directory / name):
                     reason = f"{sanitize(name, 120)} is not a regular file, or appears twice"
@@ -94,10 +95,10 @@ def _extract_file(tar: tarfile.TarFile, member: tarfile.TarInfo, target: Path) -
     require_free_space(target.parent, member.size, "Free up space there, or set TMPDIR to another directory.")
     content = tar.extractfile(member)
     assert content is not None
-    with PartialFile(target) as landing:
+    with PartialFile(target) as partial_file:
         while block := content.read(BLOCK_BYTES):
-            landing.write(block)
-        landing.commit()
+            partial_file.write(block)
+        partial_file.commit()
     # The mtime reveals the time zone of the backup's stamp.
     with suppress(OSError, OverflowError, ValueError):
         os.utime(target, (member.mtime, member.mtime))

@@ -56,8 +56,10 @@ class BackupLocations:
 
     def get_backup_directory(self, name: str) -> Path:
         """Return the local directory of the backup ``name``, or the one that a new backup would use."""
-        candidates = (directory / name for directory in (self.directory, *self.former_directories))
-        return next(filter(os.path.isdir, candidates), self.directory / name)
+        for directory in (self.directory, *self.former_directories):
+            if os.path.isdir(directory / name):
+                return directory / name
+        return self.directory / name
 
     def is_in_former_directory(self, backup_directory: str) -> bool:
         """Return whether a backup's local directory is inside one of the former directories."""

@@ -170,7 +170,8 @@ def upload_and_verify(
         except DigestMismatch as exc:
             if existing is not None:
                 raise make_name_taken_error(store.name, item.name) from exc
-            raise DigestMismatch(exc.message, _delete_corrupt_object(store, item.name)) from exc
+            hint = _delete_corrupt_object(store, item.name)
+            raise DigestMismatch(exc.message, hint) from exc
         uploaded.append(UploadedFile(item.name, size, item.sha256, verified_by))
     return tuple(uploaded)
 
@@ -191,12 +192,7 @@ def _verify_stored_object(
         )
     if stored.size != size:
         raise DigestMismatch(f"{item.name} has {stored.size} bytes in {store.name}, but {size} here.")
-    verified_by, stored_digest = "the store's SHA-256", stored.digest
-    if stored_digest is None:
-        verified_by, stored_digest = (
-            "read back",
-            compute_object_digest(store, item.name, size, progress, cancelled),
-        )
+    stored_digest, verified_by = _get_stored_digest(store, item.name, stored, progress, cancelled)
     if stored_digest.lower() != item.sha256:
         raise DigestMismatch(
             f"{item.name} is not the same in {store.name}: "
@@ -204,6 +200,19 @@ def _verify_stored_object(
             f"{item.sha256[:16]}… here ({verified_by})."
         )
     return verified_by
+
+
+def _get_stored_digest(
+    store: BackupStore,
+    name: str,
+    stored: StoreObjectInfo,
+    progress: TransferCallback | None,
+    cancelled: CancelEvent | None,
+) -> tuple[str, str]:
+    """Return an object's SHA-256 and how it was obtained: from the store, or by reading the object back."""
+    if stored.digest is not None:
+        return stored.digest, "the store's SHA-256"
+    return compute_object_digest(store, name, stored.size, progress, cancelled), "read back"
 
 
 def find_matching_object(
@@ -220,12 +229,7 @@ def find_matching_object(
     stored = store.stat(name)
     if stored is None or stored.size not in {file.size for file in known_files}:
         return None
-    verified_by, digest = "the store's SHA-256", stored.digest
-    if digest is None:
-        verified_by, digest = (
-            "read back",
-            compute_object_digest(store, name, stored.size, progress, cancelled),
-        )
+    digest, verified_by = _get_stored_digest(store, name, stored, progress, cancelled)
     if (stored.size, digest.lower()) not in {(file.size, file.sha256) for file in known_files}:
         return None
     return UploadedFile(name, stored.size, digest.lower(), verified_by)
@@ -239,7 +243,9 @@ def compute_object_digest(
     cancelled: CancelEvent | None = None,
 ) -> str:
     """Read a whole object and return its SHA-256. Raises Cancelled and the store's errors."""
-    digest, meter, bytes_read = hashlib.sha256(), ProgressMeter(f"{name} read back", size, progress), 0
+    digest = hashlib.sha256()
+    meter = ProgressMeter(f"{name} read back", size, progress)
+    bytes_read = 0
     with store.open_object(name) as blocks:
         for block in blocks:
             digest.update(block)

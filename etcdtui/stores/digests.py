@@ -17,7 +17,8 @@ class RunningDigest:
     """
 
     def __init__(self, digest: hashlib._Hash, offset: int, size: int) -> None:
-        self._digest, self._offset, self._trailer_offset = digest, offset, size - TRAILER_BYTES
+        self._digest, self._offset = digest, offset
+        self._trailer_offset = size - TRAILER_BYTES
         self._body_digest, self._trailer = b"", b""
         self._executor = ThreadPoolExecutor(1, "sha256")
         self._pending: Future[None] | None = None
@@ -37,15 +38,19 @@ class RunningDigest:
             self._pending.result()
 
     def _hash_block(self, block: bytes) -> None:
-        block_start, self._offset = self._offset, self._offset + len(block)
-        if self._offset > self._trailer_offset:
-            body_length = max(0, self._trailer_offset - block_start)
-            self._digest.update(block[:body_length])
-            if block_start <= self._trailer_offset:
-                self._body_digest = self._digest.digest()
-            block = block[body_length:]
-            self._trailer += block
-        self._digest.update(block)
+        """Add a block to the digest. Where the trailer starts, also save the digest of everything before."""
+        block_start = self._offset
+        self._offset += len(block)
+        if self._offset <= self._trailer_offset:
+            self._digest.update(block)
+            return
+        body_length = max(0, self._trailer_offset - block_start)
+        body_part, trailer_part = block[:body_length], block[body_length:]
+        self._digest.update(body_part)
+        if block_start <= self._trailer_offset:  # the trailer starts in this block
+            self._body_digest = self._digest.digest()
+        self._trailer += trailer_part
+        self._digest.update(trailer_part)
 
     def hexdigest(self) -> str:
         self._wait_for_pending()

@@ -80,28 +80,28 @@ class DirectoryStore:
             require_free_space(target.parent, size)
             if os.path.lexists(target):
                 raise make_name_taken_error(self._name, name)
-            with PartialFile(target) as landing:
-                landing.resume_at(0)
+            with PartialFile(target) as partial_file:
+                partial_file.resume_at(0)
                 try:
                     running_digest = hashlib.sha256()
                     cancel_error = make_upload_cancelled_error(name, self._name)
                     meter = ProgressMeter(name, size, progress)
                     with contextlib.closing(read_file_blocks(file, meter, cancel_error, cancelled)) as blocks:
                         for block in blocks:
-                            landing.write(block)
+                            partial_file.write(block)
                             running_digest.update(block)
                     if running_digest.hexdigest() != digest:
                         raise DigestMismatch(
                             f"{file} differs from what was verified: its SHA-256 does not match.",
                             "Check the disk of this machine.",
                         )
-                    landing.sync()
-                    if os.path.lexists(target):
+                    partial_file.sync()
+                    if os.path.lexists(target):  # it may have appeared during the copy
                         raise make_name_taken_error(self._name, name)
-                    landing.commit()
+                    partial_file.commit()
                 except BaseException:
                     with contextlib.suppress(LocalFileError):
-                        landing.discard()
+                        partial_file.discard()
                     raise
 
     def list(self, under: str = "") -> list[StoreObjectInfo]:
@@ -114,6 +114,7 @@ class DirectoryStore:
             self._check_available()
             top = self._get_object_path(under) if under else self._directory
             for directory, subdirectories, names in os.walk(top, onerror=_raise_unless_missing):
+                # Assigning in place makes os.walk skip hidden directories and visit the others in order.
                 subdirectories[:] = sorted(
                     subdirectory for subdirectory in subdirectories if not subdirectory.startswith(".")
                 )
@@ -164,7 +165,8 @@ class DirectoryStore:
             self._check_available()
             path = self._get_object_path(name)
             with contextlib.suppress(FileNotFoundError):
-                is_fully_written(path)  # removes temporary files left by a crash, to free their space
+                # called for its side effect: it removes temporary files left by a crash
+                is_fully_written(path)
                 path.unlink()
                 sync_directory(path.parent)
 
@@ -172,6 +174,7 @@ class DirectoryStore:
         return self._directory / check_object_name(name)
 
     def _check_available(self) -> None:
+        """Raise StoreFault unless the directory exists and is on the required mount, if there is one."""
         if not self._directory.is_dir():
             raise StoreFault(
                 f"{self._name} is unavailable: there is no directory {self._directory}.",
@@ -180,7 +183,8 @@ class DirectoryStore:
         if self._mount_point is None:
             return
         mount_point = Path(os.path.realpath(self._mount_point))
-        if mount_point == mount_point.parent or not mount_point.is_mount():
+        is_root = mount_point == mount_point.parent
+        if is_root or not mount_point.is_mount():
             raise StoreFault(
                 f"{self._name} is unavailable: nothing is mounted at {self._mount_point}.",
                 "Mount the share. If it is mounted further up, set that directory in clusters.toml, like "
@@ -205,8 +209,9 @@ class DirectoryStore:
                     path.mkdir(mode=0o700)
                     created.append(path)
                 except FileExistsError:
+                    # If it is a directory, another etcdtui has just created it.
                     if not path.is_dir():
-                        raise  # otherwise another etcdtui has created it
+                        raise
                 sync_directory(path.parent)
             yield
         except BaseException:
@@ -217,6 +222,7 @@ class DirectoryStore:
 
     @contextlib.contextmanager
     def _convert_errors(self, failure_text: str) -> Iterator[None]:
+        """Raise local file errors in the block as StoreFault, or as StoreFull if the disk is full."""
         try:
             yield
         except LocalFileError as exc:

@@ -53,6 +53,9 @@ class _StoreObjectSource:
         self.location, self.name, self.size, self.sha256 = store.name, name, size, sha256
 
     def read(self, start: int) -> OffsetBlocks:
+        """Yield the object from byte ``start`` as (offset, block), after checking that it has the expected
+        size.
+        """
         if start == self.size:
             return
         stored = self._store.stat(self.name)
@@ -74,8 +77,10 @@ class _StoreObjectSource:
         """Return None, because a store's own digest does not show that the right content was uploaded."""
 
     def choose_retry_delay(self, error: EtcdTuiError, failures: int, silence: float) -> float:
+        """Return the seconds to wait before the next attempt, or raise ``error`` to give up."""
         if isinstance(error, Unreachable | StoreFault) and not isinstance(error, DigestMismatch):
-            if failures < len(self._retry_delays) and (isinstance(error, Unreachable) or error.retryable):
+            is_retryable = isinstance(error, Unreachable) or error.retryable
+            if is_retryable and failures < len(self._retry_delays):
                 return self._retry_delays[failures]
             # The store's own hint is about uploads.
             error.hint = f"Check {self.location} and the connection to it."

@@ -70,9 +70,8 @@ def load_recipients(store_name: str, configured: Sequence[str], file: str | None
     if not entries:
         raise ConfigError(f"{store_name}: {file or 'age_recipients'} lists no recipients.", "Add one: age1…")
     keys = tuple(_parse_recipient(pyrage, entry.strip(), origin) for entry, origin in entries)
-    fingerprint = hashlib.sha256(
-        "\n".join(sorted(entry.strip() for entry, _ in entries)).encode()
-    ).hexdigest()
+    sorted_entries = sorted(entry.strip() for entry, _ in entries)
+    fingerprint = hashlib.sha256("\n".join(sorted_entries).encode()).hexdigest()
     return Recipients(fingerprint[:12], keys)
 
 
@@ -88,7 +87,7 @@ def encrypt_file(
     """Encrypt ``source`` to ``target`` (mode 0600) as a stream, completely or not at all.
 
     ``sha256`` is the known digest of ``source``. Raises NotAllowed if ``source`` does not match it or
-    ``target`` exists, and also LocalFault or Cancelled.
+    ``target`` exists, and also LocalFileError or Cancelled.
     """
     pyrage = _import_pyrage("The backup must be encrypted with age")
     _require_disk_space(source, target)
@@ -120,7 +119,7 @@ def decrypt_file(
     manifest.
 
     Raises CannotDecrypt if the identity does not match or the content is damaged or wrong, ConfigError for an
-    unreadable identity, NotAllowed if ``target`` exists, LocalFault or Cancelled.
+    unreadable identity, NotAllowed if ``target`` exists, LocalFileError or Cancelled.
     """
     pyrage = _import_pyrage(f"{source.name} is encrypted with age")
     identities = _load_identities(pyrage, identity)
@@ -142,7 +141,7 @@ def decrypt_file(
             ) from exc
 
     def check_result(result: ManifestFile) -> None:
-        if expected not in (None, (result.size, result.sha256)):
+        if expected is not None and expected != (result.size, result.sha256):
             raise CannotDecrypt(
                 f"{source} does not match its manifest: its SHA-256 is {result.sha256[:16]}….",
                 "Fetch it from another location, or choose another backup.",
@@ -276,7 +275,8 @@ class _HashingReader:
         self, file: BinaryIO, meter: ProgressMeter, cancel_error: Cancelled, cancelled: CancelEvent | None
     ) -> None:
         self._file, self._meter, self._cancel_error, self._cancelled = file, meter, cancel_error, cancelled
-        self._bytes_read, self.digest = 0, hashlib.sha256()
+        self._bytes_read = 0
+        self.digest = hashlib.sha256()
         self.error: Exception | None = None
 
     def read(self, size: int = -1) -> bytes:
@@ -296,13 +296,14 @@ class _HashingReader:
 class _HashingWriter:
     """The output stream for age, which writes to a partial file and computes a checksum."""
 
-    def __init__(self, landing: PartialFile) -> None:
-        self._landing, self.digest = landing, hashlib.sha256()
+    def __init__(self, partial_file: PartialFile) -> None:
+        self._partial_file = partial_file
+        self.digest = hashlib.sha256()
         self.error: Exception | None = None
 
     def write(self, block: bytes) -> int:
         try:
-            self._landing.write(block)
+            self._partial_file.write(block)
         except Exception as exc:
             self.error = exc
             raise
@@ -323,35 +324,37 @@ def _transform_file(
     sha256: str | None = None,
     check_result: Callable[[ManifestFile], None] = lambda _: None,
 ) -> ManifestFile:
-    """Stream ``source`` through ``transform`` into ``target``. ``check_result`` raises to discard it."""
+    """Stream ``source`` through ``transform`` into ``target``, completely or not at all.
+
+    ``sha256`` is the expected digest of ``source``. ``check_result`` may raise to discard the result.
+    """
     cancel_error = Cancelled(f"{activity} was stopped.", "No partial file was left behind.")
     with translate_os_errors(f"{source} cannot be read"):
         size = source.stat().st_size
         file = source.open("rb")
-    with file, PartialFile(target) as landing:
-        landing.resume_at(0)
-        reader, writer = (
-            _HashingReader(file, ProgressMeter(activity, size, progress), cancel_error, cancelled),
-            _HashingWriter(landing),
-        )
+    with file, PartialFile(target) as partial_file:
+        partial_file.resume_at(0)
+        reader = _HashingReader(file, ProgressMeter(activity, size, progress), cancel_error, cancelled)
+        writer = _HashingWriter(partial_file)
         try:
             try:
                 transform(reader, writer)
             except Exception as exc:
+                # age replaces the exceptions of its streams with its own, so raise the original.
                 original_error = reader.error or writer.error
                 if original_error is None:
                     raise
                 with translate_os_errors(f"{source} cannot be read"):
                     raise original_error from exc
-            if sha256 not in (None, reader.digest.hexdigest()):
+            if sha256 is not None and sha256 != reader.digest.hexdigest():
                 raise _make_file_changed_error(source)
-            landing.sync()
-            result = ManifestFile(target.name, landing.length, writer.digest.hexdigest())
+            partial_file.sync()
+            result = ManifestFile(target.name, partial_file.length, writer.digest.hexdigest())
             check_result(result)
-            landing.commit()
+            partial_file.commit()
         except BaseException:
             with contextlib.suppress(LocalFileError):
-                landing.discard()
+                partial_file.discard()
             raise
     return result
 
@@ -388,6 +391,7 @@ def _parse_recipient(pyrage: Any, entry: str, origin: str) -> Any:
 
 
 def _load_identities(pyrage: Any, path: Path) -> list[Any]:
+    """Load the age identities or the SSH private key in a file. Raises ConfigError if it has none."""
     try:
         content = _read_key_file(path)
     except (OSError, UnicodeDecodeError) as exc:
@@ -405,7 +409,7 @@ def _load_identities(pyrage: Any, path: Path) -> list[Any]:
         lines = [line for line in map(str.strip, content.splitlines()) if line and not line.startswith("#")]
         identities = [pyrage.x25519.Identity.from_str(line) for line in lines]
     except (pyrage.IdentityError, ValueError):
-        raise invalid_error from None  # the message may contain the key
+        raise invalid_error from None  # the original message may contain the key
     if not identities:
         raise invalid_error
     return identities

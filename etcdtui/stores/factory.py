@@ -67,9 +67,8 @@ class StoreConfig:
 
 def load_settings_class(kind: str) -> type[StoreSettings]:
     """Return the settings class for a kind of store. Raises KeyError for an unknown kind."""
-    settings_class: type[StoreSettings] = getattr(
-        import_module(f"{__package__}.{kind}"), SETTINGS_CLASS_NAMES[kind]
-    )
+    module = import_module(f"{__package__}.{kind}")
+    settings_class: type[StoreSettings] = getattr(module, SETTINGS_CLASS_NAMES[kind])
     return settings_class
 
 
@@ -84,23 +83,24 @@ def open_backup_locations(
     Stores and recipients are opened only when they are used, so this never raises. A misconfigured store must
     not prevent monitoring the cluster.
     """
+    configured_stores = tuple(
+        ConfiguredStore(
+            name=store.name,
+            open=store.open,
+            rule=store.keep,
+            encrypt=_make_encryptor(store),
+            identity=_choose_identity_file(store, backups.age_identity),
+        )
+        for store in stores
+    )
     return BackupLocations(
-        cluster,
-        backups.directory,
-        tuple(
-            ConfiguredStore(
-                store.name,
-                store.open,
-                store.keep,
-                _make_encryptor(store),
-                _choose_identity_file(store, backups.age_identity),
-            )
-            for store in stores
-        ),
-        backups.keep,
-        backups.keep_on_hosts,
-        backups.max_age * 3600,
-        tuple(former_directories),
+        cluster=cluster,
+        directory=backups.directory,
+        stores=configured_stores,
+        rule=backups.keep,
+        rule_on_hosts=backups.keep_on_hosts,
+        max_age=backups.max_age * 3600,  # from hours to seconds
+        former_directories=tuple(former_directories),
     )
 
 
@@ -125,6 +125,7 @@ def _choose_identity_file(config: StoreConfig, default_file: str | None) -> Path
 
 
 def _make_encryptor(config: StoreConfig) -> EncryptItems | None:
+    """Return the function that encrypts uploads to this store, or None if it does not encrypt."""
     if config.encryption is None:
         return None
 

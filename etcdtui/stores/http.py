@@ -39,6 +39,7 @@ MAX_RESPONSE_BYTES = 16 * 1024 * 1024
 """The size limit for responses other than objects."""
 
 _CONNECT_TIMEOUT = 20.0  # seconds, also the timeout for each uploaded block
+_DEFAULT_PROXY_PORT = 3128
 _NETRC_HINT = (
     "Each entry is: machine HOST login USER password PASSWORD. You must own the file, with mode 0600."
 )
@@ -78,8 +79,10 @@ class StoreHttpClient:
             proxy_headers = None
             if proxy.username:
                 credentials = f"{unquote(proxy.username)}:{unquote(proxy.password or '')}"
+                # urllib3 encodes the text as Latin-1, so this makes it send the UTF-8 bytes.
                 proxy_headers = urllib3.make_headers(proxy_basic_auth=credentials.encode().decode("latin-1"))
-            proxy_url = f"{proxy.scheme}://{_bracket_ipv6(proxy.hostname or '')}:{proxy.port or 3128}"
+            proxy_host = _bracket_ipv6(proxy.hostname or "")
+            proxy_url = f"{proxy.scheme}://{proxy_host}:{proxy.port or _DEFAULT_PROXY_PORT}"
             self._pool = urllib3.ProxyManager(
                 proxy_url, proxy_headers=proxy_headers, ssl_context=ssl_context, timeout=timeout
             )
@@ -228,9 +231,10 @@ def make_status_error(
 ) -> EtcdTuiError:
     """Return the error for an unsuccessful HTTP status."""
     detail = sanitize(reason, 120)
-    if body.strip() and not body.lstrip().startswith("<"):
+    if body.strip() and not body.lstrip().startswith("<"):  # HTML and XML pages are not quoted
         detail = sanitize(body.strip(), 200)
-    message = f"{error_prefix}: {store_name} answers {status}{f' ({detail})' if detail else ''}."
+    detail_note = f" ({detail})" if detail else ""
+    message = f"{error_prefix}: {store_name} answers {status}{detail_note}."
     match status:
         case 400 if "content type" in f"{reason} {body}".lower():
             return StoreFault(
@@ -276,8 +280,9 @@ def find_login(
 
     Returns None if none of them has a login. ``user`` comes from the configuration. Raises ConfigError.
     """
-    user = read_secret_variable(environ, variables[0], store_name) or user
-    password = read_secret_variable(environ, variables[1], store_name)
+    user_variable, password_variable = variables
+    user = read_secret_variable(environ, user_variable, store_name) or user
+    password = read_secret_variable(environ, password_variable, store_name)
     if user and password:
         return user, password
     if user and (stored_password := _read_keyring_password(f"etcdtui {store_name}", user)):
@@ -293,9 +298,13 @@ def find_login(
         raise ConfigError(f"{path} cannot be read: it is not UTF-8.", _NETRC_HINT) from None
     except OSError as exc:
         raise ConfigError(f"{path} cannot be read: {exc.strerror or exc}.", _NETRC_HINT) from exc
-    if entry is None or not entry[2] or (user and entry[0] and entry[0] != user):
+    if entry is None:
         return None
-    return entry[0] or user or "", entry[2]
+    netrc_user, _account, netrc_password = entry
+    is_for_other_user = user and netrc_user and netrc_user != user
+    if not netrc_password or is_for_other_user:
+        return None
+    return netrc_user or user or "", netrc_password
 
 
 def _read_keyring_password(service: str, user: str) -> str | None:
@@ -328,6 +337,7 @@ def find_proxy(scheme: str, host: str) -> SplitResult | None:
         elif proxy_url.port == 0 or proxy_url.path.strip("/") or proxy_url.query or proxy_url.fragment:
             problem = "something other than a port follows its host"
         else:
+            # Raises ValueError for a host that urllib3 would reject later.
             urllib3.util.parse_url(f"{proxy_url.scheme}://{_bracket_ipv6(proxy_url.hostname)}")
     except ValueError:  # the message may contain a password
         problem = "its host or port is invalid"

@@ -83,13 +83,13 @@ class NexusStore:
         check_server_url(name, url, "repository", "https://nexus.example.com/repository/NAME", plain=plain)
         self._name = name
         self._base_url = url.rstrip("/")
-        self._prefix = check_object_name(prefix.strip("/")) + "/" if prefix.strip("/") else ""
+        directory = prefix.strip("/")
+        self._prefix = f"{check_object_name(directory)}/" if directory else ""
         server, separator, repository = self._base_url.partition("/repository/")
         self._rest_url = f"{server}/{_REST_API_PATH}" if separator else ""
         self._repository = repository
-        from etcdtui.stores.http import (
-            StoreHttpClient,  # late: parsing the configuration must not import urllib3
-        )
+        # Imported late, because parsing the configuration must not import urllib3.
+        from etcdtui.stores.http import StoreHttpClient
 
         self._http = StoreHttpClient(name, url, login=login, ca=ca, stall_timeout=stall_timeout)
         self._uploaded_names: set[str] = set()
@@ -107,7 +107,8 @@ class NexusStore:
         cancelled: CancelEvent | None = None,
     ) -> None:
         """Upload a file in one streamed PUT. The server discards interrupted uploads."""
-        error_prefix, size = f"{name} cannot be uploaded to {self._name}", file.stat().st_size
+        error_prefix = f"{name} cannot be uploaded to {self._name}"
+        size = file.stat().st_size
         body = read_file_blocks(
             file,
             ProgressMeter(name, size, progress),
@@ -129,12 +130,12 @@ class NexusStore:
                 headers=headers,
                 allowed_statuses=(409, 412),
             )
-        if status in (409, 412):
+        if status in (409, 412):  # the object already exists
             from etcdtui.stores.http import make_status_error
 
-            raise make_name_taken_error(self._name, name) from make_status_error(
-                self._name, error_prefix, status, "", response_body.decode("utf-8", "replace")
-            )
+            response_text = response_body.decode("utf-8", "replace")
+            cause = make_status_error(self._name, error_prefix, status, "", response_text)
+            raise make_name_taken_error(self._name, name) from cause
         self._uploaded_names.add(name)
 
     def list(self, under: str = "") -> list[StoreObjectInfo]:
@@ -142,11 +143,13 @@ class NexusStore:
         error_prefix = f"The backups in {self._name} cannot be listed"
         files: list[StoreObjectInfo] = []
         prefix = f"{self._prefix}{under}/" if under else self._prefix
-        token: str | None = ""
+        token: str | None = ""  # empty for the first page, and None after the last
         asset_count = 0  # includes files of other users, which have to be read too
         while token is not None:
             check_file_count(self._name, asset_count)
-            query = {"repository": self._repository} | ({"continuationToken": token} if token else {})
+            query = {"repository": self._repository}
+            if token:
+                query["continuationToken"] = token
             response = self._query_rest_api("assets", query, error_prefix)
             if response is None:
                 raise StoreFault(
@@ -157,8 +160,11 @@ class NexusStore:
             asset_count += len(response.get("items") or ())
             for asset in response.get("items") or ():
                 path = str(asset.get("path") or "").lstrip("/")
-                if path.startswith(prefix):
-                    files += self._parse_asset(path.removeprefix(self._prefix), asset)
+                if not path.startswith(prefix):
+                    continue
+                info = self._parse_asset(path.removeprefix(self._prefix), asset)
+                if info is not None:
+                    files.append(info)
             token = response.get("continuationToken") or None
         return sorted(files, key=lambda stored: stored.name)
 
@@ -208,7 +214,8 @@ class NexusStore:
                     f"{error_prefix}: it sent a different range than requested.",
                     "Check the proxy in front of it.",
                 )
-            yield start if is_requested_range else 0, response.stream(BLOCK_BYTES)
+            offset = start if is_requested_range else 0
+            yield offset, response.stream(BLOCK_BYTES)
 
     def delete(self, name: str) -> None:
         error_prefix = f"{name} cannot be deleted from {self._name}"
@@ -222,7 +229,9 @@ class NexusStore:
     def _search_digest(self, name: str) -> str | None:
         """Return the SHA-256 from the Nexus search, or None without Nexus or if it is not indexed yet."""
         path = self._prefix + name
-        for delay in (*(_INDEXING_DELAYS if name in self._uploaded_names else ()), None):
+        # Only an object that was just uploaded is worth waiting for. No delay follows the last attempt.
+        delays = _INDEXING_DELAYS if name in self._uploaded_names else ()
+        for delay in (*delays, None):
             for search_term in (path, f"/{path}"):  # older and newer versions differ in the leading slash
                 try:
                     response = self._query_rest_api(
@@ -243,6 +252,7 @@ class NexusStore:
     def _query_rest_api(
         self, endpoint: str, query: dict[str, str], error_prefix: str
     ) -> dict[str, Any] | None:
+        """Return one page of results from the REST API, or None if the server does not respond like Nexus."""
         if not self._rest_url:
             return None
         url = f"{self._rest_url}/{endpoint}?{urlencode(query)}"
@@ -255,21 +265,22 @@ class NexusStore:
             return None
         return response if isinstance(response, dict) and isinstance(response.get("items"), list) else None
 
-    def _parse_asset(self, name: str, asset: dict[str, Any]) -> tuple[StoreObjectInfo, ...]:
+    def _parse_asset(self, name: str, asset: dict[str, Any]) -> StoreObjectInfo | None:
+        """Return the metadata of a listed asset, or None if its name is invalid or it no longer exists."""
         size = asset.get("fileSize")  # missing in older versions
         try:
             check_object_name(name)
         except ConfigError:
-            return ()  # not a name that etcdtui creates
+            return None  # not a name that etcdtui creates
         if not isinstance(size, int):
-            stored = self.stat(name)
-            return (stored,) if stored else ()
+            return self.stat(name)
         checksum = (asset.get("checksum") or {}).get("sha256")
         modified = asset.get("lastModified")
         modified_at = None
         with contextlib.suppress(TypeError, ValueError):
             modified_at = datetime.fromisoformat(modified).timestamp()  # type: ignore[arg-type]
-        return (StoreObjectInfo(name, size, modified_at, str(checksum).lower() if checksum else None),)
+        digest = str(checksum).lower() if checksum else None
+        return StoreObjectInfo(name, size, modified_at, digest)
 
 
 def _parse_http_date(text: str | None) -> float | None:

@@ -67,102 +67,109 @@ class Download:
     target: Path
     progress: TransferCallback | None
     cancelled: CancelEvent | None
-    _landing: PartialFile | None = None
+    _partial_file: PartialFile | None = None
 
     def run(self, stack: ExitStack) -> ManifestFile:
         """Download and verify the file. ``stack`` holds the lock on the ``.part`` file until ``commit``.
 
         Raises NotAllowed if the source changed, a different file exists here, or another etcdtui is
-        downloading it. Also raises LocalFault, Cancelled and the source's errors. The ``.part`` file is kept
-        unless its content is wrong.
+        downloading it. Also raises LocalFileError, Cancelled and the source's errors. The ``.part`` file is
+        kept unless its content is wrong.
         """
-        source, meter = self.source, ProgressMeter(self.target.name, self.source.size, self.progress)
+        source = self.source
+        meter = ProgressMeter(self.target.name, source.size, self.progress)
         if is_fully_written(self.target):
             meter.update(0, "checking the existing file")
             local_digest = compute_sha256(self.target, self.cancelled)
-            if local_digest != (source.sha256 or self._retry(source.fetch_digest, meter)):
+            expected_digest = source.sha256 or self._retry(source.fetch_digest, meter)
+            if local_digest != expected_digest:
                 raise make_file_exists_error(self.target)
             return ManifestFile(self.target.name, source.size, local_digest)
-        landing = self._landing = stack.enter_context(PartialFile(self.target))
+        partial_file = self._partial_file = stack.enter_context(PartialFile(self.target))
         try:
-            return ManifestFile(self.target.name, source.size, self._download_and_verify(landing, meter))
+            return ManifestFile(self.target.name, source.size, self._download_and_verify(partial_file, meter))
         except NotAllowed:
-            landing.discard()
+            partial_file.discard()
             raise
         except EtcdTuiError as error:
-            if landing.length:
+            if partial_file.length:
                 progress_note = (
-                    f"{format_size(landing.length)} of {format_size(source.size)} are kept in "
-                    f"{landing.part_path}"
+                    f"{format_size(partial_file.length)} of {format_size(source.size)} are kept in "
+                    f"{partial_file.part_path}"
                 )
                 error.hint = f"{error.hint} {progress_note}; the next attempt resumes from there.".lstrip()
             raise
 
     def commit(self) -> None:
-        """Give the verified file its final name. Raises NotAllowed or LocalFault."""
-        if self._landing is not None:
-            self._landing.commit()
+        """Give the verified file its final name. Raises NotAllowed or LocalFileError."""
+        if self._partial_file is not None:
+            self._partial_file.commit()
 
-    def _download_and_verify(self, landing: PartialFile, meter: ProgressMeter) -> str:
-        source, resumed = self.source, landing.length >= self.source.resume_alignment
-        received_digest, has_valid_trailer = self._retry(lambda: self._download_once(landing, meter), meter)
-        landing.sync()
-        # A snapshot ends with its own digest, so the source does not have to compute one.
-        expected = source.sha256 or (
-            received_digest if has_valid_trailer else self._retry(source.fetch_digest, meter)
+    def _download_and_verify(self, partial_file: PartialFile, meter: ProgressMeter) -> str:
+        """Complete the download and return its SHA-256. If a resumed download is wrong, start over once."""
+        source = self.source
+        resumed = partial_file.length >= source.resume_alignment
+        received_digest, has_valid_trailer = self._retry(
+            lambda: self._download_once(partial_file, meter), meter
         )
-        if expected in (None, received_digest):
+        partial_file.sync()
+        if not source.sha256 and has_valid_trailer:
+            # A snapshot ends with its own digest, so the source does not have to compute one.
+            return received_digest
+        expected_digest = source.sha256 or self._retry(source.fetch_digest, meter)
+        if expected_digest is None or expected_digest == received_digest:
             return received_digest
         if resumed:  # what an earlier attempt left was not the beginning of this file
-            landing.resume_at(0)
-            return self._download_and_verify(landing, meter)
-        landing.discard()
+            partial_file.resume_at(0)
+            return self._download_and_verify(partial_file, meter)
+        partial_file.discard()
         raise source.make_corruption_error(
-            f"its SHA-256 is {received_digest[:16]}… instead of {str(expected)[:16]}…. "
+            f"its SHA-256 is {received_digest[:16]}… instead of {expected_digest[:16]}…. "
             "The download was discarded"
         )
 
-    def _download_once(self, landing: PartialFile, meter: ProgressMeter) -> tuple[str, bool]:
+    def _download_once(self, partial_file: PartialFile, meter: ProgressMeter) -> tuple[str, bool]:
         """Make one attempt. Return the SHA-256, and whether the file ends with a valid digest of itself."""
         source = self.source
         with ExitStack() as stack:
 
-            def hash_from(start: int) -> RunningDigest:
-                running_digest = RunningDigest(landing.resume_at(start, self.cancelled), start, source.size)
-                return stack.enter_context(running_digest)
+            def resume_at(start: int) -> RunningDigest:
+                digest_so_far = partial_file.resume_at(start, self.cancelled)
+                return stack.enter_context(RunningDigest(digest_so_far, start, source.size))
 
-            running_digest = hash_from(
-                min(landing.length, source.size) // source.resume_alignment * source.resume_alignment
-            )
-            for offset, block in stack.enter_context(closing(source.read(landing.length))):
-                self._sleep_unless_cancelled(0)
-                if offset != landing.length:
+            kept_bytes = min(partial_file.length, source.size)
+            aligned_start = kept_bytes - kept_bytes % source.resume_alignment
+            running_digest = resume_at(aligned_start)
+            for offset, block in stack.enter_context(closing(source.read(partial_file.length))):
+                self._sleep_unless_cancelled(0)  # only checks for a cancellation
+                if offset != partial_file.length:
                     meter.update(0, f"{source.location} cannot resume; starting again from the beginning.")
-                    running_digest = hash_from(0)
+                    running_digest = resume_at(0)
                 if offset + len(block) > source.size:
                     raise source.make_corruption_error(f"it has more than {source.size} bytes")
                 running_digest.update(block)
-                landing.write(block)
-                meter.update(landing.length)
-            if landing.length < source.size:
+                partial_file.write(block)
+                meter.update(partial_file.length)
+            if partial_file.length < source.size:
+                received_size = format_size(partial_file.length)
                 raise ConnectionDropped(
-                    f"{source.location} stopped sending {source.name} after {format_size(landing.length)}."
+                    f"{source.location} stopped sending {source.name} after {received_size}."
                 )
             return running_digest.hexdigest(), running_digest.has_valid_trailer
 
     def _retry(self, attempt: Callable[[], T], meter: ProgressMeter) -> T:
         """Repeat ``attempt`` for as long as the source allows. New bytes reset the failure count."""
-        failures, stalled_since, furthest_bytes = 0, 0.0, self._downloaded_bytes
+        failures = 0
+        stalled_since = 0.0
+        furthest_bytes = self._downloaded_bytes
         while True:
             try:
                 return attempt()
             except EtcdTuiError as error:
                 if not failures or self._downloaded_bytes > furthest_bytes:
-                    failures, stalled_since, furthest_bytes = (
-                        0,
-                        time.monotonic(),
-                        max(furthest_bytes, self._downloaded_bytes),
-                    )
+                    failures = 0
+                    stalled_since = time.monotonic()
+                    furthest_bytes = max(furthest_bytes, self._downloaded_bytes)
                 delay = self.source.choose_retry_delay(error, failures, time.monotonic() - stalled_since)
                 failures += 1
                 meter.update(
@@ -172,7 +179,7 @@ class Download:
 
     @property
     def _downloaded_bytes(self) -> int:
-        return self._landing.length if self._landing else 0
+        return self._partial_file.length if self._partial_file else 0
 
     def _sleep_unless_cancelled(self, seconds: float) -> None:
         if seconds and self.cancelled:

@@ -108,13 +108,15 @@ class S3Store:
             )
         if endpoint is not None:
             check_server_url(name, endpoint, "endpoint", "https://s3.example.com", plain=plain)
-        make_ssl_context(name, ca)
+        make_ssl_context(name, ca)  # only to check the CA file
         self._name, self._bucket, self._stall_timeout = name, bucket, stall_timeout
-        self._prefix = check_object_name(prefix.strip("/")) + "/" if prefix.strip("/") else ""
+        directory = prefix.strip("/")
+        self._prefix = f"{check_object_name(directory)}/" if directory else ""
         self._endpoint, self._region, self._profile, self._ca = endpoint, region, profile, ca
         self._cached_client: Any = None
         self._current_part: _PartBody | None = None
-        self._supports_sha256 = True  # until the server rejects them, as some compatible ones do
+        # until the server rejects SHA-256 checksums, as some compatible ones do
+        self._supports_sha256 = True
 
     @property
     def name(self) -> str:
@@ -204,12 +206,14 @@ class S3Store:
         )
 
     def _head_object(self, object_args: dict[str, str]) -> Any:
+        """Send a HEAD request that asks for the checksum, or a plain one if the server rejects that."""
         if self._supports_sha256:
             try:
                 return self._client.head_object(**object_args, ChecksumMode="ENABLED")
             except self._client.exceptions.ClientError as exc:
-                if exc.response.get("ResponseMetadata", {}).get("HTTPStatusCode") not in (400, 501):
-                    raise  # responses to HEAD have no body that explains the error
+                # The status has to decide, because a response to HEAD has no body that explains the error.
+                if _get_http_status(exc) not in (400, 501):
+                    raise
         return self._client.head_object(**object_args)
 
     @contextlib.contextmanager
@@ -226,7 +230,8 @@ class S3Store:
             body = response["Body"]
             try:
                 is_requested_range = str(response.get("ContentRange") or "").startswith(f"bytes {start}-")
-                yield start if is_requested_range else 0, body.iter_chunks(BLOCK_BYTES)
+                offset = start if is_requested_range else 0
+                yield offset, body.iter_chunks(BLOCK_BYTES)
             finally:
                 body.close()
 
@@ -257,12 +262,15 @@ class S3Store:
             )
         if stored.size != size:
             raise make_name_taken_error(self._name, name)
-        if (stored.digest or compute_object_digest(self, name, size, progress, cancelled)) != digest:
+        stored_digest = stored.digest or compute_object_digest(self, name, size, progress, cancelled)
+        if stored_digest != digest:
             raise make_name_taken_error(self._name, name)
 
     def _upload_in_one_request(
         self, object_args: dict[str, str], content: bytes, digest: str, tracker: _UploadTracker
     ) -> None:
+        """Upload a small file with a SHA-256 checksum, or with MD5 if the server does not support that."""
+
         def put(**extra_args: str) -> None:
             call = functools.partial(self._client.put_object, **object_args, **extra_args)
             self._send_part(tracker.make_part(content, 0), call)
@@ -284,8 +292,11 @@ class S3Store:
     def _upload_in_parts(
         self, object_args: dict[str, str], source: io.BufferedReader, size: int, tracker: _UploadTracker
     ) -> None:
-        part_bytes = max(PART_BYTES, -(-size // _MAX_PARTS))
-        upload = {**object_args, "UploadId": self._client.create_multipart_upload(**object_args)["UploadId"]}
+        """Upload a large file as a multipart upload, which is aborted if anything fails."""
+        min_part_bytes = (size + _MAX_PARTS - 1) // _MAX_PARTS  # rounded up
+        part_bytes = max(PART_BYTES, min_part_bytes)
+        upload_id = self._client.create_multipart_upload(**object_args)["UploadId"]
+        upload = {**object_args, "UploadId": upload_id}
         try:
             parts: list[dict[str, Any]] = []
             sent_bytes = 0
@@ -301,17 +312,11 @@ class S3Store:
                 response = self._send_part(tracker.make_part(content, sent_bytes), upload_part)
                 parts.append({"PartNumber": number, "ETag": response["ETag"]})
                 sent_bytes += len(content)
-            part_list = {"Parts": parts}
-            self._create_if_absent(
-                lambda **condition: self._client.complete_multipart_upload(
-                    **upload, MultipartUpload=part_list, **condition
-                ),
-                exists_statuses=(
-                    404,
-                    409,
-                    412,
-                ),  # 404: an earlier attempt completed it, and its response was lost
+            complete_upload = functools.partial(
+                self._client.complete_multipart_upload, **upload, MultipartUpload={"Parts": parts}
             )
+            # 404 means that an earlier attempt completed the upload, and its response was lost.
+            self._create_if_absent(complete_upload, exists_statuses=(404, 409, 412))
         except BaseException:
             with contextlib.suppress(Exception):  # the original error is reported
                 self._client.abort_multipart_upload(**upload)
@@ -336,10 +341,10 @@ class S3Store:
                 call(**condition)
                 return
             except self._client.exceptions.ClientError as exc:
-                status = exc.response.get("ResponseMetadata", {}).get("HTTPStatusCode")
+                status = _get_http_status(exc)
                 if status in exists_statuses and _get_error_code(exc) != "ConditionalRequestConflict":
                     raise _ObjectExists from exc
-                if status != 501 or not condition:
+                if status != 501 or not condition:  # 501 means that the condition is not implemented
                     raise
 
     def _before_send(self, **_: Any) -> None:
@@ -349,6 +354,7 @@ class S3Store:
 
     @property
     def _client(self) -> Any:
+        """The boto3 client, which is created on first use."""
         if self._cached_client is None:
             endpoint_url = urlsplit(self._endpoint or "https://s3.amazonaws.com")
             from etcdtui.stores.http import find_proxy  # late, because it imports urllib3
@@ -413,7 +419,7 @@ class _PartBody(io.BytesIO):
         self._check_cancelled()
 
     def seek(self, offset: int, whence: int = io.SEEK_SET, /) -> int:
-        if offset == 0 and whence == io.SEEK_SET:
+        if offset == 0 and whence == io.SEEK_SET:  # a rewind; progress resumes at ``start_sending``
             self._is_sending = False
         return super().seek(offset, whence)
 
@@ -433,17 +439,16 @@ def _get_error_code(exc: Any) -> str:
     return str(exc.response.get("Error", {}).get("Code", ""))
 
 
+def _get_http_status(exc: Any) -> Any:
+    return exc.response.get("ResponseMetadata", {}).get("HTTPStatusCode")
+
+
 def _is_checksum_unsupported(exc: Any) -> bool:
     """Return whether the server rejected the checksum header rather than the content."""
-    error, meta = exc.response.get("Error", {}), exc.response.get("ResponseMetadata", {})
-    is_about_checksum = (
-        "checksum" in str(error.get("Message", "")).lower() or _get_error_code(exc) == "NotImplemented"
-    )
-    return (
-        meta.get("HTTPStatusCode") in (400, 501)
-        and is_about_checksum
-        and _get_error_code(exc) not in _CONTENT_MISMATCH_CODES
-    )
+    code = _get_error_code(exc)
+    message = str(exc.response.get("Error", {}).get("Message", ""))
+    is_about_checksum = "checksum" in message.lower() or code == "NotImplemented"
+    return _get_http_status(exc) in (400, 501) and is_about_checksum and code not in _CONTENT_MISMATCH_CODES
 
 
 def _compute_md5_base64(content: bytes) -> str:
@@ -453,6 +458,7 @@ def _compute_md5_base64(content: bytes) -> str:
 def _parse_object_digest(response: dict[str, Any]) -> str | None:
     """Return the object's SHA-256 in hex, or None for a multipart upload or if the server keeps none."""
     checksum = response.get("ChecksumSHA256") or ""
+    # The checksum of a multipart upload ends with "-" and the number of parts.
     if "-" in checksum or response.get("ChecksumType", "FULL_OBJECT") != "FULL_OBJECT":
         return None
     with contextlib.suppress(ValueError):

@@ -97,6 +97,7 @@ def convert_s3_errors(store_name: str, host: str, error_prefix: str) -> Iterator
         inner = exc.kwargs.get("error")
         if not isinstance(inner, Exception):
             raise ConnectionDropped(f"{error_prefix}: {sanitize(str(exc), 200)}.", _LOCAL_COPY_HINT) from exc
+        # An exception that is not from urllib3 is raised as it is.
         raise make_transport_error(error_prefix, host, inner) or inner from exc
     except (botocore.exceptions.BotoCoreError, ValueError) as exc:  # ValueError: the endpoint is not a URL
         raise ConfigError(
@@ -106,13 +107,15 @@ def convert_s3_errors(store_name: str, host: str, error_prefix: str) -> Iterator
 
 def make_client_error(store_name: str, error_prefix: str, response: Mapping[str, Any]) -> EtcdTuiError:
     """Return the error for an unsuccessful S3 response."""
-    error, meta = response.get("Error", {}), response.get("ResponseMetadata", {})
-    code, status = str(error.get("Code", "")), int(meta.get("HTTPStatusCode", 0))
+    error = response.get("Error", {})
+    meta = response.get("ResponseMetadata", {})
+    code = str(error.get("Code", ""))
+    status = int(meta.get("HTTPStatusCode", 0))
     headers = meta.get("HTTPHeaders", {})
+    # For a response without a body, botocore uses the status as the code, which adds nothing.
     detail = "" if code == str(status) else f"{code}: {error.get('Message') or ''}".strip(": ")
-    message = (
-        f"{error_prefix}: {store_name} answers {status}{f' ({sanitize(detail, 200)})' if detail else ''}."
-    )
+    detail_note = f" ({sanitize(detail, 200)})" if detail else ""
+    message = f"{error_prefix}: {store_name} answers {status}{detail_note}."
     if code in _HINT_BY_AUTH_ERROR:
         return AuthFailed(message, _HINT_BY_AUTH_ERROR[code])
     if code in _STORE_FULL_CODES:

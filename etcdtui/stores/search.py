@@ -22,14 +22,8 @@ from etcdtui.text import format_number, sanitize
 
 STAMP_PATTERN: Final = re.compile(r"\d{4}-\d\d-\d\d_\d{6}")
 ARCHIVE_SUFFIXES: Final = (".tar.gz", ".tgz", ".tar")
-COMPRESSED_SUFFIXES: Final = (
-    ".zip",
-    ".tar.zst",
-    ".tar.xz",
-    ".db.gz",
-    ".db.zst",
-    ".db.xz",
-)  # reported, never unpacked
+# These files are reported, but never unpacked.
+COMPRESSED_SUFFIXES: Final = (".zip", ".tar.zst", ".tar.xz", ".db.gz", ".db.zst", ".db.xz")
 DATABASE_FILE_NAME: Final = "db"
 MAX_SEARCH_DEPTH: Final = 32  # levels below the given directory
 MAX_SEARCHED_DIRECTORIES: Final = 20_000
@@ -66,14 +60,20 @@ class LocalBackupMatch:
     @property
     def snapshot_path(self) -> Path | None:
         """The specified file, or otherwise the backup's snapshot, even if it is compressed."""
-        snapshot_file = self.backup and (self.backup.snapshot or self.backup.compressed_snapshot)
-        name = self.file or (snapshot_file.name if snapshot_file else "")
-        return self.directory / name if name else None
+        if self.file:
+            return self.directory / self.file
+        if self.backup is None:
+            return None
+        snapshot_file = self.backup.snapshot or self.backup.compressed_snapshot
+        return self.directory / snapshot_file.name if snapshot_file else None
 
     def find_resources_file(self) -> Path | None:
-        """Return the backup's resources file, even if only its snapshot was specified. Raises LocalFault."""
+        """Return the backup's resources file, even if only its snapshot was specified.
+
+        Raises LocalFileError.
+        """
         backup = self.backup
-        if backup and self.file:
+        if backup and self.file:  # this match knows only that file, so look at its siblings
             with translate_os_errors(f"{sanitize(str(self.display_path))} cannot be accessed"):
                 siblings = _group_into_matches(self.directory, os.listdir(self.directory))
             backup = next(
@@ -98,7 +98,8 @@ class LocalBackupMatch:
                 f"{format_cli_command('fetch', stamp[0] if stamp else 'STAMP')}",
                 code=Refusal.ENCRYPTED,
             )
-        if self.is_archive and self.display_path != self.directory:
+        is_inside_archive = self.display_path != self.directory
+        if self.is_archive and is_inside_archive:
             return NotAllowed(
                 f"{path} is an archive inside an archive, and is not read.",
                 "Unpack the outer one, and specify its directory.",
@@ -113,7 +114,7 @@ def find_local_backups(
     """Return the backups at the path ``reference``, or those with that stamp in ``get_directories()``.
 
     Archives are not opened. Raises ConfigError if there is no backup, NotAllowed if it is encrypted or there
-    are too many directories, and LocalFault.
+    are too many directories, and LocalFileError.
     """
     with translate_os_errors(f"{sanitize(reference)} cannot be accessed"):
         try:
@@ -133,10 +134,9 @@ def find_local_backups(
             )
         matches: list[LocalBackupMatch] = []
         if path.is_file():
-            candidates = _group_into_matches(path.parent, [path.name]) or [
-                LocalBackupMatch(path.parent, path.parent)
-            ]
-            matches = [replace(candidates[0], file=path.name)]
+            candidates = _group_into_matches(path.parent, [path.name])
+            file_match = candidates[0] if candidates else LocalBackupMatch(path.parent, path.parent)
+            matches = [replace(file_match, file=path.name)]
         elif reference and path.is_dir():
             matches = _search_directory_tree(path)
         elif STAMP_PATTERN.fullmatch(reference):
@@ -149,34 +149,31 @@ def find_local_backups(
         raise ConfigError(
             f"The files of {reference} are not on this machine.",
             f"{format_cli_command('backups')} shows where it is. If it is on a host, "
-            "press b in its details in the "
-            "dashboard. If it is in a store, copy and verify it with "
+            "press b in its details in the dashboard. If it is in a store, copy and verify it with "
             f"{format_cli_command('fetch', reference)}",
         )
     raise make_not_found_error(reference)
 
 
 def _find_by_stamp(stamp: str, directories: SearchDirectories) -> list[LocalBackupMatch]:
+    """Return the backups with this stamp in the non-hidden subdirectories of ``directories``."""
     matches: dict[Path, list[LocalBackupMatch]] = {}
     for directory in directories:
         parent = directory if isinstance(directory, Path) else directory.path
-        for backup_directory, files in groupby(
-            sorted(parent.glob(f"[!.]*/*_{stamp}*")), lambda file: file.parent
-        ):
-            if backup_directory not in matches and (
-                isinstance(directory, Path) or directory.accept(backup_directory)
-            ):
-                matches[backup_directory] = _group_into_matches(
-                    backup_directory, (file.name for file in files)
-                )
+        stamped_files = sorted(parent.glob(f"[!.]*/*_{stamp}*"))
+        for backup_directory, files in groupby(stamped_files, lambda file: file.parent):
+            if backup_directory in matches:
+                continue
+            if isinstance(directory, Path) or directory.accept(backup_directory):
+                names = [file.name for file in files]
+                matches[backup_directory] = _group_into_matches(backup_directory, names)
     return [match for backups in matches.values() for match in backups]
 
 
 def make_not_found_error(reference: str) -> ConfigError:
     return ConfigError(
         f"{sanitize(reference) or 'An empty name'} is not a file, a directory with a backup, "
-        "or a backup on this "
-        "machine.",
+        "or a backup on this machine.",
         "Specify a snapshot file, the directory of a backup, "
         f"or a time stamp from {format_cli_command('backups')}",
     )
@@ -211,11 +208,12 @@ def open_backup(
     Raises the errors of ``find_local_backups`` and ``open_archive``.
     """
     candidates = find_local_backups(reference, get_directories)
+    if STAMP_PATTERN.fullmatch(reference):
+        candidates = candidates[:1]  # for a stamp, any copy will do
     with ExitStack() as archives:
         matches = [
             (match, match.snapshot_path)
-            # For a stamp, any copy will do
-            for candidate in (candidates[:1] if STAMP_PATTERN.fullmatch(reference) else candidates)
+            for candidate in candidates
             for match in archives.enter_context(open_archive(candidate))
             if match.snapshot_path
         ]
@@ -227,9 +225,10 @@ def open_backup(
                 "Specify the snapshot of one of them. If they are in an archive, unpack it first.",
                 code=Refusal.SEVERAL_BACKUPS,
             )
-        if refusal := matches[0][0].refusal:
+        only_match, snapshot_path = matches[0]
+        if refusal := only_match.refusal:
             raise refusal
-        yield matches[0]
+        yield only_match, snapshot_path
 
 
 def _is_backup_related(name: str) -> bool:
@@ -243,9 +242,8 @@ def _may_contain_backup(name: str) -> bool:
 
 
 def _has_backup_file_name(name: str) -> bool:
-    return bool(parse_stamp(name)) or (
-        name.startswith("static_kuberesources_") and not name.endswith(ENCRYPTED_SUFFIX)
-    )
+    is_resources_file = name.startswith("static_kuberesources_") and not name.endswith(ENCRYPTED_SUFFIX)
+    return bool(parse_stamp(name)) or is_resources_file
 
 
 def _search_directory_tree(top: Path) -> list[LocalBackupMatch]:
@@ -257,15 +255,20 @@ def _search_directory_tree(top: Path) -> list[LocalBackupMatch]:
     matches: list[LocalBackupMatch] = []
     for count, (path, subdirectories, names) in enumerate(os.walk(top, onerror=reraise), 1):
         directory = Path(path)
-        if count > MAX_SEARCHED_DIRECTORIES or len(directory.parts) - len(top.parts) > MAX_SEARCH_DEPTH:
+        depth = len(directory.parts) - len(top.parts)
+        if count > MAX_SEARCHED_DIRECTORIES or depth > MAX_SEARCH_DEPTH:
             raise NotAllowed(
                 f"{top} has more than {format_number(MAX_SEARCHED_DIRECTORIES)} directories, "
                 f"or more than {MAX_SEARCH_DEPTH} levels.",
                 "Specify a directory closer to the backups.",
                 code=Refusal.OVER_LIMIT,
             )
-        matches += _group_into_matches(directory, [*names, *filter(parse_stamp, subdirectories)])
-        subdirectories[:] = sorted(name for name in subdirectories if name[0] != "." and name != "lost+found")
+        stamped_subdirectories = [name for name in subdirectories if parse_stamp(name)]
+        matches += _group_into_matches(directory, [*names, *stamped_subdirectories])
+        # Assigning in place tells os.walk which subdirectories to visit.
+        subdirectories[:] = sorted(
+            name for name in subdirectories if not name.startswith(".") and name != "lost+found"
+        )
     return matches
 
 
@@ -274,15 +277,16 @@ def _group_into_matches(directory: Path, names: Iterable[str]) -> list[LocalBack
     complete_names = sorted(
         name for name in names if not (name.startswith(".") or name.endswith(PART_SUFFIX))
     )
+    # Only the names matter for grouping, so the other fields are placeholders.
     backup_sets = group_files_into_sets(
         ListedFile("", str(directory), name, 0, 0.0) for name in complete_names
     )
     already_decrypted = {name + ENCRYPTED_SUFFIX for name in complete_names}
-    others = (
+    other_names = [
         name
         for name in complete_names
         if _may_contain_backup(name) and not (_has_backup_file_name(name) or name in already_decrypted)
-    )
-    return [LocalBackupMatch(directory, directory, backup) for backup in backup_sets] + [
-        LocalBackupMatch(directory, directory, None, name) for name in others
     ]
+    backup_matches = [LocalBackupMatch(directory, directory, backup) for backup in backup_sets]
+    file_matches = [LocalBackupMatch(directory, directory, file=name) for name in other_names]
+    return backup_matches + file_matches

@@ -14,7 +14,8 @@ def check_server_url(store_name: str, url: str, kind: str, example: str, *, plai
 
     ``kind`` and ``example`` appear in the message. A password in the URL never does.
     """
-    display_url, is_invalid = "its address", True
+    display_url = "its address"  # used if the URL cannot be parsed to remove its password
+    is_invalid = True
     try:
         parts = urlsplit(url)
         display_url = repr(parts._replace(netloc=parts.hostname or "").geturl())

@@ -59,7 +59,7 @@ log = logging.getLogger(__name__)
 
 
 class WriteLog(Protocol):
-    """Receives every write, as the equivalent ``oc_command`` command."""
+    """Records every write as the equivalent ``oc`` command."""
 
     def record_start(self, host: str, argv: Sequence[str]) -> int: ...
     def record_finish(self, number: int, status: int | None, error: str = "") -> None: ...
@@ -89,7 +89,8 @@ class ApiClient:
         self._credentials_source = ""
         self._kubeconfig_mtimes: kubeconfig_loader.KubeconfigMtimes = ()
         self._login_program = LoginProgram()
-        self._read_times, self.handshake_times = RequestTimeEstimate(), RequestTimeEstimate()
+        self._read_times = RequestTimeEstimate()
+        self.handshake_times = RequestTimeEstimate()
 
     @property
     def server(self) -> str:
@@ -97,7 +98,8 @@ class ApiClient:
         if self._client is None:
             return ""
         parts = urlsplit(self._client.configuration.host)
-        return f"{parts.hostname}:{parts.port or (80 if parts.scheme == 'http' else 443)}"
+        default_port = 80 if parts.scheme == "http" else 443
+        return f"{parts.hostname}:{parts.port or default_port}"
 
     @property
     def settings(self) -> Any:
@@ -145,13 +147,14 @@ class ApiClient:
                 detail = "it does not have the structure of a kubeconfig"
             else:
                 detail = describe_exception(exc)
+            subject = f"The kubeconfig {path}" if path else "The kubeconfig"
             raise ConfigError(
-                f"The kubeconfig{f' {path}' if path else ''} cannot be used: {detail}.",
+                f"{subject} cannot be used: {detail}.",
                 "Check it with: kubectl config view",
             ) from exc
         # urllib3 would retry three times, each with the full time limit.
         settings.retries = False
-        # The user chose this, and a warning would garble the screen
+        # The user turned verification off, and a warning about it would garble the screen.
         if not settings.verify_ssl:
             disable_warnings(urllib3.exceptions.InsecureRequestWarning)
         new_client = client.ApiClient(configuration=settings)
@@ -185,6 +188,7 @@ class ApiClient:
 
         Raises the errors of ``get``.
         """
+        # The verb is "get" because a review changes nothing, so its errors are those of a read.
         return self._request_object("POST", ApiRequest("get", path, timeout, body), (), "application/json")
 
     def watch(self, path: str, since: int, seconds: int) -> list[dict[str, Any]]:
@@ -193,7 +197,9 @@ class ApiClient:
         A 410 response is returned as the equivalent ERROR event. Raises the errors of ``get``.
         """
         query = [("watch", "1"), ("resourceVersion", str(since)), ("timeoutSeconds", str(seconds))]
-        request = ApiRequest("get", path, (READ_TIMEOUTS[0], seconds + READ_TIMEOUTS[0]))
+        connect_timeout, _ = READ_TIMEOUTS
+        response_timeout = seconds + connect_timeout  # a margin, so that the server ends the watch first
+        request = ApiRequest("get", path, (connect_timeout, response_timeout))
         try:
             body = self._request_body("GET", request, query)
         except api_errors.ListExpired as exc:
@@ -263,14 +269,13 @@ class ApiClient:
         self, path: str, query: Sequence[tuple[str, str]] = (), timeout: tuple[float, float] = READ_TIMEOUTS
     ) -> list[dict[str, Any]]:
         """Return all items of the list at ``path``. ``timeout`` applies to each page. Raises like ``get``."""
-        for _ in range(2):
+        for _ in range(2):  # start over once if the list expires
             items: list[dict[str, Any]] = []
             continue_token, pages = "", 0
             while True:
-                paging = [
-                    ("limit", str(LIST_PAGE_SIZE)),
-                    *([("continue", continue_token)] if continue_token else []),
-                ]
+                paging = [("limit", str(LIST_PAGE_SIZE))]
+                if continue_token:
+                    paging.append(("continue", continue_token))
                 try:
                     response = self.get(path, [*query, *paging], timeout)
                 except api_errors.ListExpired:
@@ -306,6 +311,7 @@ class ApiClient:
     def _write(
         self, method: str, request: ApiRequest, content_type: str = "application/json"
     ) -> dict[str, Any]:
+        """Send a write, log it, and return the response. Raises NotAllowed in read-only mode."""
         if self._read_only:
             raise NotAllowed(
                 f"The connection to the API {self.server} is read-only, "
@@ -335,9 +341,11 @@ class ApiClient:
     def _request_body(
         self, method: str, request: ApiRequest, query: Sequence[tuple[str, str]], content_type: str = ""
     ) -> bytes:
+        """Send a request and return the body of a successful response. Raises the errors of ``get``."""
         if self._closed:
             raise Unreachable(f"The connection to the API {self.server} was closed.")
         send = partial(self._send_request, method, query=query, content_type=content_type)
+        # Only reads with the default timeouts are retried.
         if request.is_write or request.timeout != READ_TIMEOUTS:
             status, body = send(request)
         else:
@@ -349,27 +357,29 @@ class ApiClient:
     def _read_with_retries(
         self, send: Callable[[ApiRequest], tuple[int, bytes]], request: ApiRequest
     ) -> tuple[int, bytes]:
-        """Send a read with short timeouts first, then once with the full timeout for a server that is just
-        slow.
+        """Send a read with short timeouts first, then once with the full timeout in case the server is slow.
 
-        Retrying helps in two cases. An API server passes every third request to a frozen etcd member, where
-        it hangs. It also answers the first list of a kind with 429.
+        Retrying helps in two cases. If one of three etcd members is frozen, every third request hangs. The
+        API server also answers the first list of a kind with 429 (Too Many Requests).
         """
+        connect_timeout, full_timeout = READ_TIMEOUTS
 
         def send_timed(seconds: float) -> tuple[int, bytes]:
             started_at = time.monotonic()
-            response = send(replace(request, timeout=(READ_TIMEOUTS[0], seconds)))
+            response = send(replace(request, timeout=(connect_timeout, seconds)))
             self._read_times.record(time.monotonic() - started_at)
             return response
 
         short_timeout = self._read_times.short_timeout
-        for _ in range(min(SHORT_READ_ATTEMPTS, int(READ_TIMEOUTS[1] / short_timeout))):
+        # Together, the short attempts take no longer than the full timeout.
+        short_attempts = min(SHORT_READ_ATTEMPTS, int(full_timeout / short_timeout))
+        for _ in range(short_attempts):
             with contextlib.suppress(RequestTimedOut):
                 status, body = send_timed(short_timeout)
                 if status != 429:
                     return status, body
                 time.sleep(BUSY_RETRY_DELAY)
-        return send_timed(READ_TIMEOUTS[1])
+        return send_timed(full_timeout)
 
     def _parse_object(self, request: ApiRequest, body: bytes) -> dict[str, Any]:
         try:
@@ -387,6 +397,7 @@ class ApiClient:
     def _send_request(
         self, method: str, request: ApiRequest, query: Sequence[tuple[str, str]], content_type: str
     ) -> tuple[int, bytes]:
+        """Send one request and return its HTTP status and body, limited in both total time and size."""
         connect_timeout, response_timeout = request.timeout
         deadline = time.monotonic() + connect_timeout + response_timeout
         with self._lock:
@@ -404,11 +415,11 @@ class ApiClient:
                 body=request.body,
                 auth_settings=["BearerToken"],
             )
-            url, all_headers, *rest = prepared[1:]
+            _method, url, all_headers, *other_args = prepared
             all_headers = HTTPHeaderDict(all_headers)
             for name, value in kubeconfig_loader.get_impersonation_headers(api.configuration):
                 all_headers.add(name, value)
-            send = partial(api.call_api, method, url, all_headers, *rest)
+            send = partial(api.call_api, method, url, all_headers, *other_args)
             result = _send_with_reconnect(request, partial(send, _request_timeout=request.timeout))
             response = result.response
             try:
@@ -447,6 +458,7 @@ def _send_with_reconnect(request: ApiRequest, send: Callable[[], Any]) -> Any:
     try:
         return send()
     except urllib3.exceptions.ProtocolError as exc:
+        # urllib3 passes the underlying error as the last argument.
         if request.is_write or not isinstance(exc.args[-1], ConnectionError):
             raise
         return send()

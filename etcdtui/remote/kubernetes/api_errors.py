@@ -65,8 +65,9 @@ class ApiRequest:
         """The request as a verb phrase for messages, such as ``patch etcd/cluster``."""
         if not self.is_write:
             return f"get {self.path}"
-        if oc_command.parse_target(self.path).subresource == "approval":
-            return f"decide on csr/{oc_command.parse_target(self.path).name}"
+        target = oc_command.parse_target(self.path)
+        if target.subresource == "approval":
+            return f"decide on csr/{target.name}"
         return f"{self.verb} {oc_command.format_object_name(self.path, self.body)}"
 
 
@@ -109,13 +110,14 @@ def make_transport_error(
                 f"The proxy {proxy_address} to the API {server} cannot be reached: {reason}.{write_note}",
                 "Start it (ssh -D, a VPN), or correct proxy-url in the kubeconfig or HTTPS_PROXY.",
             )
-        if " 407 " in str(cause):
+        if " 407 " in str(cause):  # Proxy Authentication Required
             error.hint = "The proxy requires a login. Add USER:PASSWORD@ to proxy-url or HTTPS_PROXY."
         error.hint = f"{error.hint} The connection goes through the proxy {proxy_address}.".strip()
     return error
 
 
 def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -> EtcdTuiError:
+    """Convert an exception from urllib3 or the Kubernetes library into the matching etcdtui error."""
     subject = f"The API {server}"
     cause = _find_root_cause(exc)
     write_was_sent = request.is_write and not _is_connect_failure(exc, cause)
@@ -130,6 +132,7 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
             f"{subject} refuses the connection: nothing is listening there.{write_note}",
             "Is the API server up?",
         )
+    # In urllib3, NewConnectionError is a subclass of ConnectTimeoutError although it is not a timeout.
     if isinstance(exc, urllib3.exceptions.ConnectTimeoutError) and not isinstance(
         exc, urllib3.exceptions.NewConnectionError
     ):
@@ -151,6 +154,7 @@ def _convert_transport_error(server: str, request: ApiRequest, exc: Exception) -
             f"{subject} closes the connection without an answer.{write_note}",
             "A load balancer does that while no API server is ready.",
         )
+    # The Kubernetes library wraps TLS errors in ApiException.
     if isinstance(exc, client.ApiException) or "CERTIFICATE" in str(exc) or "SSL" in str(exc):
         reason = _describe_error(getattr(exc, "reason", None) or exc)
         if write_was_sent:
@@ -172,7 +176,8 @@ def make_status_error(
     server: str, credentials_source: str, request: ApiRequest, status: int, body: bytes
 ) -> EtcdTuiError:
     """Return the error for an unsuccessful HTTP status."""
-    reason, path = parse_status_message(body), request.path
+    reason = parse_status_message(body)
+    path = request.path
     if request.verb == "create" and request.body:
         reason = redact_object_contents(reason, request.body)
     if status == 401:
@@ -215,8 +220,8 @@ def make_unreadable_body_error(
 ) -> UnexpectedOutput:
     """Return the error for a successful response with an unreadable body."""
     write_note = " According to the status code, the request succeeded." if request.is_write else ""
-    target = f"the request to {request.description} " if request.is_write else f"{request.path} "
-    return UnexpectedOutput(f"The API {server} answered {target}with {problem}: {body[:80]!r}.{write_note}")
+    target = f"the request to {request.description}" if request.is_write else request.path
+    return UnexpectedOutput(f"The API {server} answered {target} with {problem}: {body[:80]!r}.{write_note}")
 
 
 def _make_read_error(server: str, path: str, status: int, reason: str) -> EtcdTuiError:
@@ -235,7 +240,7 @@ def _make_forbidden_error(server: str, request: ApiRequest, reason: str) -> Forb
     match = _MISSING_PERMISSION_PATTERN.search(reason)
     if match is None:
         return Forbidden(f"The API {server} denied the request to {request.description}: {reason}.")
-    resource = match["resource"] + (f".{match['group']}" if match["group"] else "")
+    resource = f"{match['resource']}.{match['group']}" if match["group"] else match["resource"]
     namespace_text = f" in namespace {match['namespace']}" if match["namespace"] else ""
     namespace_flag = f" -n {match['namespace']}" if match["namespace"] else ""
     permission = f"{match['verb']} {resource}{namespace_flag}"
@@ -257,13 +262,15 @@ def _is_connect_failure(exc: Exception, cause: BaseException) -> bool:
     )
     if isinstance(exc, connect_errors) or isinstance(cause, ConnectionRefusedError):
         return True
+    # These appear in errors of the TLS handshake.
     return any(marker in str(exc) for marker in ("CERTIFICATE", "alert", "PEM", "MISMATCH]"))
 
 
 def _describe_error(exc: object) -> str:
     """Return the error text without the SSL library's error code and C source line."""
     lines = str(exc).strip().splitlines()
-    text = re.sub(r"\s*\(_ssl\.c:\d+\)|\[SSL(: \w+)?\]\s*", "", lines[-1] if lines else type(exc).__name__)
+    last_line = lines[-1] if lines else type(exc).__name__
+    text = re.sub(r"\s*\(_ssl\.c:\d+\)|\[SSL(: \w+)?\]\s*", "", last_line)
     return text.strip().rstrip(".")
 
 

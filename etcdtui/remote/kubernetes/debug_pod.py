@@ -119,16 +119,18 @@ class DebugPod:
             self._release_runner()
         if runner is None:
             return
-        if is_job_running(
-            PodRunner(runner.container, self._api), debug_pod.build_busy_check(self._jobs_directory)
-        ):
+        busy_check = debug_pod.build_busy_check(self._jobs_directory)
+        if is_job_running(PodRunner(runner.container, self._api), busy_check):
             _RETAINED_POD_PATHS.add(path)
             return
-        for pod in (path, *self._abandoned_paths):
-            self._delete_pod(pod)
+        for pod_path in (path, *self._abandoned_paths):
+            self._delete_pod(pod_path)
 
     def close(self) -> None:
-        """Release the pod, or stop waiting for it. It exits by itself, and the next start cleans up."""
+        """Release the pod without deleting it, or stop waiting for it to start.
+
+        The pod exits without heartbeats, and a later run of etcdtui deletes it.
+        """
         self._closed.set()
         with self._lock:
             self._release_runner()
@@ -144,7 +146,8 @@ class DebugPod:
 
         They are never reused, because any etcdtui that starts may delete them.
         """
-        api, paths = self._api(), []
+        api = self._api()
+        paths: list[str] = []
         for namespace in debug_pod.list_candidate_namespaces(api.namespace):
             for pod in list_debug_pods(api, namespace):
                 path = f"{debug_pod.build_pods_path(namespace)}/{pod['metadata']['name']}"
@@ -158,6 +161,10 @@ class DebugPod:
         return paths
 
     def _create_in_allowed_namespace(self) -> tuple[str, str]:
+        """Create the pod in the first namespace that allows it, and return the namespace and the pod's name.
+
+        Raises Forbidden with the reason for each namespace if none does.
+        """
         api = self._api()
         body = debug_pod.build_manifest(
             self._node,
@@ -200,7 +207,7 @@ class DebugPod:
         for _ in range(MAX_CREATE_ATTEMPTS):
             try:
                 return api.create(debug_pod.build_pods_path(namespace), body, dry_run=dry_run)
-            except AlreadyExists:
+            except AlreadyExists:  # an earlier attempt took effect after all
                 return body
             except WriteUnconfirmed as exc:
                 failure = exc
@@ -217,7 +224,7 @@ class DebugPod:
         with suppress(NotFound):
             try:
                 delete()
-            except WriteUnconfirmed:
+            except WriteUnconfirmed:  # deleting twice is harmless
                 delete()
 
     def _find_etcd_image(self, api: ApiClient) -> str:
@@ -229,8 +236,9 @@ class DebugPod:
             raise
 
     def _wait_until_running(self) -> None:
-        """Wait until the pod is running. Raises Unreachable if it does not start."""
-        api, deadline = self._api(), time.monotonic() + POD_START_TIMEOUT
+        """Wait until the pod is running. If it does not start, delete it and raise Unreachable."""
+        api = self._api()
+        deadline = time.monotonic() + POD_START_TIMEOUT
         while True:
             api_error: Unreachable | None = None
             pod: dict[str, Any] = {}

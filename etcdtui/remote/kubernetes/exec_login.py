@@ -61,7 +61,8 @@ class LoginProgram:
             "spec": {"interactive": False},
         }
         if exec_config.get("provideClusterInfo"):
-            cluster_info = info["spec"]["cluster"] = dict(cluster)
+            cluster_info = dict(cluster)
+            info["spec"]["cluster"] = cluster_info
             for extension in cluster.get("extensions") or ():
                 if extension["name"] == "client.authentication.k8s.io/exec":
                     cluster_info["config"] = extension["extension"]
@@ -81,6 +82,7 @@ class LoginProgram:
     def _run_process(
         self, argv: Sequence[str], name: str, environment: Mapping[str, str], timeout: float
     ) -> bytes:
+        """Run the login program and return its output. Raises AuthFailed if it fails or times out."""
         with self._lock:
             if self._closed:
                 raise AuthFailed(f"The login program {name} was not started: etcdtui is exiting.")
@@ -145,6 +147,7 @@ def _parse_exec_config(exec_config: Mapping[str, Any]) -> tuple[list[str], str, 
 
 
 def _parse_credentials(output: bytes, name: str, version: str) -> Credentials:
+    """Parse the ExecCredential that the login program printed. Raises AuthFailed if it is unusable."""
     # The output contains secrets, so no message quotes it.
     try:
         response = json.loads(output)
@@ -160,16 +163,22 @@ def _parse_credentials(output: bytes, name: str, version: str) -> Credentials:
             f"The login program {name} returned a different apiVersion than the kubeconfig's ({version}).",
             "Correct apiVersion in the exec section of the kubeconfig.",
         )
-    fields = [status.get(key) for key in _CREDENTIAL_FIELDS]
-    credentials = Credentials(*(value if isinstance(value, str) else "" for value in fields))
+
+    def get_text(key: str) -> str:
+        value = status.get(key)
+        return value if isinstance(value, str) else ""
+
+    credentials = Credentials(
+        token=get_text("token"),
+        certificate=get_text("clientCertificateData"),
+        key=get_text("clientKeyData"),
+        expires=get_text("expirationTimestamp"),
+    )
     if not credentials.token and not (credentials.certificate and credentials.key):
         raise AuthFailed(
             f"The login program {name} returned neither a token nor a certificate.", _format_login_hint()
         )
     return credentials
-
-
-_CREDENTIAL_FIELDS = ("token", "clientCertificateData", "clientKeyData", "expirationTimestamp")
 
 
 def _format_login_hint() -> str:

@@ -78,10 +78,10 @@ def load_settings(settings: Any, kubeconfig: str | None, context: str | None, pr
             f"The kubeconfig {paths} has no context {context_name!r}.",
             f"It has: {join_with_and(context_names)}.",
         )
-    active = merged["contexts"].get_with_name(context_name)["context"]
-    cluster = merged["clusters"].get_with_name(active["cluster"])["cluster"]
-    entry = merged["users"].get_with_name(active.safe_get("user"), safe=True)
-    user = entry["user"] if entry and entry.safe_get("user") else None
+    active_context = merged["contexts"].get_with_name(context_name)["context"]
+    cluster = merged["clusters"].get_with_name(active_context["cluster"])["cluster"]
+    user_entry = merged["users"].get_with_name(active_context.safe_get("user"), safe=True)
+    user = user_entry["user"] if user_entry and user_entry.safe_get("user") else None
     kubectl_rules.normalize_entries(cluster, user)
     expires = _run_login_program(cluster, user, program)
     loader = kube_config.KubeConfigLoader(merged, active_context=context_name, config_base_path=None)
@@ -90,7 +90,7 @@ def load_settings(settings: Any, kubeconfig: str | None, context: str | None, pr
     _check_server_url(settings.host, paths)
     _configure_proxy(settings)
     settings.impersonation = _make_impersonation_headers(user)
-    settings.namespace = str(active.safe_get("namespace") or "")
+    settings.namespace = str(active_context.safe_get("namespace") or "")
     expires = expires or getattr(loader, "expiry", None)
 
     def check_not_expired(_: Any) -> None:
@@ -108,6 +108,7 @@ def get_impersonation_headers(settings: Any) -> list[tuple[str, str]]:
 
 
 def _make_impersonation_headers(user: Any) -> list[tuple[str, str]]:
+    """Build the Impersonate-* headers from the ``as`` and ``as-*`` keys of a kubeconfig's user."""
     fields = user.value if user is not None and isinstance(user.value, dict) else {}
     headers = [
         (header, str(fields[key])) for key, header in _IMPERSONATION_HEADERS.items() if fields.get(key)
@@ -160,12 +161,9 @@ def _normalize_proxy_url(url: str | None) -> str | None:
     normalized_scheme = "socks5h" if scheme.lower() == "socks5" else scheme.lower()
     normalized = f"{normalized_scheme}://{rest}"
     try:
-        is_invalid = (
-            not urlsplit(normalized).hostname
-            or urlsplit(normalized).port == 0
-            or not parse_url(normalized).host
-        )
-    except ValueError:  # the message may contain a password
+        parts = urlsplit(normalized)
+        is_invalid = not parts.hostname or parts.port == 0 or not parse_url(normalized).host
+    except ValueError:  # its message is not shown, as it may contain a password
         is_invalid = True
     if is_invalid:
         raise ConfigError(
@@ -181,7 +179,8 @@ def _make_proxy_auth_headers(url: str | None) -> Any:
     if parts.username is None or parts.scheme.startswith("socks"):
         return None
     credentials = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
-    return make_headers(proxy_basic_auth=credentials.encode().decode("latin-1"))  # it encodes as Latin-1
+    # urllib3 encodes the text as Latin-1, so this makes it send the UTF-8 bytes.
+    return make_headers(proxy_basic_auth=credentials.encode().decode("latin-1"))
 
 
 def _run_login_program(cluster: Any, user: Any, program: LoginProgram) -> datetime | None:
@@ -206,7 +205,8 @@ def _run_login_program(cluster: Any, user: Any, program: LoginProgram) -> dateti
 def read_mtimes(kubeconfig: str | None) -> KubeconfigMtimes:
     """Return the mtime (ns) and size of each kubeconfig, or None for a missing file."""
     mtimes: list[tuple[int, int] | None] = []
-    for path in [os.path.expanduser(kubeconfig)] if kubeconfig else _list_candidate_paths():
+    paths = [os.path.expanduser(kubeconfig)] if kubeconfig else _list_candidate_paths()
+    for path in paths:
         try:
             stat = os.stat(path)
             mtimes.append((stat.st_mtime_ns, stat.st_size))
@@ -233,7 +233,7 @@ def _find_current_context(paths: str) -> tuple[str, str | None]:
     reject an empty file. Reading each file here also catches a wrong encoding or a huge file before the
     library sees it.
     """
-    readable: list[str] = []
+    non_empty_paths: list[str] = []
     context: str | None = None
     for path in paths.split(os.pathsep):
         if S_ISFIFO(os.stat(path).st_mode):
@@ -259,12 +259,12 @@ def _find_current_context(paths: str) -> tuple[str, str | None]:
             ) from exc
         if document is None:
             continue
-        readable.append(path)
+        non_empty_paths.append(path)
         if context is None and isinstance(document, dict) and document.get("current-context"):
             context = str(document["current-context"])
-    if not readable:
+    if not non_empty_paths:
         raise ConfigError(f"The kubeconfig {paths} is empty.", "Log in again: oc login")
-    return os.pathsep.join(readable), context
+    return os.pathsep.join(non_empty_paths), context
 
 
 def _assume_utc(moment: datetime) -> datetime:

@@ -9,11 +9,15 @@ from typing import Any
 from etcdtui.config.text_files import read_text
 
 _FILE_KEYS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
-_DATA_KEYS = tuple(f"{name}-data" for name in _FILE_KEYS[:3])
+_DATA_KEYS = ("certificate-authority-data", "client-certificate-data", "client-key-data")
+_TLS_KEYS = ("certificate-authority", "certificate-authority-data", "insecure-skip-tls-verify")
 
 
 def normalize_entries(cluster: Any, user: Any) -> None:
-    """Correct the library's nodes for a cluster and its user, which may be None. Raises OSError."""
+    """Change a kubeconfig's cluster and user in place, so that they mean what they do to kubectl.
+
+    ``user`` may be None. Raises OSError.
+    """
     for node in (cluster, user):
         if node is None or not isinstance(node.value, dict):
             continue
@@ -21,8 +25,8 @@ def normalize_entries(cluster: Any, user: Any) -> None:
         for name in _DATA_KEYS:
             if name in values and not values[name]:  # empty data does not override the file
                 del values[name]
-        # Paths are relative to the kubeconfig with this entry. The library would use the one with the
-        # cluster.
+        # Paths are relative to the kubeconfig that contains this entry. The library would resolve them
+        # against the kubeconfig that contains the cluster.
         for name in _FILE_KEYS:
             if values.get(name) and node.path:
                 kubeconfig_dir = os.path.dirname(os.path.abspath(node.path))
@@ -42,8 +46,9 @@ def _resolve_token(user: dict[str, Any]) -> None:
 
 
 def _normalize_server_url(server: str, cluster: dict[str, Any]) -> str:
+    """Return the URL with a lower-case scheme. A missing scheme is https if the cluster has TLS settings."""
     scheme, separator, rest = server.partition("://")
     if separator:
         return f"{scheme.lower()}://{rest}"
-    secure = any(cluster.get(name) for name in (_FILE_KEYS[0], _DATA_KEYS[0], "insecure-skip-tls-verify"))
-    return f"{'https' if secure else 'http'}://{server}"
+    uses_tls = any(cluster.get(name) for name in _TLS_KEYS)
+    return f"https://{server}" if uses_tls else f"http://{server}"

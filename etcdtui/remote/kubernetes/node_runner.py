@@ -34,7 +34,8 @@ class NodeRunner:
     def __init__(
         self, host: str, node: Callable[[], str], jobs_directory: str, api: Callable[[], ApiClient]
     ) -> None:
-        self.host, self._node, self._jobs_directory, self._api = host, node, jobs_directory, api
+        self.host = host
+        self._node, self._jobs_directory, self._api = node, jobs_directory, api
         self._debug_pod: DebugPod | None = None
         self._lock = threading.Lock()
         self._pod_runners: dict[tuple[str, str], PodRunner] = {}  # by pod and container
@@ -73,7 +74,8 @@ class NodeRunner:
         """Stop the running commands and refuse new ones from any thread."""
         with self._lock:
             self._closed = True
-            runners, debug_pod = list(self._pod_runners.values()), self._debug_pod
+            runners = list(self._pod_runners.values())
+            debug_pod = self._debug_pod
         for runner in runners:
             runner.close()
         if debug_pod is not None:
@@ -83,10 +85,13 @@ class NodeRunner:
         """Call ``action`` with the runner of the right pod for ``argv`` and the command to run in it."""
         prefix, command = split_sudo_prefix(argv)
         if etcd_pod.has_exec_prefix(prefix):
+            pod_name = prefix[5]  # oc exec -i -n NAMESPACE POD …
             try:
-                return action(self._get_etcd_pod_runner(prefix[5], etcd_pod.CONTAINER), command)
-            except PodMissing:  # not cached: the regular pod comes back under the same name
-                return action(self._get_etcd_pod_runner(prefix[5], etcd_pod.RESTORE_CONTAINER), command)
+                return action(self._get_etcd_pod_runner(pod_name, etcd_pod.CONTAINER), command)
+            except PodMissing:
+                # A restore's pod has a different container. This is not remembered, because the regular pod
+                # comes back under the same name.
+                return action(self._get_etcd_pod_runner(pod_name, etcd_pod.RESTORE_CONTAINER), command)
         with self._lock:
             self._check_open()
             debug_pod = self._debug_pod
@@ -95,7 +100,8 @@ class NodeRunner:
                 f"{self.host} is reachable only through the API, so nothing is run on the host itself.",
                 "Procedures that need the host create a debug pod and say so in their plan. Or set up SSH.",
             )
-        # The debug pod runs as root: sudo would only ask for a terminal or a password.
+        # The sudo prefix is dropped: the debug pod runs as root, and sudo might ask for a terminal or a
+        # password.
         runner = debug_pod.ensure_runner()
         try:
             return action(runner, command)

@@ -51,9 +51,8 @@ def _has_job(api: ApiClient, pod: dict[str, Any], namespace: str) -> bool:
 
     name, node = str(pod["metadata"]["name"]), str(pod["spec"].get("nodeName", ""))
     container = ExecTarget(node, namespace, name, debug_pod.CONTAINER)
-    return is_job_running(
-        PodRunner(container, lambda: api), debug_pod.build_busy_check(debug_pod.parse_jobs_directory(pod))
-    )
+    busy_check = debug_pod.build_busy_check(debug_pod.parse_jobs_directory(pod))
+    return is_job_running(PodRunner(container, lambda: api), busy_check)
 
 
 def list_debug_pods(api: ApiClient, namespace: str) -> list[dict[str, Any]]:
@@ -68,17 +67,17 @@ def list_debug_pods(api: ApiClient, namespace: str) -> list[dict[str, Any]]:
 
 def is_left_over(pod: dict[str, Any]) -> bool:
     """Return whether this user created the pod on this machine, from a process that no longer exists."""
-    current, annotation = (
-        get_current_process(),
-        str((pod["metadata"].get("annotations") or {}).get(debug_pod.OWNER_ANNOTATION, "")),
-    )
-    prefix, _, process = annotation.partition(f"{current} ")
-    pid, _, started = process.partition(" ")
-    return (
-        not prefix
-        and pid.isdecimal()
-        and OperatorProcess(current.user, current.host, int(pid), started).is_alive is False
-    )
+    current = get_current_process()
+    pod_annotations = pod["metadata"].get("annotations") or {}
+    owner = str(pod_annotations.get(debug_pod.OWNER_ANNOTATION, ""))  # see ``format_pod_owner``
+    own_prefix = f"{current} "
+    if not owner.startswith(own_prefix):
+        return False
+    pid, _, started = owner.removeprefix(own_prefix).partition(" ")
+    if not pid.isdecimal():
+        return False
+    # ``is_alive`` is None if it is unknown.
+    return OperatorProcess(current.user, current.host, int(pid), started).is_alive is False
 
 
 def is_job_running(runner: PodRunner, probe_command: Sequence[str]) -> bool:

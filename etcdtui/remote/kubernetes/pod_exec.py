@@ -28,6 +28,7 @@ from etcdtui.text import sanitize
 if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
+# The first byte of each WebSocket message is its channel.
 _STDIN, _STDOUT, _STDERR, _STATUS = b"\x00", 1, 2, 3
 STDIN_CHUNK_BYTES = 32 * 1024  # per WebSocket message
 # Seconds without traffic before a ping is sent. Load balancers close connections after 30 idle seconds.
@@ -61,8 +62,10 @@ def start_exec(api: ApiClient, container: ExecTarget, argv: Sequence[str], deadl
     Raises PodMissing and the errors of ``ApiClient.get``.
     """
     seconds = max(0.1, deadline - time.monotonic())
-    query = [("container", container.name), *(("command", arg) for arg in argv)]
+    query = [("container", container.name)]
+    query += [("command", arg) for arg in argv]
     query += [(name, "true") for name in ("stdin", "stdout", "stderr")]
+    # This request is never sent. It only describes the call in error messages.
     request = api_errors.ApiRequest("get", container.exec_path, (round(seconds, 1), round(seconds, 1)))
     try:
         return PodExecStream(
@@ -81,6 +84,7 @@ def start_exec(api: ApiClient, container: ExecTarget, argv: Sequence[str], deadl
 def _make_handshake_error(
     api: ApiClient, container: ExecTarget, request: api_errors.ApiRequest, refused: websocket.UpgradeRefused
 ) -> EtcdTuiError:
+    """Return the error for an exec request that the API refused to upgrade to a WebSocket."""
     error = api_errors.make_status_error(
         api.server, api.credentials_source, request, refused.status, refused.body
     )
@@ -94,6 +98,7 @@ def _make_handshake_error(
 
 def _make_start_error(container: ExecTarget, reason: str) -> Unreachable:
     # The kubelet's URL holds the whole command, and would push the cause out of the message.
+    """Return the error for a command that did not start, classified by the ``reason`` that the API gave."""
     short_reason = re.sub(r'Internal error occurred: |Post "[^"]*": ', "", reason)
     detail = sanitize(short_reason.strip(), 200).rstrip(".") or "no reason given"
     if _KUBELET_TLS_PATTERN.search(short_reason):
@@ -134,7 +139,8 @@ class PodExecStream:
             out, err = output
             stderr = (stderr + err)[-self.MAX_STDERR_BYTES :]
             if out:
-                self._early_output = (out[1:], stderr) if out[1:] or stderr else None
+                rest = out[1:]  # the first byte only confirms the start
+                self._early_output = (rest, stderr) if rest or stderr else None
                 return
             if self._finished:
                 raise _make_start_error(self.container, stderr.decode("utf-8", "replace"))
@@ -145,7 +151,7 @@ class PodExecStream:
     def read_output(self, deadline: float) -> tuple[bytes, bytes] | None:
         """Return new bytes of standard output and standard error, or None at the deadline.
 
-        Both are empty once the command has exited. Raises Dropped if the connection closed before that.
+        Both are empty once the command has exited. Raises Unreachable if the connection closed before that.
         """
         with self._read_lock:
             early, self._early_output = self._early_output, None
@@ -182,7 +188,7 @@ class PodExecStream:
         while (output := self.read_output(deadline)) is not None:
             out, err = output
             self._stderr += err[: max(0, self.MAX_STDERR_BYTES - len(self._stderr))]
-            if out or not err:
+            if out or not err:  # both are empty once the command has exited
                 return out
         raise TimedOut(f"{self.container.host} sent no output for {timeout:g} s.")
 
@@ -197,16 +203,19 @@ class PodExecStream:
         self._socket.close()
 
     def _demultiplex(self, messages: list[bytes]) -> tuple[bytes, bytes]:
+        """Split messages into standard output and standard error, and record the exit code if it arrives."""
         out, err = [], []
         for message in messages:
-            channel = message[0] if message else _STATUS + 1
+            if not message:
+                continue
+            channel, payload = message[0], message[1:]
             if channel == _STDOUT:
-                out.append(message[1:])
+                out.append(payload)
             elif channel == _STDERR:
-                err.append(message[1:])
-            elif channel == _STATUS and len(message) > 1:
+                err.append(payload)
+            elif channel == _STATUS and payload:
                 self._finished = True
-                self._status, detail = _parse_exit_status(message[1:])
+                self._status, detail = _parse_exit_status(payload)
                 err.append(detail)
         return b"".join(out), b"".join(err)
 
@@ -229,7 +238,7 @@ def _parse_exit_status(message: bytes) -> tuple[int, bytes]:
             return 0, b""
         causes = status.get("details", {}).get("causes") or [{}]
         if status.get("reason") == "NonZeroExitCode":
-            return int(causes[0]["message"]), b""
-        return 127, str(status.get("message", "")).encode()
+            return int(causes[0]["message"]), b""  # the message is the exit code
+        return 127, str(status.get("message", "")).encode()  # as in a shell that cannot run the command
     except (ValueError, KeyError, TypeError, AttributeError):
         return -1, message[:400]

@@ -61,7 +61,7 @@ class PodRunner:
         """
         deadline = time.monotonic() + timeout
         # All images with etcd and all hosts have GNU timeout(1).
-        command = command_wrapping.wrap_with_timeout(argv, timeout, True)
+        command = command_wrapping.wrap_with_timeout(argv, timeout, has_timeout=True)
         capture = OutputCapture(self.host, tuple(argv), limit)
         if stdin:
             status = self._run_with_stdin(command, stdin, capture, deadline)
@@ -101,6 +101,7 @@ class PodRunner:
         return status
 
     def _acquire_shell(self, deadline: float) -> PersistentShell:
+        """Return an idle shell that still responds, or start a new one."""
         while True:
             with self._lock:
                 shell = self._idle_shells.pop() if self._idle_shells else None
@@ -122,7 +123,7 @@ class PodRunner:
             remaining = deadline - time.monotonic()
             threading.Thread(target=_write_stdin, args=(stream, stdin, remaining), daemon=True).start()
             while (output := stream.read_output(deadline)) is not None:
-                if output == (b"", b""):
+                if output == (b"", b""):  # the command has exited
                     break
                 capture.add(*output)
             return stream.status()
@@ -149,7 +150,7 @@ class PodRunner:
         return stream
 
     def _connect_with_retries(self, command: Sequence[str], deadline: float) -> PodExecStream:
-        """Open an exec session, with several short attempts first and a long one for an API that is just
+        """Open an exec session, with several short attempts first and then a long one in case the API is
         slow.
 
         While an etcd member is frozen, some API requests hang and the next one works. An abandoned attempt
@@ -165,13 +166,11 @@ class PodRunner:
             return stream
 
         short_timeout = estimate.short_timeout
-        short_attempts = (
-            0
-            if estimate.short_attempts_failed
-            else int(
-                (deadline - time.monotonic() - max(MIN_LAST_ATTEMPT_SECONDS, short_timeout)) / short_timeout
-            )
-        )
+        short_attempts = 0
+        if not estimate.short_attempts_failed:
+            last_attempt_seconds = max(MIN_LAST_ATTEMPT_SECONDS, short_timeout)
+            available_seconds = deadline - time.monotonic() - last_attempt_seconds
+            short_attempts = int(available_seconds / short_timeout)
         for _ in range(short_attempts):
             with suppress(TimedOut):
                 return attempt(time.monotonic() + short_timeout)

@@ -21,4 +21,6 @@ class RequestTimeEstimate:
 
     def record(self, seconds: float) -> None:
         """Record the duration of an attempt that got a response."""
-        self.typical_seconds, self.short_attempts_failed = max(seconds, 0.9 * self.typical_seconds), False
+        # The estimate rises at once, but falls by at most 10% per request.
+        self.typical_seconds = max(seconds, 0.9 * self.typical_seconds)
+        self.short_attempts_failed = False

@@ -30,7 +30,10 @@ class PersistentShell:
         self._last_used_at = time.monotonic()
 
     def is_alive(self, deadline: float) -> bool:
-        """Return whether the shell responds. With a broken shell, we could not tell whether a command ran."""
+        """Return whether the shell responds. One that was used recently is assumed to respond.
+
+        This is checked first, because with a broken shell we could not tell whether a command ran.
+        """
         if time.monotonic() - self._last_used_at < MAX_UNCHECKED_IDLE_SECONDS:
             return True
         try:
@@ -49,26 +52,27 @@ class PersistentShell:
             "utf-8", "surrogateescape"
         )
         self._stream.send(command_line, max(0.1, deadline - time.monotonic()))
-        parsers = [_ShellOutputParser(self._marker.encode()), _ShellOutputParser(self._marker.encode())]
+        stdout_parser = _ShellOutputParser(self._marker.encode())
+        stderr_parser = _ShellOutputParser(self._marker.encode())
         last_stderr = b""  # the API sends its own error last
-        while not all(parser.finished for parser in parsers):
+        while not (stdout_parser.finished and stderr_parser.finished):
             chunks = self._stream.read_output(deadline)
             if chunks is None:
                 return None
-            if chunks == (b"", b""):
-                detail = (
-                    f": {sanitize(last_stderr.decode('utf-8', 'replace').strip(), 200)}"
-                    if last_stderr
-                    else ""
-                )
+            out, err = chunks
+            if not out and not err:  # the shell has exited
+                detail = ""
+                if last_stderr:
+                    error_text = sanitize(last_stderr.decode("utf-8", "replace").strip(), 200)
+                    detail = f": {error_text}"
                 raise ConnectionDropped(
                     f"The shell on {self._stream.container.host} has exited{detail}.",
                     "It is unknown whether the command ran.",
                 )
-            last_stderr = chunks[1]
-            capture.add(*(parser.feed(chunk) for parser, chunk in zip(parsers, chunks, strict=True)))
+            last_stderr = err
+            capture.add(stdout_parser.feed(out), stderr_parser.feed(err))
         self._last_used_at = time.monotonic()
-        return int(parsers[0].trailer.split()[0])
+        return int(stdout_parser.trailer.split()[0])  # the exit code follows the marker
 
     def close(self) -> None:
         self._stream.close()
@@ -88,11 +92,14 @@ class _ShellOutputParser:
         before, marker, after = data.partition(self._marker)
         if marker:
             # Until the line is complete, the exit code may lack a digit.
-            self.finished, self.trailer = after.endswith(b"\n"), after
+            self.finished = after.endswith(b"\n")
+            self.trailer = after
             self._buffer = b"" if self.finished else marker + after
             return before
         # Hold back any bytes that may be the start of the marker.
-        lengths = range(min(len(self._marker) - 1, len(data)), 0, -1)
-        overlap = next((length for length in lengths if data.endswith(self._marker[:length])), 0)
-        self._buffer = data[len(data) - overlap :]
-        return data[: len(data) - overlap]
+        longest_overlap = min(len(self._marker) - 1, len(data))
+        for length in range(longest_overlap, 0, -1):
+            if data.endswith(self._marker[:length]):
+                self._buffer = data[-length:]
+                return data[:-length]
+        return data

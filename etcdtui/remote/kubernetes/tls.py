@@ -15,17 +15,20 @@ def configure_tls_like_oc(manager: PoolManager) -> None:
     Python 3.13 started to enforce those, and so rejects many private CAs that ``oc`` accepts.
     """
     pools: dict[str, Any] = manager.pool_classes_by_scheme
-    pool = pools["https"]
+    pool_class = pools["https"]
 
     def connect(self: Any) -> None:
         # A context for each connection: urllib3 loads certificates into it, which is not thread-safe.
         self.ssl_context = _make_ssl_context(self)
         if self.proxy is not None and self.proxy.scheme == "https":
             self.proxy_config = self.proxy_config._replace(ssl_context=_make_ssl_context(self))
-        pool.ConnectionCls.connect(self)
+        pool_class.ConnectionCls.connect(self)
 
-    connection = type(pool.ConnectionCls.__name__, (pool.ConnectionCls,), {"connect": connect})
-    pools = {**pools, "https": type(pool.__name__, (pool,), {"ConnectionCls": connection})}
+    # Subclass the manager's own classes, which depend on the kind of proxy.
+    base_connection = pool_class.ConnectionCls
+    patched_connection = type(base_connection.__name__, (base_connection,), {"connect": connect})
+    patched_pool = type(pool_class.__name__, (pool_class,), {"ConnectionCls": patched_connection})
+    pools = {**pools, "https": patched_pool}
     manager.pool_classes_by_scheme = pools
 
 

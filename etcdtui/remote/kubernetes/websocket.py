@@ -102,10 +102,11 @@ class WebSocket:
         """Return the complete messages. Raises WebSocketClosed after a close, once none are left."""
         messages: list[bytes] = []
         try:
-            for frame in self._frames.received_frames() if self._close_reason is None else ():
+            frames = self._frames.received_frames() if self._close_reason is None else ()
+            for frame in frames:
                 payload = frame.payload.encode() if isinstance(frame.payload, str) else frame.payload
-                if isinstance(payload, tuple):  # code and reason of a close frame
-                    self._close_reason = payload[1]
+                if isinstance(payload, tuple):  # a close frame
+                    _code, self._close_reason = payload
                 elif frame.opcode is Opcode.PING:
                     self._send_control_frame(self._frames.pong(payload))
                 elif frame.opcode is not Opcode.PONG:
@@ -150,6 +151,7 @@ class WebSocket:
         return data, False
 
     def _send_frame(self, frame: bytes | bytearray, deadline: float) -> bool:
+        """Send all of ``frame``. Return False if the deadline comes first. Raises WebSocketClosed."""
         rest = memoryview(frame)
         while True:
             event = select.POLLOUT
@@ -157,7 +159,8 @@ class WebSocket:
                 if self._closed:
                     raise WebSocketClosed(closed_locally=True)
                 try:
-                    rest = rest[self._connection.send(rest) :]
+                    sent_bytes = self._connection.send(rest)
+                    rest = rest[sent_bytes:]
                 except (ssl.SSLWantWriteError, BlockingIOError):
                     pass
                 except ssl.SSLWantReadError:
@@ -210,8 +213,10 @@ def open_websocket(settings: Any, path: str, query: Sequence[tuple[str, str]], t
     key = generate_nonce()
     headers = HTTPHeaderDict(get_impersonation_headers(settings))
     headers.extend({auth["key"]: auth["value"] for auth in settings.auth_settings().values()})
-    headers["Connection"], headers["Upgrade"] = "Upgrade", "websocket"
-    headers["Sec-WebSocket-Key"], headers["Sec-WebSocket-Version"] = key.decode(), "13"
+    headers["Connection"] = "Upgrade"
+    headers["Upgrade"] = "websocket"
+    headers["Sec-WebSocket-Key"] = key.decode()
+    headers["Sec-WebSocket-Version"] = "13"
     headers["Sec-WebSocket-Protocol"] = "v5.channel.k8s.io,v4.channel.k8s.io"
     url = f"{settings.host}{path}?{urlencode(query)}"
     with RESTClientObject(settings).pool_manager as manager:
@@ -232,6 +237,8 @@ def open_websocket(settings: Any, path: str, query: Sequence[tuple[str, str]], t
                 "Commands in pods cannot go through an https:// proxy.",
                 "Use an http or socks5 proxy, or SSH.",
             )
-        connection, response.connection.sock = response.connection.sock, None
+        # Take the socket from urllib3, so that it stays open when the response is closed.
+        connection = response.connection.sock
+        response.connection.sock = None
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return WebSocket(connection)

@@ -47,7 +47,7 @@ def describe_certificate_problem(
         return "it has unknown critical options"
     if not parsed.valid_after <= now < parsed.valid_before:
         return "it has expired" if now >= parsed.valid_before else "it is not valid yet"
-    if principals and host.lower() not in principals:
+    if principals and host.lower() not in principals:  # without principals, it is valid for any host
         return f"it is for {sanitize(join_with_and(principals), 200)}"
     return ""
 
@@ -60,4 +60,5 @@ def _parse_certificate(key_type: str, certificate: bytes) -> SSHCertificate:
 
 
 def _encode_public_key(key: SSHCertPublicKeyTypes) -> bytes:
-    return base64.b64decode(key.public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).split()[1])
+    openssh_line = key.public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)  # TYPE BASE64
+    return base64.b64decode(openssh_line.split()[1])

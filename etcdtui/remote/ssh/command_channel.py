@@ -24,6 +24,7 @@ saves a fifth of the time on both sides, and even larger packets gain nothing.
 """
 
 MIN_SESSION_TIMEOUT = 1.0  # seconds, however little of the caller's time is left
+_NO_EXIT_CODE = -1  # paramiko's exit status until the host has sent one
 
 
 class SessionRefused(Exception):
@@ -53,7 +54,7 @@ class SshCommand:
         remaining = max(MIN_SESSION_TIMEOUT, deadline - time.monotonic())
         session_timeout = min(remaining, link.transport.channel_timeout)
         requested_at = time.monotonic()
-        with link.close_on_timeout(remaining + 0.5):
+        with link.close_on_timeout(remaining + 0.5):  # a margin, so that paramiko's timeout comes first
             try:
                 channel = link.transport.open_session(window, MAX_RECEIVE_PACKET_BYTES, session_timeout)
             except paramiko.ChannelException as exc:
@@ -74,11 +75,11 @@ class SshCommand:
             try:
                 channel.exec_command(command)
             except (paramiko.SSHException, EOFError, OSError) as exc:
-                if channel.exit_status != -1:
+                if channel.exit_status != _NO_EXIT_CODE:
                     return ssh_command  # some servers reply only after a short command has exited
-                active = link.transport.is_active()
+                is_connected = link.transport.is_active()
                 ssh_command.close()
-                if active:
+                if is_connected:
                     raise Unreachable(
                         f"{name} accepts the login but refuses to run commands.",
                         "Check ForceCommand and the login shell of this account.",
@@ -98,6 +99,7 @@ class SshCommand:
         while True:
             if self.channel.recv_ready():
                 return True
+            # Reset before checking, so that output that arrives after the check still ends the wait.
             self._wakeup.reset()
             if self.channel.recv_ready() or self.channel.recv_stderr_ready() or self.is_output_closed:
                 return True
@@ -146,7 +148,7 @@ class SshCommand:
         """
         if not self.channel.status_event.wait(max(0.0, deadline - time.monotonic())):
             return None
-        is_complete = self.channel.eof_received and self.channel.exit_status != -1
+        is_complete = self.channel.eof_received and self.channel.exit_status != _NO_EXIT_CODE
         if not is_complete and not self.link.transport.is_active():
             raise self.make_disconnect_error()
         return int(self.channel.exit_status)
@@ -183,6 +185,7 @@ class SshStream:
     def send(self, data: bytes, timeout: float) -> None:
         deadline = time.monotonic() + timeout
         unsent = memoryview(data)
+        # The margin lets the timeout below come first, which leaves the connection open.
         with self._command.link.close_on_timeout(timeout + 0.5):
             while True:
                 try:
@@ -216,7 +219,7 @@ class SshStream:
 
     def status(self) -> int | None:
         channel = self._command.channel
-        if channel.status_event.is_set() and channel.exit_status != -1:
+        if channel.status_event.is_set() and channel.exit_status != _NO_EXIT_CODE:
             return int(channel.exit_status)
         return None
 

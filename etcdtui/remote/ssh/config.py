@@ -24,6 +24,9 @@ from etcdtui.remote.ssh.ssh_config import (
 DEFAULT_KNOWN_HOSTS = ("~/.ssh/known_hosts", "~/.ssh/known_hosts2")
 GLOBAL_KNOWN_HOSTS = ("/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2")
 
+_MAX_JUMP_DEPTH = 8  # jump hosts that are nested deeper are assumed to form a loop
+# [HOST]:PORT, HOST:PORT (the port is optional in both), or an IPv6 address without brackets.
+_JUMP_HOST_PATTERN = re.compile(r"\[(.+)\](?::(\d+))?|([^:]+)(?::(\d+))?|(.*:.*:.*)")
 _NO_FILE_VALUES = ("none", "/dev/null")
 _UNSUPPORTED_OPTIONS = {
     "ProxyUseFdpass": ("no",),
@@ -82,10 +85,12 @@ def _resolve_hop(
     settings_reader: Callable[..., SshSettings],
     visited: tuple[str, ...],
 ) -> SshTarget:
+    """Return the target for a host or a jump host. ``visited`` lists the hosts reached through it."""
     for text in (host.name, host.address):
         if not text or text.startswith("-"):
             raise ConfigError(f"{text!r} is not a valid host name.")
-    user, port = host.user or options.user, host.port or options.port
+    user = host.user or options.user
+    port = host.port or options.port
     settings: SshSettings = {}
     if options.config != "none":
         settings = merge_host_settings(settings_reader, host.name, options.config, host.address, user, port)
@@ -107,10 +112,12 @@ def _resolve_hop(
         bind_address=get_option("bindaddress"),
         notes=(*settings.get("etcdtui-note", ()), *_describe_unsupported_options(settings)),
     )
-    jump = get_option("proxyjump", "none")
-    tokens = _make_tokens(target, host.name, "" if jump == "none" else jump, get_option("controlpath"))
+    proxy_jump = get_option("proxyjump", "none")
+    has_proxy_jump = proxy_jump != "none"
+    tokens = _make_tokens(target, host.name, proxy_jump if has_proxy_jump else "", get_option("controlpath"))
     expand = functools.partial(_expand_path, tokens=tokens)
-    keys = list(settings.get("identityfile", () if settings or options.identity else DEFAULT_IDENTITY_FILES))
+    default_keys = () if settings or options.identity else DEFAULT_IDENTITY_FILES
+    keys = list(settings.get("identityfile", default_keys))
     if options.identity:
         keys.insert(0, options.identity)
     if options.known_hosts:
@@ -118,30 +125,27 @@ def _resolve_hop(
     else:
         files = _choose_user_known_hosts(settings.get("userknownhostsfile", DEFAULT_KNOWN_HOSTS))
         files += settings.get("globalknownhostsfile", GLOBAL_KNOWN_HOSTS)
-    command = get_option("proxycommand")
     revoked = get_option("revokedhostkeys", "none")
-    return replace(
+    target = replace(
         target,
         agent=expand(target.agent),
         identities=tuple(dict.fromkeys(expand(key) for key in keys if key != "none")),
         known_hosts=tuple(dict.fromkeys(expand(file) for file in files if file not in _NO_FILE_VALUES)),
-        certificates=tuple(
-            expand(certificate)
-            for certificate in settings.get("certificatefile", ())
-            if certificate != "none"
-        ),
+        certificates=tuple(expand(path) for path in settings.get("certificatefile", ()) if path != "none"),
         known_hosts_command=_parse_known_hosts_command(
             get_option("knownhostscommand", "none"), tokens, host.name
         ),
         revoked_host_keys="" if revoked == "none" else expand(revoked),
-        # ssh runs it as a command, so its tokens refer to this host, not to the jump host.
-        jumps=_resolve_jump_hosts(
-            _substitute_tokens(jump, tokens), options, settings_reader, (*visited, host.name)
-        )
-        if jump != "none"
-        else (),
-        proxy_command=expand(command) if command not in ("", "none") and jump == "none" else "",
     )
+    if has_proxy_jump:
+        # ssh runs ProxyJump as a command, so its tokens refer to this host, not to the jump host.
+        jump_list = _substitute_tokens(proxy_jump, tokens)
+        jumps = _resolve_jump_hosts(jump_list, options, settings_reader, (*visited, host.name))
+        return replace(target, jumps=jumps)
+    proxy_command = get_option("proxycommand")
+    if proxy_command not in ("", "none"):
+        return replace(target, proxy_command=expand(proxy_command))
+    return target
 
 
 def _resolve_jump_hosts(
@@ -150,7 +154,8 @@ def _resolve_jump_hosts(
     settings_reader: Callable[..., SshSettings],
     visited: tuple[str, ...],
 ) -> tuple[SshTarget, ...]:
-    if len(visited) > 8:
+    """Return the hops of a ProxyJump value, in the order in which they are connected."""
+    if len(visited) > _MAX_JUMP_DEPTH:
         raise ConfigError(f"The ProxyJump of {visited[0]} forms a loop: {' -> '.join(visited)}.")
     # Settings for the cluster's hosts (user, port, key) do not apply to a jump host.
     jump_options = SshOptions(known_hosts=None, config=options.config)
@@ -158,11 +163,12 @@ def _resolve_jump_hosts(
     for index, spec in enumerate(proxy_jump.split(",")):
         spec = spec.strip().removeprefix("ssh://")
         user, _, host_and_port = spec.rpartition("@")
-        match = re.fullmatch(r"\[(.+)\](?::(\d+))?|([^:]+)(?::(\d+))?|(.*:.*:.*)", host_and_port)
+        match = _JUMP_HOST_PATTERN.fullmatch(host_and_port)
         if not match:
             raise ConfigError(f"ProxyJump {proxy_jump!r} of {visited[-1]} in ssh_config cannot be read.")
-        name = match[1] or match[3] or match[5]
-        port = match[2] or match[4]
+        bracketed_name, bracketed_port, plain_name, plain_port, ipv6_address = match.groups()
+        name = bracketed_name or plain_name or ipv6_address
+        port = bracketed_port or plain_port
         hop = _resolve_hop(
             ConfiguredHost(name, name, int(port) if port else None, user or None),
             jump_options,
@@ -180,27 +186,29 @@ def _resolve_jump_hosts(
 
 def _choose_user_known_hosts(files: tuple[str, ...]) -> tuple[str, ...]:
     """Return the user's known_hosts files, or etcdtui's own if ssh is configured to keep none."""
-    return (
-        files
-        if any(file not in _NO_FILE_VALUES for file in files)
-        else (str(get_state_directory() / "known_hosts"),)
-    )
+    if any(file not in _NO_FILE_VALUES for file in files):
+        return files
+    return (str(get_state_directory() / "known_hosts"),)
 
 
 def _resolve_agent_socket(setting: str) -> str:
+    """Return the socket that a value of IdentityAgent refers to, or "" for no agent."""
     if setting == "none":
         return ""
     if setting in ("", "SSH_AUTH_SOCK"):
         return os.environ.get("SSH_AUTH_SOCK", "")
-    return os.environ.get(setting[1:], "") if re.fullmatch(r"\$\w+", setting) else setting
+    if re.fullmatch(r"\$\w+", setting):
+        return os.environ.get(setting.removeprefix("$"), "")
+    return setting
 
 
 def _describe_unsupported_options(settings: SshSettings) -> list[str]:
-    return [
-        f"{option} in ssh_config is ignored."
-        for option, neutral_values in _UNSUPPORTED_OPTIONS.items()
-        if any(value not in neutral_values for value in settings.get(option.lower(), ())[:1])
-    ]
+    notes: list[str] = []
+    for option, neutral_values in _UNSUPPORTED_OPTIONS.items():
+        values = settings.get(option.lower(), ())
+        if values and values[0] not in neutral_values:  # in ssh_config, the first value wins
+            notes.append(f"{option} in ssh_config is ignored.")
+    return notes
 
 
 def _parse_known_hosts_command(text: str, tokens: Mapping[str, str], name: str) -> tuple[str, ...]:
@@ -215,9 +223,8 @@ def _parse_known_hosts_command(text: str, tokens: Mapping[str, str], name: str) 
 
 def _expand_path(text: str, *, tokens: Mapping[str, str]) -> str:
     """Expand ``~``, ``${VAR}`` and tokens."""
-    text = re.sub(
-        r"\$\{(\w+)\}", lambda match: os.environ.get(match[1], match[0]), _substitute_tokens(text, tokens)
-    )
+    text = _substitute_tokens(text, tokens)
+    text = re.sub(r"\$\{(\w+)\}", lambda match: os.environ.get(match[1], match[0]), text)
     return os.path.expanduser(text)
 
 

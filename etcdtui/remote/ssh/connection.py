@@ -36,6 +36,8 @@ from etcdtui.text import describe_exception
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
 FAST_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
+_KEEPALIVE_INTERVAL = 15  # seconds
+_ADMINISTRATIVELY_PROHIBITED = 1  # SSH's reason code for a channel that the server does not allow
 
 _FAMILIES = {"inet": (socket.AF_INET,), "inet6": (socket.AF_INET6,)}
 
@@ -59,7 +61,7 @@ class SshConnection:
     transport: paramiko.Transport
     lower_layer_closers: list[Callable[[], None]]
     open_channels: int = 0
-    capacity: int = 8
+    capacity: int = 8  # the most channels that may be open at once
     retired: bool = False
     close_reason: str = ""
     """Why etcdtui closed the connection, as a clause. Empty if it is open or the other side closed it."""
@@ -106,7 +108,8 @@ def open_connection(
         jump_name = ""
         for hop in (*target.jumps, target):
             sock = _open_socket(hop, timeouts, on_phase, closers, via, jump_name)
-            via, jump_name = _start_transport(hop, sock, timeouts, on_phase, closers), hop.name
+            via = _start_transport(hop, sock, timeouts, on_phase, closers)
+            jump_name = hop.name
         assert via is not None
         closers.pop()  # the last transport is closed by the connection itself
         return SshConnection(via, closers)
@@ -117,8 +120,9 @@ def open_connection(
             exc.hint = " ".join(filter(None, (exc.hint, *hop.notes)))
         if isinstance(exc, AuthFailed) and hop is not target:
             exc.hint += (
-                f" ssh itself may be able to log in. Keep a connection open with ControlMaster, and give "
-                f"{target.name} ProxyCommand ssh -W %h:%p {hop.name} in ssh_config instead of ProxyJump."
+                f" ssh itself may be able to log in. Keep a connection open with ControlMaster, and in "
+                f"ssh_config replace the ProxyJump of {target.name} with: "
+                f"ProxyCommand ssh -W %h:%p {hop.name}"
             )
         elif isinstance(exc, AuthFailed) and hop.user != "core":
             exc.hint += f" On OpenShift the user is core: core@{hop.name}."
@@ -140,6 +144,10 @@ def _open_socket(
     via: paramiko.Transport | None,
     jump_name: str,
 ) -> socket.socket | paramiko.Channel | ProxyCommand:
+    """Open a byte stream to ``hop`` through the jump host ``via``, its ProxyCommand, or plain TCP.
+
+    The function that closes the stream is appended to ``closers``.
+    """
     if via is not None:
         on_phase(f"the jump host {jump_name} did not reach {hop.name}")
         try:
@@ -147,7 +155,7 @@ def _open_socket(
                 "direct-tcpip", (hop.address, hop.port), ("127.0.0.1", 0), timeout=timeouts.channel
             )
         except paramiko.ChannelException as exc:
-            if exc.code == 1:
+            if exc.code == _ADMINISTRATIVELY_PROHIBITED:
                 raise Unreachable(
                     f"The jump host {jump_name} does not forward to {hop.address}:{hop.port}: {exc.text}.",
                     "Its sshd needs AllowTcpForwarding.",
@@ -175,6 +183,7 @@ def _open_socket(
 
 
 def _connect_tcp(hop: SshTarget, timeout: float) -> socket.socket:
+    """Try each address of ``hop`` and return the first socket that connects. Raises Unreachable."""
     deadline = time.monotonic() + timeout
     label = f"{hop.name} ({hop.address}:{hop.port})" if hop.name != hop.address else f"{hop.name}:{hop.port}"
     failures: list[OSError] = []
@@ -184,16 +193,12 @@ def _connect_tcp(hop: SshTarget, timeout: float) -> socket.socket:
     ]
     for index, (family, address) in enumerate(addresses):
         # Split the time, so that an address that drops packets leaves some for the others.
-        share = (deadline - time.monotonic()) / (len(addresses) - index)
+        attempt_timeout = (deadline - time.monotonic()) / (len(addresses) - index)
         try:
-            return _connect_to_address(family, address, hop.bind_address, max(0.1, share))
+            return _connect_to_address(family, address, hop.bind_address, max(0.1, attempt_timeout))
         except OSError as exc:
             failures.append(exc)
-    # With several addresses, a refusal says the most about the host, because it was reached.
-    errors_by_priority = (ConnectionRefusedError, TimeoutError, OSError)
-    failure = next(
-        (exc for error_class in errors_by_priority for exc in failures if isinstance(exc, error_class)), None
-    )
+    failure = _choose_most_telling_failure(failures)
     if isinstance(failure, TimeoutError):
         raise TimedOut(
             f"{label} does not answer: no TCP connection within {timeout:g} s.",
@@ -212,6 +217,15 @@ def _connect_tcp(hop: SshTarget, timeout: float) -> socket.socket:
     raise Unreachable(
         f"{label} cannot be reached: {detail}.", "Check the network, VPN or route."
     ) from failure
+
+
+def _choose_most_telling_failure(failures: Sequence[OSError]) -> OSError | None:
+    """Choose the error to report for several addresses. A refusal comes first, as the host was reached."""
+    for error_class in (ConnectionRefusedError, TimeoutError, OSError):
+        for failure in failures:
+            if isinstance(failure, error_class):
+                return failure
+    return None
 
 
 def _connect_to_address(
@@ -233,7 +247,7 @@ def _connect_to_address(
 
 def _resolve_addresses(hop: SshTarget, timeout: float) -> list[tuple[int, tuple[object, ...]]]:
     """Resolve the hop's address in a thread, because the system resolver has no timeout."""
-    with contextlib.suppress(ValueError):
+    with contextlib.suppress(ValueError):  # raised for a name; an IP address needs no lookup
         ip = ipaddress.ip_address(hop.address)
         family = socket.AF_INET if ip.version == 4 else socket.AF_INET6
         return [(family, (hop.address, hop.port))]
@@ -264,11 +278,14 @@ def _start_transport(
     on_phase: Callable[[str], None],
     closers: list[Callable[[], None]],
 ) -> paramiko.Transport:
+    """Run the SSH handshake on ``sock``, check the host key, and log in.
+
+    The function that closes the transport is appended to ``closers``.
+    """
     check_host_key = HostKeyCheck(hop)
-    command = sock if isinstance(sock, ProxyCommand) else None
-    transport = PatchedTransport(
-        sock.socket if isinstance(sock, ProxyCommand) else sock, check_host_key.has_authority
-    )
+    proxy_command = sock if isinstance(sock, ProxyCommand) else None
+    channel_or_socket = sock.socket if isinstance(sock, ProxyCommand) else sock
+    transport = PatchedTransport(channel_or_socket, request_certificate=check_host_key.has_authority)
     transport.daemon = True
     closers.append(transport.close)
     transport.banner_timeout = transport.handshake_timeout = timeouts.banner
@@ -282,6 +299,7 @@ def _start_transport(
     on_phase(f"the sshd of {hop.name} sent no greeting")
     started = time.monotonic()
     try:
+        # Longer than the banner and handshake timeouts together, so that those expire first.
         transport.start_client(timeout=2 * timeouts.banner + 1)
         key = transport.get_remote_server_key()
     except IncompatiblePeer as exc:
@@ -290,12 +308,12 @@ def _start_transport(
             "Servers that support nothing newer than SHA-1 cannot be used. Update its sshd.",
         ) from exc
     except (paramiko.SSHException, EOFError, OSError) as exc:
-        if command and (error_text := command.describe_failure()):
+        if proxy_command and (error_text := proxy_command.describe_failure()):
             raise Unreachable(
                 f"The ProxyCommand to {hop.name} failed to connect: {error_text}.",
                 f"Try it by hand: ssh {hop.name}",
             ) from exc
-        if time.monotonic() - started >= timeouts.banner - 0.2:
+        if time.monotonic() - started >= timeouts.banner - 0.2:  # about the whole timeout has passed
             raise make_unresponsive_error(hop, f"no SSH greeting within {timeouts.banner:g} s") from exc
         raise Unreachable(
             f"{hop.name} closed the connection before the login "
@@ -305,7 +323,7 @@ def _start_transport(
     check_host_key(key)
     on_phase(f"{hop.name} did not respond to the login of {hop.user}")
     public_key_auth.authenticate(transport, hop)
-    transport.set_keepalive(15)
+    transport.set_keepalive(_KEEPALIVE_INTERVAL)
     return transport
 
 
@@ -339,6 +357,6 @@ def _list_signature_algorithms(key_types: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _put_preferred_first(preferred: Sequence[str], offered: Sequence[str]) -> tuple[str, ...]:
-    return tuple(name for name in preferred if name in offered) + tuple(
-        name for name in offered if name not in preferred
-    )
+    first = [name for name in preferred if name in offered]
+    others = [name for name in offered if name not in preferred]
+    return (*first, *others)

@@ -24,14 +24,18 @@ class HostKeyCheck:
     def __init__(self, hop: SshTarget) -> None:
         self._hop = hop
         self._known_from_files = known_hosts.read_known_hosts(hop.known_hosts)
+        # As in ssh, "ORDER" tells the command that its keys are needed to order the host key algorithms.
         known = self._known_from_files.merge(self._run_known_hosts_command("ORDER"))
         self.key_types = known.list_key_types(hop.address, hop.port, hop.host_key_alias)
         self.has_authority = bool(known.find_authorities(hop.address, hop.port, hop.host_key_alias))
 
     def __call__(self, key: paramiko.PKey) -> None:
-        hop, blob = self._hop, key.asbytes()
-        presented, signer = (key.get_name(), blob), b""
-        if key.public_blob:
+        """Accept a key that is not revoked, and is either known or validly certified by a known CA."""
+        hop = self._hop
+        blob = key.asbytes()
+        presented = (key.get_name(), blob)
+        signer = b""  # the key of the CA, if there is one
+        if key.public_blob:  # the host presented a certificate
             presented = (key.public_blob.key_type, key.public_blob.key_blob)
             signer = _read_signing_key(hop, presented)
         if hop.revoked_host_keys:

@@ -84,10 +84,10 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
     used_blobs: set[bytes] = set()
     for path in target.identities:
         blob = _read_public_key(path)
-        match = next((key for key in agent_keys if blob and key.blob == blob), None)
-        if match is not None:
-            configured_in_agent.append((f"{_abbreviate_home(path)} (agent)", match))
-            used_blobs.add(match.blob)
+        agent_key = next((key for key in agent_keys if blob and key.blob == blob), None)
+        if agent_key is not None:
+            configured_in_agent.append((f"{_abbreviate_home(path)} (agent)", agent_key))
+            used_blobs.add(agent_key.blob)
             continue
         if not os.path.exists(path):
             continue
@@ -108,9 +108,8 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
             ring.notes.append(f"{name} is for a security key, which needs the ssh-agent: run ssh-add {name}.")
         except (OSError, ValueError, paramiko.SSHException, UnknownKeyType) as exc:
             ring.notes.append(f"The key {_abbreviate_home(path)} cannot be used: {describe_exception(exc)}.")
-    certificates = _load_certificates(
-        target, [*configured_in_agent, *from_files, *((key.comment, key) for key in agent_keys)], ring
-    )
+    named_agent_keys = [(key.comment, key) for key in agent_keys]
+    certificates = _load_certificates(target, [*configured_in_agent, *from_files, *named_agent_keys], ring)
     certificate_blobs = {key.public_blob.key_blob for _, key in certificates if key.public_blob}
     other_agent_keys: list[tuple[str, paramiko.PKey]] = []
     if not target.identities_only:
@@ -121,13 +120,11 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
                     certificates.append((name, AgentCertificate(key)))
             elif key.blob not in used_blobs:
                 other_agent_keys.append((name, key))
-    files_first = bool(from_files) and not configured_in_agent
-    plain = (
-        [*from_files, *other_agent_keys]
-        if files_first
-        else [*configured_in_agent, *other_agent_keys, *from_files]
-    )
-    ring.keys = [*certificates, *plain]
+    if from_files and not configured_in_agent:
+        plain_keys = [*from_files, *other_agent_keys]
+    else:
+        plain_keys = [*configured_in_agent, *other_agent_keys, *from_files]
+    ring.keys = [*certificates, *plain_keys]
     return ring
 
 
@@ -151,10 +148,7 @@ def _load_certificates(
                 f"The certificate {_abbreviate_home(path)} cannot be used: {describe_exception(exc)}."
             )
             continue
-        signer = next(
-            (key for _, key in keys if key.asbytes() == certified_blob and "-cert-" not in key.get_name()),
-            None,
-        )
+        signer = _find_plain_key(keys, certified_blob)
         if signer is None:
             ring.notes.append(f"The certificate {_abbreviate_home(path)} has no matching key here.")
             continue
@@ -167,35 +161,38 @@ def _load_certificates(
     return certificates
 
 
+def _find_plain_key(keys: list[tuple[str, paramiko.PKey]], public_key: bytes) -> paramiko.PKey | None:
+    """Return the first of ``keys`` that has this public key and is not itself a certificate."""
+    for _, key in keys:
+        if key.asbytes() == public_key and "-cert-" not in key.get_name():
+            return key
+    return None
+
+
 def _load_private_key(path: str) -> paramiko.PKey:
     """Load a private key file, including the PKCS #8 format of openssl that paramiko cannot read."""
     data = Path(path).read_bytes()
     if _PKCS8_HEADER not in data:
         return paramiko.PKey.from_path(path)
     loaded = serialization.load_pem_private_key(data, None)
-    key_class = next(
-        (
-            paramiko_class
-            for crypto_class, paramiko_class in _PARAMIKO_KEY_CLASSES.items()
-            if isinstance(loaded, crypto_class)
-        ),
-        None,
-    )
-    if key_class is None:
+    key_classes = [
+        paramiko_class
+        for crypto_class, paramiko_class in _PARAMIKO_KEY_CLASSES.items()
+        if isinstance(loaded, crypto_class)
+    ]
+    if not key_classes:
         raise ValueError("ssh does not support this key type")
-    openssh_format = (
-        serialization.Encoding.PEM,
-        serialization.PrivateFormat.OpenSSH,
-        serialization.NoEncryption(),
+    openssh_pem = loaded.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption()
     )
-    return key_class.from_private_key(io.StringIO(loaded.private_bytes(*openssh_format).decode()))
+    return key_classes[0].from_private_key(io.StringIO(openssh_pem.decode()))
 
 
 def _read_public_key(path: str) -> bytes | None:
     """Return the public key from the .pub file, or else from the private key file, even if encrypted."""
     try:
         fields = Path(path.removesuffix(".pub") + ".pub").read_text(encoding="utf-8").split()
-        return base64.b64decode(fields[1], validate=True)
+        return base64.b64decode(fields[1], validate=True)  # the fields are TYPE BASE64 COMMENT
     except (OSError, ValueError, IndexError):
         pass
     try:
@@ -205,11 +202,12 @@ def _read_public_key(path: str) -> bytes | None:
         return None
     if message.get_bytes(len(_OPENSSH_KEY_MAGIC)) != _OPENSSH_KEY_MAGIC:
         return None
-    for _ in ("cipher", "key derivation", "its options"):
+    for _ in ("cipher", "key derivation", "its options"):  # skip these three fields
         message.get_binary()
-    return message.get_binary() if message.get_int() == 1 else None
+    key_count = message.get_int()
+    return message.get_binary() if key_count == 1 else None
 
 
 def _abbreviate_home(path: str) -> str:
     home = str(Path.home())
-    return "~" + path[len(home) :] if path.startswith(home + "/") else path
+    return "~" + path.removeprefix(home) if path.startswith(home + "/") else path

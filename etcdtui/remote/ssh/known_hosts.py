@@ -42,12 +42,12 @@ class KnownHostsEntry:
     def matches_host(self, name: str) -> bool:
         """Return whether this line applies to ``name``, which is a host or ``[host]:port``."""
         name = name.lower()
-        if self.names.startswith("|1|"):
+        if self.names.startswith("|1|"):  # a hashed name
             return _matches_hashed_name(self.names, name)
         matched = False
         for pattern in self.names.lower().split(","):
-            if pattern.startswith("!"):
-                if _matches_glob(pattern[1:], name):
+            if pattern.startswith("!"):  # a negated pattern overrides any other match
+                if _matches_glob(pattern.removeprefix("!"), name):
                     return False
             elif _matches_glob(pattern, name):
                 matched = True
@@ -84,9 +84,9 @@ class KnownHosts:
 
     def list_key_types(self, address: str, port: int, alias: str = "") -> tuple[str, ...]:
         """List the known key types of this host, so that one of them can be requested from the server."""
-        entries = self.find_host_keys(format_host_label(address, port, alias)) or (
-            () if alias else self.find_host_keys(address)
-        )
+        entries = self.find_host_keys(format_host_label(address, port, alias))
+        if not entries and not alias:
+            entries = self.find_host_keys(address)  # fall back to the keys listed without a port
         return tuple(dict.fromkeys(entry.key_type for entry in entries))
 
     def check_not_revoked(
@@ -119,6 +119,7 @@ class KnownHosts:
         if not entries:
             line = f"{name} {key_type} {base64.b64encode(blob).decode()}"
             raise HostKeyUnknown(address, port, key_type, format_fingerprint(blob), line)
+        # Name a known key of the same type if there is one.
         known_entry = next((entry for entry in entries if entry.key_type == key_type), entries[0])
         raise HostKeyChanged(
             f"{name} presented a different SSH host key than the known one: "
@@ -170,8 +171,9 @@ def parse_known_hosts(data: bytes, file: str) -> KnownHosts:
         except (ValueError, binascii.Error):
             notes.append(f"{file}, line {line_number} is not a host key and was ignored.")
             continue
-        revoked, authority = marker == "@revoked", marker == "@cert-authority"
-        entries.append(KnownHostsEntry(file, line_number, names, key_type, blob, revoked, authority))
+        is_revoked = marker == "@revoked"
+        is_authority = marker == "@cert-authority"
+        entries.append(KnownHostsEntry(file, line_number, names, key_type, blob, is_revoked, is_authority))
     return KnownHosts(tuple(entries), tuple(notes))
 
 
@@ -184,9 +186,11 @@ def trust_host_key(unknown: HostKeyUnknown, file: Path) -> None:
             if handle.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
                 raise OSError(errno.EINVAL, "it is saved as UTF-16, which ssh does not read")
             size = handle.seek(0, os.SEEK_END)
+            separator = b""
             if size:
                 handle.seek(-1, os.SEEK_END)
-            separator = b"\n" if size and handle.read(1) != b"\n" else b""
+                if handle.read(1) != b"\n":  # the last line lacks its newline
+                    separator = b"\n"
             handle.write(separator + unknown.line.encode() + b"\n")
             handle.flush()
             os.fsync(handle.fileno())
@@ -204,12 +208,14 @@ def format_fingerprint(blob: bytes) -> str:
 
 def format_host_label(address: str, port: int, alias: str = "") -> str:
     """Return the name under which a host is listed in known_hosts."""
-    return alias or (address if port == 22 else f"[{address}]:{port}")
+    if alias:
+        return alias
+    return address if port == 22 else f"[{address}]:{port}"
 
 
 def _matches_hashed_name(names: str, name: str) -> bool:
     try:
-        _, _, salt, digest = names.split("|")
+        _, _, salt, digest = names.split("|")  # |1|SALT|DIGEST
         # SHA-1 is what the file format prescribes.
         computed = hmac.new(base64.b64decode(salt), name.encode(), "sha1").digest()
         return hmac.compare_digest(computed, base64.b64decode(digest))

@@ -48,7 +48,7 @@ class ConnectionPool:
     def reset_backoff(self) -> None:
         """Forget earlier failures, so that the next call tries at once."""
         with self._changed:
-            self._failure_count, self._retry_at, self._last_failure = 0, 0.0, None
+            self._clear_failures()
 
     def acquire(self, deadline: float, *, exclusive: bool = False) -> SshConnection:
         """Return a connection that has capacity for one more channel. Give it back with ``release``.
@@ -63,19 +63,18 @@ class ConnectionPool:
                     raise Unreachable(f"Nothing was run on {self.name}: {CLOSED_REASON}.")
                 self._close_unusable_connections()
                 now = time.monotonic()
-                can_add_connection = self._connecting or (
-                    len(self._connections) < self._max_connections and now >= self._retry_at
-                )
+                is_pool_full = len(self._connections) >= self._max_connections
+                can_add_connection = self._connecting or (not is_pool_full and now >= self._retry_at)
+                needs_unused_connection = exclusive and can_add_connection
                 for connection in self._connections:
-                    if connection.is_alive and connection.open_channels < (
-                        1 if exclusive and can_add_connection else connection.capacity
-                    ):
+                    channel_limit = 1 if needs_unused_connection else connection.capacity
+                    if connection.is_alive and connection.open_channels < channel_limit:
                         connection.open_channels += 1
                         if exclusive and connection.open_channels == 1:
-                            connection.capacity = 1
+                            connection.capacity = 1  # keeps other channels off it until ``release``
                         return connection
                 has_live_connection = any(connection.is_alive for connection in self._connections)
-                if not self._connecting and len(self._connections) < self._max_connections:
+                if not self._connecting and not is_pool_full:
                     if now >= self._retry_at:
                         threading.Thread(
                             target=self._try_to_connect, name=f"ssh {self.name}", daemon=True
@@ -90,16 +89,21 @@ class ConnectionPool:
                 self._changed.wait(wake_at - now)
 
     def release(self, connection: SshConnection) -> None:
-        """Give back a channel slot. A retired connection is closed once it is unused."""
+        """Give back a channel slot, and close the connections that can no longer be used."""
         with self._changed:
             connection.open_channels -= 1
             if connection.open_channels <= 0:
+                # Exclusive use or a refused channel may have lowered the capacity. Restore the default.
                 connection.capacity = SshConnection.capacity
             self._close_unusable_connections()
             self._changed.notify_all()
 
     def release_after_refusal(self, connection: SshConnection) -> None:
-        """Release a connection on which the host refused a channel, and lower its capacity."""
+        """Give back a channel slot after the host refused the channel, and avoid further refusals.
+
+        The capacity is lowered to the channels that are still open. If there are none, the connection is
+        retired.
+        """
         with self._changed:
             connection.open_channels -= 1
             if connection.open_channels > 0:
@@ -120,12 +124,21 @@ class ConnectionPool:
             connection.close()
 
     def _close_unusable_connections(self) -> None:
+        """Close the connections that are broken, or that are retired and have no open channels left."""
         for connection in list(self._connections):
-            if not connection.transport.is_active() or (connection.retired and connection.open_channels <= 0):
+            is_broken = not connection.transport.is_active()
+            is_retired_and_idle = connection.retired and connection.open_channels <= 0
+            if is_broken or is_retired_and_idle:
                 self._connections.remove(connection)
                 connection.close()
 
+    def _clear_failures(self) -> None:
+        self._failure_count = 0
+        self._retry_at = 0.0
+        self._last_failure = None
+
     def _try_to_connect(self) -> None:
+        """Open one connection and add it to the pool, or record the failure and start the backoff."""
         connection: SshConnection | None = None
         failure: EtcdTuiError | None = None
         try:
@@ -141,15 +154,17 @@ class ConnectionPool:
             self._connecting = False
             if connection is not None and not self._closed:
                 self._connections.append(connection)
-                self._failure_count, self._retry_at, self._last_failure, connection = 0, 0.0, None, None
+                self._clear_failures()
+                connection = None  # the pool owns it now
             elif failure is not None:
                 self._last_failure = failure
                 delay = RETRY_DELAYS[min(self._failure_count, len(RETRY_DELAYS) - 1)]
                 if isinstance(failure, AuthFailed | HostKeyChanged):
                     delay = AUTH_FAILURE_DELAY
-                self._failure_count, self._retry_at = self._failure_count + 1, time.monotonic() + delay
+                self._failure_count += 1
+                self._retry_at = time.monotonic() + delay
             self._changed.notify_all()
-        if connection is not None:
+        if connection is not None:  # the pool was closed while connecting
             connection.close()
 
     def _set_phase(self, phase: str) -> None:

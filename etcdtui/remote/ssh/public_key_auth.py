@@ -25,18 +25,19 @@ def authenticate(transport: paramiko.Transport, target: SshTarget) -> None:
 
 
 def _try_keys(transport: paramiko.Transport, target: SshTarget, ring: KeyRing) -> None:
+    """Try each key in turn until one is accepted. Raises AuthFailed if none is, or TimedOut."""
     accepted_methods: list[str] = []
     tried_keys: list[str] = []
     cause: BaseException | None = None
     default_timeout = transport.auth_timeout
-    try:
-        if not ring.keys:
+    if not ring.keys:
+        try:  # the server may not require a key, and otherwise names the methods that it accepts
             transport.auth_none(target.user)
             return
-    except paramiko.BadAuthenticationType as exc:
-        accepted_methods, cause = list(exc.allowed_types), exc
-    except paramiko.SSHException as exc:
-        cause = exc
+        except paramiko.BadAuthenticationType as exc:
+            accepted_methods, cause = list(exc.allowed_types), exc
+        except paramiko.SSHException as exc:
+            cause = exc
     for name, key in ring.keys:
         tried_keys.append(name)
         # The agent may ask its user to confirm, or to touch a security key.
@@ -44,7 +45,7 @@ def _try_keys(transport: paramiko.Transport, target: SshTarget, ring: KeyRing) -
         transport.auth_timeout = max(default_timeout, AGENT_TIMEOUT) if may_prompt else default_timeout
         try:
             further_methods = transport.auth_publickey(target.user, key)
-        except paramiko.BadAuthenticationType as exc:
+        except paramiko.BadAuthenticationType as exc:  # the server does not accept public keys at all
             accepted_methods, cause = list(exc.allowed_types), exc
             break
         except (paramiko.SSHException, EOFError, OSError) as exc:
@@ -83,6 +84,7 @@ def _make_auth_error(
     accepted_methods: list[str],
     cause: BaseException | None,
 ) -> AuthFailed | Unreachable:
+    """Return the error for a refused login, with the keys that were tried and hints on what to fix."""
     method = f"with {', '.join(tried_keys)}" if tried_keys else "without a key (none is available)"
     detail = ""
     if accepted_methods:
@@ -97,6 +99,7 @@ def _make_auth_error(
             f"run ssh-add {ring.encrypted_files[0]}."
         )
     hints += ring.notes
+    # sshd disconnects after too many attempts (MaxAuthTries).
     if not transport.is_active() and len(tried_keys) > 3:
         hints.append("Too many keys were offered. Select one with IdentityFile and IdentitiesOnly yes.")
     if not hints:

@@ -28,11 +28,10 @@ def check_revoked_host_keys(
     """
     try:
         data = read_bytes(Path(file), MAX_FILE_BYTES)
-        revoked = (
-            _is_in_krl(file, presented)
-            if data.startswith(KRL_MAGIC)
-            else _is_in_key_list(decode_text(data), keys)
-        )
+        if data.startswith(KRL_MAGIC):
+            revoked = _is_in_krl(file, presented)
+        else:
+            revoked = _is_in_key_list(decode_text(data), keys)
     except (OSError, ValueError, subprocess.TimeoutExpired) as exc:
         raise HostKeyChanged(
             f"Cannot check whether the SSH host key of {host} is revoked: RevokedHostKeys {file} cannot be "
@@ -40,28 +39,34 @@ def check_revoked_host_keys(
             "Correct that file or its line in ssh_config. Until then, ssh also rejects every host.",
         ) from exc
     if revoked:
+        key_type, _ = presented
         raise HostKeyChanged(
-            f"{host} presented an SSH host key that is revoked by {file}: {presented[0]}.",
+            f"{host} presented an SSH host key that is revoked by {file}: {key_type}.",
             "Do not connect: that key may be stolen. Ask the owner of this host.",
         )
 
 
 def _is_in_key_list(text: str, keys: Sequence[bytes]) -> bool:
+    """Return whether any of ``keys`` is listed. Raises ValueError for an invalid line, even after a match."""
     revoked = False
     for line_number, line in enumerate(text.splitlines(), 1):
         fields = line.split()
         if not fields or fields[0].startswith("#"):
             continue
         try:
-            revoked = base64.b64decode(fields[1], validate=True) in keys or revoked
+            listed_key = base64.b64decode(fields[1], validate=True)  # the fields are TYPE BASE64 COMMENT
         except (IndexError, binascii.Error) as exc:
             raise ValueError(f"line {line_number} is not a public key") from exc
+        if listed_key in keys:
+            revoked = True
     return revoked
 
 
 def _is_in_krl(file: str, presented: tuple[str, bytes]) -> bool:
+    """Ask ssh-keygen whether the revocation list ``file`` has this key. Raises ValueError if it fails."""
+    key_type, key_bytes = presented
     with tempfile.NamedTemporaryFile("w", prefix="etcdtui-", suffix=".pub") as key_file:
-        key_file.write(f"{presented[0]} {base64.b64encode(presented[1]).decode()}\n")
+        key_file.write(f"{key_type} {base64.b64encode(key_bytes).decode()}\n")
         key_file.flush()
         result = subprocess.run(
             ["ssh-keygen", "-Q", "-f", file, key_file.name],

@@ -30,12 +30,18 @@ def read_ssh_settings(
 
     The result is cached for the life of the process. Raises ConfigError if ssh rejects the file.
     """
+    argv = ["ssh", "-G"]
+    if file:
+        argv += ["-F", file]
     # %C depends on the version of ssh, and is printed only as part of this option.
-    argv = ["ssh", "-G", *(("-F", file) if file else ()), "-o", "ControlPath=%C"]
-    # ssh would read the % of an IPv6 zone as a token.
-    argv += ["-o", f"HostName={address.replace('%', '%%')}"] if address and address != name else []
-    argv += ["-l", user] if user else []
-    argv += ["-p", str(port)] if port else []
+    argv += ["-o", "ControlPath=%C"]
+    if address and address != name:
+        # ssh would read the % of an IPv6 zone as a token.
+        argv += ["-o", f"HostName={address.replace('%', '%%')}"]
+    if user:
+        argv += ["-l", user]
+    if port:
+        argv += ["-p", str(port)]
     try:
         # ssh has no terminal here. The 5 s allow for a slow "Match exec".
         result = subprocess.run([*argv, name], capture_output=True, stdin=subprocess.DEVNULL, timeout=5.0)
@@ -43,9 +49,8 @@ def read_ssh_settings(
         return _read_with_paramiko(name, file)
     except subprocess.TimeoutExpired:
         settings = dict(_read_with_paramiko(name, file))
-        return settings | {
-            "etcdtui-note": (f"ssh -G {name} gave no answer within 5 s.", *settings["etcdtui-note"])
-        }
+        notes = (f"ssh -G {name} gave no answer within 5 s.", *settings["etcdtui-note"])
+        return settings | {"etcdtui-note": notes}
     if result.returncode != 0:
         stderr = sanitize(result.stderr.decode("utf-8", "replace").strip(), 400).rstrip(".")
         raise ConfigError(
@@ -72,7 +77,8 @@ def parse_settings(text: str) -> SshSettings:
     for line in text.splitlines():
         key, _, value = line.strip().partition(" ")
         if value:
-            settings[key.lower()] = settings.get(key.lower(), ()) + _split_values(key.lower(), value)
+            keyword = key.lower()
+            settings[keyword] = settings.get(keyword, ()) + _split_values(keyword, value)
     return settings
 
 
@@ -108,6 +114,7 @@ def _split_values(key: str, value: str) -> tuple[str, ...]:
 
 
 def _read_with_paramiko(name: str, file: str | None) -> SshSettings:
+    """Return the settings for ``name`` from paramiko's parser, which is the fallback for ``ssh -G``."""
     import paramiko
 
     from etcdtui.remote.ssh.paramiko_internals import isolate_match_exec
@@ -115,7 +122,8 @@ def _read_with_paramiko(name: str, file: str | None) -> SshSettings:
     isolate_match_exec()
     notes = ["The ssh program is missing, so Include and some Match lines in ssh_config are ignored."]
     settings: dict[str, tuple[str, ...]] = {}
-    for path in (file,) if file else ("~/.ssh/config", "/etc/ssh/ssh_config"):
+    paths = (file,) if file else ("~/.ssh/config", "/etc/ssh/ssh_config")
+    for path in paths:
         expanded_path = Path(os.path.expanduser(path))
         if not os.path.exists(expanded_path):
             if file:

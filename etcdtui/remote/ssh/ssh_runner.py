@@ -20,6 +20,7 @@ from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.connection import ConnectTimeouts, SshConnection, open_connection
 from etcdtui.remote.ssh.pool import ConnectionPool
 
+MAX_START_ATTEMPTS = 4
 RUN_WINDOW_BYTES = 2 * 1024 * 1024
 STREAM_WINDOW_BYTES = 8 * 1024 * 1024
 """The window size per channel. 8 MiB is enough for a backup at 20 ms latency, and more costs sshd CPU."""
@@ -54,12 +55,11 @@ class SshRunner:
         """
         deadline = time.monotonic() + timeout
 
+        # The command is built after connecting, because the first connection probes for GNU timeout.
         def build_command() -> str:
-            return shlex.join(
-                command_wrapping.wrap_with_markers(
-                    command_wrapping.wrap_with_timeout(argv, timeout, self._has_gnu_timeout is not False)
-                )
-            )
+            has_timeout = self._has_gnu_timeout is not False
+            limited_argv = command_wrapping.wrap_with_timeout(argv, timeout, has_timeout)
+            return shlex.join(command_wrapping.wrap_with_markers(limited_argv))
 
         ssh_command, connection = self._start_command(build_command, deadline, RUN_WINDOW_BYTES)
         try:
@@ -81,14 +81,16 @@ class SshRunner:
     def _start_command(
         self, build_command: Callable[[], str], deadline: float, window: int, *, exclusive: bool = False
     ) -> tuple[SshCommand, SshConnection]:
+        """Start a command on a pooled connection, and return both. The caller must release the connection."""
         refusal: Exception | None = None
         # Only a command that certainly did not reach the host is retried.
-        for _ in range(4):
+        for _ in range(MAX_START_ATTEMPTS):
             connection = self._pool.acquire(deadline, exclusive=exclusive)
             try:
-                return SshCommand.start(
+                ssh_command = SshCommand.start(
                     connection, self.host, build_command(), deadline=deadline, window=window
-                ), connection
+                )
+                return ssh_command, connection
             except SessionRefused as exc:
                 self._pool.release_after_refusal(connection)
                 refusal = exc
@@ -145,7 +147,8 @@ def _run_to_completion(
     capture = OutputCapture(ssh_command.name, argv, limit)
     unsent: memoryview | None = memoryview(stdin)
     timeout_error = make_timeout_error(ssh_command.name, argv, timeout)
-    with ssh_command.link.close_on_timeout(max(0.0, deadline - time.monotonic()) + 2 * EXIT_GRACE_SECONDS):
+    watchdog_seconds = max(0.0, deadline - time.monotonic()) + 2 * EXIT_GRACE_SECONDS
+    with ssh_command.link.close_on_timeout(watchdog_seconds):
         wait_until = deadline
         while True:
             if unsent is not None:
@@ -156,9 +159,8 @@ def _run_to_completion(
                     raise timeout_error
                 wait_until = now + EXIT_GRACE_SECONDS
             # Poll while there is input left to send, because no event signals new window space.
-            if not ssh_command.wait_for_output(
-                min(wait_until, now + 0.01) if unsent is not None else wait_until
-            ):
+            wake_at = wait_until if unsent is None else min(wait_until, now + 0.01)
+            if not ssh_command.wait_for_output(wake_at):
                 continue
             out, err = ssh_command.read_output()
             if out or err:
@@ -171,9 +173,8 @@ def _run_to_completion(
                 break
     status = ssh_command.wait_for_exit(max(wait_until, time.monotonic() + EXIT_GRACE_SECONDS))
     # The host's own timeout may kill the command just before the deadline is checked here.
-    if status is None or (
-        status in (-1, *command_wrapping.TIMEOUT_EXIT_CODES) and time.monotonic() >= deadline
-    ):
+    was_killed = status in (-1, *command_wrapping.TIMEOUT_EXIT_CODES)  # -1 means by a signal
+    if status is None or (was_killed and time.monotonic() >= deadline):
         raise timeout_error
     return capture.make_result(status)
 
