@@ -25,8 +25,10 @@ def query_host_state(
     """
     result = cluster.runner(host).run(tuple(argv), timeout=timeout)
     lines = result.stdout_text().splitlines()
-    is_complete = result.ok and lines[:1] == ["state"] and lines[-1:] == ["end"]
-    return tuple(lines[1:-1]) if is_complete else None
+    match lines:
+        case ["state", *body, "end"] if result.ok:
+            return tuple(body)
+    return None
 
 
 def describe_unreadable_host(host: str) -> str:
@@ -40,11 +42,12 @@ def check_host_identity(context: StepContext, host: str, node: str, alias: str) 
     lines = query_host_state(context, host, _HOSTNAME_COMMAND, timeout=HOSTNAME_TIMEOUT)
     if not lines:
         return CheckResult(False, f"{host} did not report its name. Try again.", code=Refusal.STALE_DATA)
-    if is_same_host(lines[0], node) or is_same_host(lines[0], alias):
+    hostname = lines[0]
+    if is_same_host(hostname, node) or is_same_host(hostname, alias):
         return CheckResult(True, f"{host} is {node}.")
     return CheckResult(
         False,
-        f"The host that answers as {host} is named {sanitize(lines[0], 100)}, not {node}, so it is left "
+        f"The host that answers as {host} is named {sanitize(hostname, 100)}, not {node}, so it is left "
         "unchanged. Correct its address or its host name, then try again.",
         code=Refusal.OTHER_HOST,
     )

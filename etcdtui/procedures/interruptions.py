@@ -14,10 +14,10 @@ from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import StepChanged
-from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.job_follower import make_job
 from etcdtui.procedures.engine.locks import release_leftover_locks
-from etcdtui.procedures.engine.procedure import WARNING_FACT, HostCommand, HostJob, Procedure
+from etcdtui.procedures.engine.procedure import WARNING_FACT, HostCommand, HostJob, Procedure, Step
 from etcdtui.procedures.engine.unfinished_jobs import (
     describe_known_running_job,
     list_unfinished_jobs,
@@ -78,7 +78,7 @@ class Interruptions:
         With ``query_hosts``, their current state is checked on the hosts, which may take a while.
         """
         if query_hosts:
-            self._attribute_runs(self._list_unclear())
+            self._attribute_runs(self._list_unattributed_runs())
         runs = self._journal.list_runs(self._cluster.name)
         interrupted = [run for run in runs if run.is_resumable or run.is_half_done]
         return [self._describe_run(run, query_hosts=query_hosts) for run in interrupted]
@@ -89,7 +89,7 @@ class Interruptions:
         Raises JournalError if there is no such run, and NotAllowed if it cannot be resumed.
         """
         self._attribute_runs([self._journal.read_run(run_id)])
-        run = self._journal.read_run(run_id)
+        run = self._journal.read_run(run_id)  # again, because it may just have been assigned to this cluster
         title = f"“{sanitize(run.title)}”"
         if self._journal.may_belong_to_cluster(run):
             raise NotAllowed(
@@ -134,13 +134,13 @@ class Interruptions:
             UnclearRun(
                 run.id,
                 f"“{sanitize(run.title)}” was interrupted under the former name {sanitize(run.cluster)}, "
-                "on this "
-                f"cluster or another one. If it was this one: {self._journal.format_adopt_command(run)}",
+                "on this cluster or another one. "
+                f"If it was this one: {self._journal.format_adopt_command(run)}",
             )
-            for run in self._list_unclear()
+            for run in self._list_unattributed_runs()
         ]
 
-    def _list_unclear(self) -> list[RunRecord]:
+    def _list_unattributed_runs(self) -> list[RunRecord]:
         return [run for run in self._journal.list_unattributed_runs() if run.is_resumable or run.is_half_done]
 
     def adopt(self, run_id: str) -> bool:
@@ -161,10 +161,9 @@ class Interruptions:
         """
         from etcdtui.procedures.restore.earlier_runs import list_related_runs
 
-        for related_run in (
-            *list_related_runs(run, filter(self._journal.may_belong_to_cluster, self._journal.list_runs())),
-            run,
-        ):
+        candidates = filter(self._journal.may_belong_to_cluster, self._journal.list_runs())
+        related_runs = list_related_runs(run, candidates)
+        for related_run in (*related_runs, run):
             self._journal.assign_clusters(related_run.id, self._cluster.name)
 
     def _attribute_runs(self, runs: Sequence[RunRecord]) -> None:
@@ -177,27 +176,27 @@ class Interruptions:
             return
         self._cluster.wait(is_view_complete, SETTLE_TIMEOUT_SECONDS)
         for run in runs:
-            if self._journal.may_belong_to_cluster(
-                self._journal.read_run(run.id)
-            ) and self._has_job_on_cluster(run):
+            reread_run = self._journal.read_run(run.id)  # it may have been assigned in the meantime
+            if self._journal.may_belong_to_cluster(reread_run) and self._has_job_on_cluster(run):
                 self._assign(run)
 
     def _has_job_on_cluster(self, run: RunRecord) -> bool:
         """Return whether a host of this cluster has the record of the run's last job. Job IDs are unique."""
-        last_job = next(filter(None, map(parse_job, reversed(run.entries))), None)
+        jobs_newest_first = (parse_job(entry) for entry in reversed(run.entries))
+        last_job = next((job for job in jobs_newest_first if job is not None), None)
         if last_job is None:
             return False
         try:
-            state = background_jobs.poll_job(
-                self._cluster.runner(last_job.host), last_job.job, timeout=HOST_QUERY_TIMEOUT
-            ).state
+            runner = self._cluster.runner(last_job.host)
+            state = background_jobs.poll_job(runner, last_job.job, timeout=HOST_QUERY_TIMEOUT).state
         except EtcdTuiError:
             return False
         return state in {"running", "ended", "vanished"}
 
     def resume(self, interruption: Interruption) -> Procedure:
         """Return the procedure with which the run continues. Raises NotAllowed."""
-        procedure = registry.rebuild_for_resume(_confine_local_rule(self._journal.read_run(interruption.id)))
+        run = _confine_local_rule(self._journal.read_run(interruption.id))
+        procedure = registry.rebuild_for_resume(run)
         if self._cluster.read_only and procedure.writes:
             raise make_read_only_error(self._cluster.name)
         return procedure
@@ -206,17 +205,15 @@ class Interruptions:
         """List the steps that were done or skipped before the interruption. Raises JournalError."""
         run = self._journal.read_run(interruption.id)
         history = build_history(run.entries)
-        histories = ((step.key, history.get_step(step.key)) for step in run.steps)
-        return [
-            StepChanged(
-                key,
-                step_history.state,
-                step_history.message,
-                warning=str(step_history.facts.get(WARNING_FACT, "")),
-            )
-            for key, step_history in histories
-            if step_history.is_settled and step_history.state
-        ]
+        settled_steps: list[StepChanged] = []
+        for step in run.steps:
+            step_history = history.get_step(step.key)
+            if step_history.is_settled and step_history.state:
+                warning = str(step_history.facts.get(WARNING_FACT, ""))
+                settled_steps.append(
+                    StepChanged(step.key, step_history.state, step_history.message, warning=warning)
+                )
+        return settled_steps
 
     def abandon(self, interruption: Interruption, reason: str) -> None:
         """Abandon the run, and release its locks in the background.
@@ -248,6 +245,7 @@ class Interruptions:
         ).start()
 
     def _describe_run(self, run: RunRecord, *, query_hosts: bool = True) -> Interruption:
+        """Describe when and where a run was interrupted. With ``query_hosts``, add its current state."""
         step = run.last_step
         at_step = f" at “{sanitize(step.title)}”" if step else ""
         ago = format_duration(self._cluster.now() - run.updated_at)
@@ -267,7 +265,13 @@ class Interruptions:
         if from_record and run.last_message:
             current_state = f"Last known state: {sanitize(run.last_message, 1000)}"
         return Interruption(
-            run.id, message, current_state, tuple(details), can_undo, from_record, _has_locked_hosts(run)
+            run.id,
+            message,
+            current_state,
+            details=tuple(details),
+            can_undo=can_undo,
+            state_from_record=from_record,
+            holds_lock=_has_locked_hosts(run),
         )
 
     def _describe_current_state(self, run: RunRecord) -> str:
@@ -282,32 +286,18 @@ class Interruptions:
         step_history = build_history(run.entries).get_step(step.key)
         if step_history.state is StepState.WAITING and not step_history.announced:
             return f"It was waiting for an answer before “{sanitize(step.title)}”, which has not run."
-        if (
-            step_history.state is StepState.RUNNING
-            and not step_history.announced
-            and not isinstance(planned.action, HostJob)
-        ):
-            return f"“{sanitize(step.title)}” had not started."
-        # In this case the last recorded message would be a question that has already been answered.
-        was_prompted = step_history.state is StepState.WAITING and isinstance(planned.action, HostCommand)
-        is_unfinished = step_history.announced and step_history.status is None and not step_history.is_settled
-        if (
-            not isinstance(planned.action, HostJob)
-            and is_unfinished
-            and (was_prompted or not step_history.message)
-        ):
-            return f"“{sanitize(step.title)}” had started. Its result is checked before the run continues."
-        is_unverified = step_history.state in {StepState.RUNNING, StepState.VERIFYING}
-        if isinstance(planned.action, HostCommand) and is_unverified and step_history.status is not None:
-            outcome = "successfully" if step_history.status == 0 else f"with exit code {step_history.status}"
-            message = f"The command of “{sanitize(step.title)}” finished {outcome}."
-            return f"{message} Its result is checked before the run continues."
-        if not isinstance(planned.action, HostJob) or not step_history.announced:
+        if not isinstance(planned.action, HostJob):
+            return _describe_step_without_job(planned, sanitize(step.title), step_history)
+        if not step_history.announced:
             return ""
-        host = planned.host
+        return self._describe_job_state(run.id, planned, step_history.attempt)
+
+    def _describe_job_state(self, run_id: str, step: Step, attempt: int) -> str:
+        """Query the host for the job of one attempt at a step, and describe its state."""
+        host = step.host
         self._cluster.wait(lambda view: _is_host_polled(view, host), HOST_QUERY_TIMEOUT)
         try:
-            job = make_job(run.id, planned, step_history.attempt)
+            job = make_job(run_id, step, attempt)
             state = background_jobs.poll_job(self._cluster.runner(host), job, timeout=HOST_QUERY_TIMEOUT)
         except EtcdTuiError as error:
             return f"The state of its command on {host} cannot be checked: {error.message}"
@@ -322,19 +312,36 @@ class Interruptions:
         return f"Its command never started on {host}."
 
 
+def _describe_step_without_job(step: Step, title: str, step_history: StepHistory) -> str:
+    """Describe how far a step got that runs no background job. Return "" if its last message says that."""
+    if step_history.state is StepState.RUNNING and not step_history.announced:
+        return f"“{title}” had not started."
+    is_command = isinstance(step.action, HostCommand)
+    # In this case the last recorded message would be a question that has already been answered.
+    was_prompted = is_command and step_history.state is StepState.WAITING
+    is_unfinished = step_history.announced and step_history.status is None and not step_history.is_settled
+    if is_unfinished and (was_prompted or not step_history.message):
+        return f"“{title}” had started. Its result is checked before the run continues."
+    is_unverified = step_history.state in {StepState.RUNNING, StepState.VERIFYING}
+    if is_command and is_unverified and step_history.status is not None:
+        outcome = "successfully" if step_history.status == 0 else f"with exit code {step_history.status}"
+        return f"The command of “{title}” finished {outcome}. Its result is checked before the run continues."
+    return ""
+
+
 def _confine_local_rule(run: RunRecord) -> RunRecord:
     """Limit a local retention rule that was recorded under a former cluster name to that name's directory."""
     if run.cluster == run.recorded_cluster or run.schema > SCHEMA_VERSION:
         return run
     try:
-        stored = (
-            run.parameters if run.schema == SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
-        )
-        rules = {"directory": str(get_backups_directory(run.recorded_cluster)), **stored["rules"]}
-    # There are no rules, or the record is damaged, which resuming will report.
+        parameters = run.parameters
+        if run.schema != SCHEMA_VERSION:
+            parameters = migrate_parameters(run.kind, parameters)
+        # A directory that the rules already name takes precedence.
+        rules = {"directory": str(get_backups_directory(run.recorded_cluster)), **parameters["rules"]}
     except (AttributeError, LookupError, TypeError, ValueError):
-        return run
-    return replace(run, parameters={**stored, "rules": rules}, schema=SCHEMA_VERSION)
+        return run  # there are no rules, or the record is damaged, which resuming will report
+    return replace(run, parameters={**parameters, "rules": rules}, schema=SCHEMA_VERSION)
 
 
 def _has_locked_hosts(run: RunRecord) -> bool:

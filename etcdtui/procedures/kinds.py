@@ -50,8 +50,9 @@ RESTORE_KINDS = ("restore", "quorum-restore")
 
 
 def get_kind(name: str) -> ProcedureKind:
-    """Return the rules for a kind. A kind from a newer version gets defaults: it is listed, but never
-    resumed.
+    """Return the rules for a kind of procedure.
+
+    An unknown kind, from a newer version, gets defaults. Its runs are listed, but never resumed.
     """
     return KINDS.get(name, ProcedureKind("", needs_locks=False))
 

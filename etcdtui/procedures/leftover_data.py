@@ -90,8 +90,10 @@ def plan_leftover_move(
     facts_by_host = {host.name: host.facts.value for host in view.hosts if host.facts.value is not None}
     with_leftovers = {name: facts for name, facts in facts_by_host.items() if facts.leftover_files}
     if not with_leftovers:
-        scope = f"on {join_with_and(sorted(facts_by_host))}" if facts_by_host else "yet: no host has answered"
-        raise NothingToDo(f"No old data was found in etcd's directory {scope}.")
+        if not facts_by_host:
+            raise NothingToDo("No old data was found in etcd's directory yet: no host has answered.")
+        host_names = join_with_and(sorted(facts_by_host))
+        raise NothingToDo(f"No old data was found in etcd's directory on {host_names}.")
     movable = tuple(
         HostLeftovers(name, get_layout(name), facts.leftover_files)
         for name, facts in with_leftovers.items()
@@ -114,10 +116,8 @@ def plan_leftover_move(
 def build(
     procedure_id: str, cluster: str, decision: LeftoversDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    title = (
-        "Move old data out of etcd's directory on "
-        f"{join_with_and([leftovers.host for leftovers in decision.hosts])}"
-    )
+    host_names = join_with_and([leftovers.host for leftovers in decision.hosts])
+    title = f"Move old data out of etcd's directory on {host_names}"
     steps = tuple(map(_make_move_step, decision.hosts))
     return Procedure(KIND, procedure_id, cluster, title, decision, steps, reasons)
 
@@ -125,13 +125,12 @@ def build(
 def _make_move_step(leftovers: HostLeftovers) -> Step:
     host, directory = leftovers.host, sanitize(leftovers.data_directory)
     targets = join_with_and([sanitize(target) for _, target in leftovers.moves])
-    paths = [path for move in leftovers.moves for path in move]
+    paths = [path for move in leftovers.moves for path in move]  # source, target, source, target, …
     return Step(
         key=f"move {host}",
         title=f"Move old data on {host}",
         explanation=f"cluster-restore.sh stops etcd, then fails if {directory} contains anything else. "
-        "The old data is "
-        f"renamed to {targets}, not deleted. etcd keeps running.",
+        f"The old data is renamed to {targets}, not deleted. etcd keeps running.",
         action=HostCommand((*leftovers.layout.sudo, "sh", "-c", _MOVE_SCRIPT, "etcdtui-leftovers", *paths)),
         host=host,
         gate=Gate(
@@ -149,10 +148,14 @@ def _make_move_step(leftovers: HostLeftovers) -> Step:
 
 def _make_move_change(leftovers: HostLeftovers, source: str, target: str) -> StepChange:
     undo = shlex.join((*leftovers.layout.sudo, "mv", "-n", "-T", "--", target, source))
-    return StepChange(sanitize(source), undo, leftovers.host, sanitize(target))
+    return StepChange(sanitize(source), undo=undo, host=leftovers.host, moved_to=sanitize(target))
 
 
 def _query_state(leftovers: HostLeftovers, context: StepContext) -> tuple[str, ...] | None:
+    """Return the words that the host reports about the old data, or None if its answer is incomplete.
+
+    "left" means that some is still in the data directory, and "apart" that a move would cross mounts.
+    """
     sources = (source for source, _ in leftovers.moves)
     argv = (
         *leftovers.layout.sudo,

@@ -40,7 +40,8 @@ def check_move_is_rename(host: str, source: str, target: str, *, crosses_mounts:
         return CheckResult(False, describe_unreadable_host(host))
     if crosses_mounts:
         message = (
-            f"{source} on {host} and {target} are on different mounts, so it would be copied. Plan again."
+            f"{source} on {host} and {target} are on different mounts, so the data would be copied. "
+            "Plan again."
         )
         return CheckResult(False, message)
     return CheckResult(True, f"The data in {source} on {host} can be renamed to {target}.")

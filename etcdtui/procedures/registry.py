@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import import_module
+from itertools import pairwise
 from typing import Any, get_type_hints
 
 import msgspec
@@ -48,9 +49,11 @@ def rebuild_procedure(run: RunRecord) -> Procedure:
         stored = (
             run.parameters if run.schema == SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
         )
+        # The annotation of ``build`` says which class the stored decision is converted to.
         decision = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decision"])
         procedure = build(run.id, run.cluster, decision)
-        return prepend_debug_pod_steps(procedure, msgspec.convert(stored, _CommonParameters).debug_pods)
+        common_parameters = msgspec.convert(stored, _CommonParameters)
+        return prepend_debug_pod_steps(procedure, common_parameters.debug_pods)
     except _DAMAGED_RECORD_ERRORS as exc:
         raise NotAllowed(
             f"The record of “{run.title}” is damaged: {exc}.",
@@ -84,10 +87,12 @@ def read_decision(run: RunRecord) -> Any:
 def rebuild_for_resume(run: RunRecord) -> Procedure:
     """Rebuild an interrupted run with its planned steps and any it now needs. Raises NotAllowed."""
     procedure = rebuild_procedure(run)
-    keys = {step.key for step in run.steps}
-    steps = tuple(step for step in procedure.steps if step.key in keys or not step.added_later)
-    planned = [step for step in steps if step.key in keys or not step.added_on_resume]
-    if _outline_steps(planned) != _outline_steps(run.steps):
+    recorded_keys = {step.key for step in run.steps}
+    # Of the steps that later releases added, leave out those that an older run can do without.
+    steps = tuple(step for step in procedure.steps if step.key in recorded_keys or not step.added_later)
+    # Apart from those that are added on resume, the steps must be the ones that were recorded.
+    comparable_steps = [step for step in steps if step.key in recorded_keys or not step.added_on_resume]
+    if _outline_steps(comparable_steps) != _outline_steps(run.steps):
         message = f"“{run.title}” was planned by etcdtui {run.version}, which used different steps."
         raise NotAllowed(message, _OTHER_VERSION_HINT, code=Refusal.UNREADABLE_RECORD)
     return replace(procedure, steps=steps)
@@ -103,4 +108,6 @@ def _outline_steps(steps: Sequence[Step | PlannedStep]) -> list[tuple[str, ...]]
 
 
 def _strip_script(argv: tuple[str, ...]) -> list[str]:
-    return [arg for index, arg in enumerate(argv) if argv[max(0, index - 2) : index] != ("sh", "-c")]
+    """Return the command without the script text that follows each ``sh -c``."""
+    script_indexes = {index + 2 for index, pair in enumerate(pairwise(argv)) if pair == ("sh", "-c")}
+    return [arg for index, arg in enumerate(argv) if index not in script_indexes]

@@ -48,9 +48,10 @@ class Operations(RestoreOperations):
 
         cluster = self._cluster
         view = view or cluster.view()
-        remaining = view.started + FIRST_POLL_TIMEOUT - view.now
-        if remaining > 0 and not is_view_complete(view):
-            view = cluster.wait(is_view_complete, remaining)
+        # Right after startup, wait until every source has answered once.
+        remaining_seconds = view.started + FIRST_POLL_TIMEOUT - view.now
+        if remaining_seconds > 0 and not is_view_complete(view):
+            view = cluster.wait(is_view_complete, remaining_seconds)
         return make_plan(request, PlanContext(cluster, view, self._journal, cluster.now()))
 
     def list_guard_reminders(self) -> Sequence[GuardReminder]:
@@ -58,7 +59,7 @@ class Operations(RestoreOperations):
         from etcdtui.procedures.replace import guard_reminder
 
         if guard_reminder.find_guard_reminders(self._journal.list_unattributed_runs()):
-            # The members show which cluster that run belongs to
+            # Wait for the member list, which shows whether such a run belongs to this cluster.
             self._cluster.wait(is_view_complete, FIRST_POLL_TIMEOUT)
         return guard_reminder.find_guard_reminders(self._journal.list_runs(self._cluster.name))
 

@@ -81,9 +81,8 @@ def add_growth_since_last_backup(
     if backup is None:
         return replace(report, comparison_error="no backup is on this machine")
     try:
-        return add_growth(
-            report, backup.stamp, measure_snapshot_file(require_local_snapshot(backup), progress)
-        )
+        backup_usage = measure_snapshot_file(require_local_snapshot(backup), progress)
+        return add_growth(report, backup.stamp, backup_usage)
     except Cancelled:
         raise
     except EtcdTuiError as error:

@@ -40,8 +40,9 @@ def adopt_backup(path: str, view: ClusterView, backups_directory: Path) -> tuple
     ``path`` is only read. Raises NotAllowed if the backup must not be restored to this cluster. Errors from
     searching ``path``, opening an archive and verifying the snapshot are passed on.
     """
+    matches = find_local_backups(path, get_directories=lambda: ())  # search no directory but ``path``
     with (
-        open_archive(_require_single_backup(path, find_local_backups(path, tuple))) as archive_contents,
+        open_archive(_require_single_backup(path, matches)) as archive_contents,
         translate_os_errors(f"{sanitize(path)} cannot be copied"),
     ):
         source = _require_single_backup(path, archive_contents)
@@ -65,11 +66,9 @@ def adopt_backup(path: str, view: ClusterView, backups_directory: Path) -> tuple
             try:
                 # Pad a raw database file with an empty page, so that it is not mistaken for a snapshot once
                 # it has a digest.
-                padding = (
-                    verification.facts.page_size
-                    if verification.facts and verification.kind is FileKind.COPY_OR_TRUNCATED
-                    else 0
-                )
+                padding = 0
+                if verification.facts and verification.kind is FileKind.COPY_OR_TRUNCATED:
+                    padding = verification.facts.page_size
                 _copy_file(
                     snapshot,
                     directory / f"snapshot_{file_stamp}.db",
@@ -93,6 +92,7 @@ def adopt_backup(path: str, view: ClusterView, backups_directory: Path) -> tuple
 
 
 def _require_single_backup(path: str, candidates: list[LocalBackupMatch]) -> LocalBackupMatch:
+    """Return the only candidate that has a snapshot. Raises NotAllowed if there is none or more than one."""
     usable = [candidate for candidate in candidates if candidate.snapshot_path]
     if not usable:
         raise NotAllowed(
@@ -110,7 +110,8 @@ def _require_single_backup(path: str, candidates: list[LocalBackupMatch]) -> Loc
             for candidate in preferred
             if candidate.snapshot_path
         )
-        instruction = "Unpack it and specify" if usable[0].display_path != usable[0].directory else "Specify"
+        is_inside_archive = usable[0].display_path != usable[0].directory
+        instruction = "Unpack it and specify" if is_inside_archive else "Specify"
         raise NotAllowed(
             f"{sanitize(path)} contains {len(usable)} backups or possible backups.",
             f"{instruction} one of them, for example {sanitize(example_path)}.",
@@ -125,7 +126,8 @@ def _find_backup_files(source: LocalBackupMatch) -> tuple[Path, Path]:
     stamp = source.backup.stamp if source.backup else ""
     assert snapshot is not None
     if source.backup and source.file.endswith(".tar.gz"):
-        snapshot = source.directory / f"snapshot_{stamp}{DIRTY_MARKER * source.backup.dirty}.db"
+        dirty_suffix = DIRTY_MARKER if source.backup.dirty else ""
+        snapshot = source.directory / f"snapshot_{stamp}{dirty_suffix}.db"
     resources = list(source.directory.glob(f"static_kuberesources_{stamp}*.tar.gz"))
     if len(resources) != 1:
         raise NotAllowed(
@@ -142,28 +144,34 @@ def _copy_file(source: Path, target: Path, *, append_digest: bool = False, paddi
 
     With ``append_digest``, append ``padding`` zero bytes and the SHA-256 digest of the contents.
     """
-    source_stat, digest = source.stat(), hashlib.sha256()
+    source_stat = source.stat()
+    digest = hashlib.sha256()
     require_free_space(
         target.parent, source_stat.st_size, "Free some space there, or change backups.directory."
     )
-    with PartialFile(target) as landing, source.open("rb") as file:
-        landing.resume_at(0)
-        while block := file.read(BLOCK_BYTES):
-            landing.write(block)
+    with PartialFile(target) as partial_file, source.open("rb") as source_file:
+        partial_file.resume_at(0)
+        while block := source_file.read(BLOCK_BYTES):
+            partial_file.write(block)
             digest.update(block)
         if append_digest:
             digest.update(bytes(padding))
-            landing.write(bytes(padding) + digest.digest())
-        if target.exists() and compute_sha256(target) == compute_sha256(landing.part_path):
-            return landing.discard()
-        os.utime(landing.part_path, (source_stat.st_mtime, source_stat.st_mtime))
-        landing.sync()
-        landing.commit()
+            partial_file.write(bytes(padding) + digest.digest())
+        if target.exists() and compute_sha256(target) == compute_sha256(partial_file.part_path):
+            partial_file.discard()
+            return
+        os.utime(partial_file.part_path, (source_stat.st_mtime, source_stat.st_mtime))
+        partial_file.sync()
+        partial_file.commit()
 
 
 def _verify_copy(path: str, view: ClusterView, directory: Path) -> None:
-    """Verify the copy as the ``v`` key does, which also writes its manifest."""
-    backup = group_copies_into_backups(list_backup_directory(LOCAL_MACHINE, directory, view.now))[0]
+    """Verify the backup that was copied into ``directory`` and write its manifest. Raises NotAllowed.
+
+    ``path`` is where it was copied from, and appears only in messages.
+    """
+    copies = list_backup_directory(LOCAL_MACHINE, directory, view.now)
+    backup = group_copies_into_backups(copies)[0]  # each backup has a directory of its own
     if manifest_error := backup.copies[0].manifest_error:
         raise NotAllowed(manifest_error, f"Move that manifest away from {path}.", code=Refusal.BAD_BACKUP)
     result = reverify_backup(backup, ReadProgress(), view)

@@ -55,17 +55,17 @@ from etcdtui.text import format_size, join_with_and, sanitize
 KIND = "backup"
 TAKE_PHASE = "Take the backup"
 REFRESH_TIMEOUT = 10.0  # seconds to wait for all sources to be polled again
+SNAPSHOT_DIGEST_BYTES = 32  # the SHA-256 that is appended to the database in a snapshot
 
 LayoutResolver = Callable[[str], Layout]
 
 
 @dataclass(frozen=True, slots=True)
 class BackupRequest:
-    """A request to take a backup on ``host`` (default: the best one) and upload it to ``stores`` (default:
-    all).
+    """A request to take a backup.
 
-    ``second_node`` also copies it to a second control plane node. By default, that happens if there is no
-    store.
+    It is taken on ``host`` (default: the best one) and uploaded to ``stores`` (default: all). With
+    ``second_node``, it is also copied to a second control plane node (default: only if there is no store).
     """
 
     host: str | None = None
@@ -74,13 +74,17 @@ class BackupRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        """Plan the backup.
+        """Plan the backup, including a debug pod if its host needs one.
 
-        Raises NotAllowed, also while another backup is running, because they would slow each other down.
+        Raises NotAllowed if no backup can be taken now.
         """
+        # Two backups at once would slow each other down.
         require_no_other_run(context.list_runs(), KIND, context.now)
         locations = context.cluster.backup_locations
-        without_stores = self.stores is None and not locations.stores
+        second_node = self.second_node
+        if second_node is None:
+            # By default, a second node takes the place of a store if none is configured.
+            second_node = self.stores is None and not locations.stores
         procedure = plan_backup(
             context.view,
             context.cluster.get_layout,
@@ -89,7 +93,7 @@ class BackupRequest:
             now=context.now,
             host=self.host,
             stores=self.stores,
-            second_node=without_stores if self.second_node is None else self.second_node,
+            second_node=second_node,
         )
         return add_debug_pod_steps(procedure, context.view, (procedure.decision.host,))
 
@@ -115,14 +119,14 @@ def plan_backup(
         [store.name for store in locations.stores] if stores is None else list(dict.fromkeys(stores))
     )
     for name in store_names:
-        locations.get_store(name)
+        locations.get_store(name)  # raises NotAllowed if the store is not configured
     required_bytes = host_selection.compute_required_bytes(view)
     best, reasons = _choose_host(view, get_layout, required_bytes, host)
     layout = get_layout(best.host.name)
     status = best.health.status
     directory = layout.resolve(layout.backups)
     host_files = best.host.facts.value.backups if best.host.facts.value else ()
-    stamps = [
+    existing_stamps = [
         backup.stamp
         for backup in group_files_into_sets(file for file in host_files if file.directory == directory)
     ]
@@ -130,9 +134,9 @@ def plan_backup(
         host=best.host.name,
         layout=layout,
         need=required_bytes,
-        expected=status.db_size + 32 if status else 0,
+        expected=status.db_size + SNAPSHOT_DIGEST_BYTES if status else 0,
         in_use=status.db_in_use if status else 0,
-        newest=max(stamps, default=""),
+        newest=max(existing_stamps, default=""),
         stores=tuple(store_names),
         thin=any(not rule.is_empty for rule in locations.rules),
         rules=Retention.from_locations(locations),
@@ -156,30 +160,26 @@ def _add_second_node(
     """Add a second node to the decision, or the reason why there is none. Also return a message about it."""
     choice_or_reason = choose_second_node(view, get_layout, decision.need, decision.host)
     if isinstance(choice_or_reason, str):
-        return replace(
-            decision, no_second=choice_or_reason
-        ), f"No second node gets a copy: {choice_or_reason}."
-    host = choice_or_reason.host
-    message = (
-        f"{host.name} gets a copy: it has {format_size(choice_or_reason.disk.free)} free on "
-        f"{choice_or_reason.disk.path}."
-    )
+        reason = choice_or_reason
+        return replace(decision, no_second=reason), f"No second node gets a copy: {reason}."
+    host, disk = choice_or_reason.host, choice_or_reason.disk
+    message = f"{host.name} gets a copy: it has {format_size(disk.free)} free on {disk.path}."
     return replace(decision, second=host.name, second_pod=get_debug_pod_node(host)), message
 
 
 def _build_summary(
     view: ClusterView, best: host_selection.BackupCandidate, decision: BackupDecision
 ) -> LabelledLines:
+    """Return the lines above the plan's steps: the source, the destinations, and any known problems."""
     role = f" ({best.health.role})" if best.health.role else ""
     size_text = f", about {format_size(decision.expected)}" if decision.expected else ""
     destinations = [decision.second] if decision.second else []
     destinations += [f"“{name}”" for name in decision.stores]
-    no_copy_reason = decision.no_second or "no store is configured"
-    destination_text = (
-        join_with_and(["this machine", *destinations])
-        if destinations
-        else f"this machine only: {no_copy_reason}"
-    )
+    if destinations:
+        destination_text = join_with_and(["this machine", *destinations])
+    else:
+        no_copy_reason = decision.no_second or "no store is configured"
+        destination_text = f"this machine only: {no_copy_reason}"
     rows = [
         ("From", f"{decision.host}{role}{size_text}"),
         ("To", destination_text),
@@ -209,6 +209,10 @@ def find_store_problems(view: ClusterView, names: Sequence[str]) -> list[str]:
 def _choose_host(
     view: ClusterView, get_layout: LayoutResolver, required_bytes: int, requested_host: str | None
 ) -> tuple[host_selection.BackupCandidate, list[str]]:
+    """Return the best host for the backup, and the sentences that explain the choice.
+
+    With ``requested_host``, no other host is considered. Raises NotAllowed if no host is suitable.
+    """
     hosts = [host for host in view.hosts if requested_host is None or host.name == requested_host]
     if not hosts:
         known_text = (
@@ -237,16 +241,16 @@ def _choose_host(
     if not candidates:
         host_names = join_with_and([host.name for host in hosts])
         explanation = "; ".join(dict.fromkeys(rejected.reason for rejected in unsuitable))
-        hint = _suggest_remedy(min(rejected.obstacle for rejected in unsuitable), get_layout(hosts[0].name))
+        main_obstacle = min(rejected.obstacle for rejected in unsuitable)  # the one with the best hint
+        hint = _suggest_remedy(main_obstacle, get_layout(hosts[0].name))
         raise NotAllowed(
             f"No backup can be taken now. Checked {host_names}: {explanation}.", hint, code=Refusal.NO_HOST
         )
     best = min(candidates, key=lambda candidate: candidate.rank)
     best_layout = get_layout(best.host.name)
     directory = best_layout.resolve(best_layout.backups)
-    reasons = host_selection.explain_host_choice(
-        best, [candidate for candidate in candidates if candidate is not best], required_bytes, directory
-    )
+    other_candidates = [candidate for candidate in candidates if candidate is not best]
+    reasons = host_selection.explain_host_choice(best, other_candidates, required_bytes, directory)
     reasons.extend(f"Ruled out: {rejected.reason}." for rejected in unsuitable)
     return best, reasons
 
@@ -275,13 +279,20 @@ def build(
         *_make_final_steps(cluster, decision),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Back up {cluster}", decision, steps, reasons),
+        kind=KIND,
+        id=procedure_id,
+        cluster=cluster,
+        title=f"Back up {cluster}",
+        decision=decision,
+        steps=steps,
+        reasons=reasons,
         action="Back up",
         noun="backup",
     )
 
 
 def _make_host_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]:
+    """Make the steps that check the host, take the backup there, and check its two files."""
     host, directory, script = decision.host, decision.directory, decision.script
     prechecks = (checks.check_host_still_suitable(decision), checks.check_root_access(decision))
     return (
@@ -326,7 +337,7 @@ def make_check_files_step(decision: BackupDecision) -> Step:
         title=f"Check both files on {decision.host}",
         explanation="The snapshot must match its checksum, and the resources archive must unpack.",
         host=decision.host,
-        goal=Goal(checks.check_backup_on_host(decision), 5.0),
+        goal=Goal(checks.check_backup_on_host(decision), timeout=5.0),
         skippable=False,
     )
 
@@ -336,7 +347,8 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
 
     They copy it to this machine, verify it, upload it, and write the manifests.
     """
-    host, resolve_paths = decision.host, download.resolve_backup_paths(decision)
+    host = decision.host
+    resolve_paths = download.resolve_backup_paths(decision)
     cancel_note = f"Copied data is kept, and {format_key(WriteKey.RESUME)} continues from there."
     upload_steps = (
         Step(
@@ -385,14 +397,15 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
 
 
 def _make_final_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]:
-    pruning = Pruner(decision.rules)
+    """Make the steps that prune old backups, if there are retention rules, and report the result."""
+    pruner = Pruner(decision.rules)
     prune_step = Step(
         key="thin",
         title="Remove old backups",
         explanation="The configured retention rules apply. The last verified backup is always kept.",
-        action=LocalWork(pruning.remove_confirmed),
+        action=LocalWork(pruner.remove_confirmed),
         gate=Gate(GateKind.CONFIRM, prompt="The backups to be removed are listed first.", optional=True),
-        make_gate=pruning.make_gate,
+        make_gate=pruner.make_gate,
         cancel_note="Backups that were already removed cannot be recovered.",
         changes=(BACKUPS_REMOVED,),
     )
@@ -409,17 +422,17 @@ def _make_final_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...
 
 @deferred_work
 def _report_verdict(context: StepContext, report: Reporter, decision: BackupDecision) -> CheckResult:
+    """Report where the copies of the backup are, and whether a node can safely be taken down now."""
     context.refresh_backup_listings(LISTING_TIMEOUT)
     view = context.refresh_view(REFRESH_TIMEOUT)
     safety = check_take_down_any(view)
     for reason in safety.reasons:
         report.log(reason.message)
     manifest = verified_copies.load_run_manifest(context, decision)
-    second, locations = get_copied_node(decision, context), context.backup_locations
+    second_node = get_copied_node(decision, context)
     locations_text = verified_copies.describe_copy_locations(
-        view, locations, manifest, decision.stores, second
+        view, context.backup_locations, manifest, decision.stores, second_node
     )
-    message = (
-        f"The backup is verified and {locations_text} {explain_missing_copy(decision, context)}".rstrip()
-    )
+    missing_copy_note = explain_missing_copy(decision, context)
+    message = f"The backup is verified and {locations_text} {missing_copy_note}".rstrip()
     return CheckResult(True, f"{message} {safety.message}")

@@ -24,6 +24,7 @@ FIRST_CERT_RENEWAL_SECONDS = 24 * 3600.0
 
 @precheck(Refusal.NO_HOST)
 def check_host_still_suitable(context: StepContext, decision: BackupDecision) -> CheckResult:
+    """Check that the planned host can still take the backup. Checks that cannot be made become warnings."""
     view = context.view()
     host_selection.require_backup_possible(view)
     host = next((known_host for known_host in view.hosts if known_host.name == decision.host), None)
@@ -69,6 +70,7 @@ def check_script_executable(runner: Runner, sudo: Sequence[str], host: str, scri
 
 @deferred
 def check_backup_on_host(context: StepContext, decision: BackupDecision) -> CheckResult:
+    """Check on the host that the backup exists, that its checksum matches and that its archive unpacks."""
     runner, sudo = context.runner(decision.host), decision.layout.sudo
     listing = verify_on_host.list_backup_directory(runner, sudo, decision.directory)
     backup = decision.find_backup_in(listing, context)
@@ -97,7 +99,7 @@ def check_backup_on_host(context: StepContext, decision: BackupDecision) -> Chec
         return CheckResult(
             False,
             f"The static resources of the backup {backup.stamp} on {decision.host} cannot be unpacked: "
-            f"{reason}. Take another one.",
+            f"{reason}. Take another backup.",
         )
     return _make_success_result(decision, backup, verification, listing)
 
@@ -108,12 +110,9 @@ def _make_success_result(
     verification: verify_on_host.HostVerification,
     listing: verify_on_host.HostBackupListing,
 ) -> CheckResult:
-    files = join_with_and(
-        [
-            f"{file.name} ({format_size(file.size)})"
-            for file in sorted(backup.files, key=lambda file: file.name)
-        ]
-    )
+    """Return the result for a backup that passed the checks on its host, with any warnings."""
+    sorted_files = sorted(backup.files, key=lambda file: file.name)
+    files = join_with_and([f"{file.name} ({format_size(file.size)})" for file in sorted_files])
     location_message = f"{files} are in {decision.directory} on {decision.host}."
     permissions_warning = verify_on_host.describe_unsafe_permissions(backup, listing.owners)
     if verification.checksum_matches:
@@ -131,12 +130,16 @@ def _format_snapshot_name(backup: BackupSet) -> str:
 
 @deferred
 def check_no_leftover_files(context: StepContext, decision: BackupDecision) -> CheckResult:
+    """Check that a cancelled backup left no files on the host."""
     listing = verify_on_host.list_backup_directory(
         context.runner(decision.host), decision.layout.sudo, decision.directory
     )
-    stamps = set(verify_on_host.parse_stamps(context.get_step_output("take")))
+    stamps_in_output = set(verify_on_host.parse_stamps(context.get_step_output("take")))
+    previous_newest_stamp = decision.newest
     leftovers = [
-        backup for backup in listing.backups if backup.stamp in stamps or backup.stamp > decision.newest
+        backup
+        for backup in listing.backups
+        if backup.stamp in stamps_in_output or backup.stamp > previous_newest_stamp
     ]
     names = [f"{file.name} ({format_size(file.size)})" for backup in leftovers for file in backup.files]
     if not names:

@@ -73,44 +73,40 @@ class DownloadRecord:
 @deferred
 def resolve_backup_paths(context: StepContext, decision: BackupDecision) -> BackupPaths:
     """Return the paths of this run's backup. The host is queried only if it has not been downloaded yet."""
-    stamps = (
-        (decision.stamp,) if decision.stamp else verify_on_host.parse_stamps(context.get_step_output("take"))
-    )
+    if decision.stamp:
+        stamps: tuple[str, ...] = (decision.stamp,)
+    else:
+        stamps = verify_on_host.parse_stamps(context.get_step_output("take"))
     for stamp in stamps:
         backup_paths = BackupPaths.for_backup(context.backup_locations, stamp, decision.host)
         if DownloadRecord.load(backup_paths.directory) is not None:
             return backup_paths
-    return BackupPaths.for_backup(
-        context.backup_locations, decision.require_backup(context).stamp, decision.host
-    )
+    backup = decision.require_backup(context)
+    return BackupPaths.for_backup(context.backup_locations, backup.stamp, decision.host)
 
 
 @deferred_work
 def download_backup_files(context: StepContext, report: Reporter, decision: BackupDecision) -> CheckResult:
     """Download both files, hashing them in transit, and compare the digests with the host's."""
-    backup, runner, sudo = (
-        decision.require_backup(context),
-        context.runner(decision.host),
-        decision.layout.sudo,
-    )
+    backup = decision.require_backup(context)
+    runner = context.runner(decision.host)
     backup_paths = BackupPaths.for_backup(context.backup_locations, backup.stamp, decision.host)
-    remote_paths = {file.name: f"{backup.directory}/{file.name}" for file in backup.files}
-    fetched = download_from_host(
+    downloaded_files = download_from_host(
         runner,
-        [HostFileSpec(remote_paths[file.name], file.size) for file in backup.files],
+        [HostFileSpec(f"{backup.directory}/{file.name}", file.size) for file in backup.files],
         backup_paths.directory,
-        sudo=sudo,
+        sudo=decision.layout.sudo,
         progress=report.report_progress,
         cancelled=report.cancelled,
     )
-    for file in fetched:
+    for file in downloaded_files:
         report.log(f"{file.path.name}  {format_size(file.size)}  sha256 {file.sha256}")
-    digests = {file.path.name: file.sha256 for file in fetched}
-    taken_time = _estimate_time_taken(context.view(), backup, just_taken=not decision.stamp)
-    DownloadRecord(backup.host, backup.directory, backup.stamp, taken_time, digests, not decision.stamp).save(
-        backup_paths.directory
-    )
-    total = format_size(sum(file.size for file in fetched))
+    digests = {file.path.name: file.sha256 for file in downloaded_files}
+    just_taken = not decision.stamp  # a plan has a stamp only if the backup already existed
+    taken_at = _estimate_time_taken(context.view(), backup, just_taken=just_taken)
+    record = DownloadRecord(backup.host, backup.directory, backup.stamp, taken_at, digests, just_taken)
+    record.save(backup_paths.directory)
+    total = format_size(sum(file.size for file in downloaded_files))
     return CheckResult(
         True, f"Both files ({total}) are in {backup_paths.directory}, and their SHA-256 digests match."
     )
@@ -136,16 +132,20 @@ def verify_local_backup(
 def _verify_and_write_manifest(
     context: StepContext, report: Reporter, directory: Path, record: DownloadRecord
 ) -> CheckResult:
+    """Verify the downloaded files, check which cluster they belong to, and write their manifest.
+
+    The result is a failure if they are damaged, belong to another cluster, or failed an earlier rehearsal.
+    """
     downloaded = verify_downloaded_files(directory, record.host, record.digests, report)
     if rejected := downloaded.reject_if_bad():
         return rejected
-    verification, view, now = downloaded.snapshot_verification, context.view(), context.now()
+    verification = downloaded.snapshot_verification
+    view, now = context.view(), context.now()
     assert verification.facts is not None
     # A cluster ID that is only cached must not invalidate a backup that was just taken from this cluster.
     current_version = ClusterVersion() if view.is_cluster_id_cached and record.just_taken else view.openshift
-    identity = identify_origin(
-        verification.facts, replace(get_cluster_identity(view), openshift=current_version)
-    )
+    running_cluster = replace(get_cluster_identity(view), openshift=current_version)
+    identity = identify_origin(verification.facts, running_cluster)
     report.log(f"{OUTCOME_SYMBOLS[identity.check.outcome]} {identity.check.name}: {identity.evidence}")
     refusal = CheckResult(
         False,
@@ -184,15 +184,16 @@ def _verify_and_write_manifest(
         )
     messages = [verification.format_verdict(get_hint_style()), downloaded.resources_verification.verdict]
     warnings: list[str] = []
-    if live_revisions := [
+    live_revisions = [
         endpoint.status.value.revision for endpoint in view.endpoints if endpoint.status.value is not None
-    ]:
+    ]
+    if live_revisions:
         comparison = describe_revision_lag(verification.facts.last_revision, max(live_revisions))
         if verification.facts.last_revision > max(live_revisions):
             warnings.append(comparison)
         else:
             messages.append(comparison)
-    if identity.is_foreign is None:
+    if identity.is_foreign is None:  # it is unknown which cluster the backup belongs to
         warnings.append(f"{identity.evidence} A restore will ask you to type a confirmation.")
     return pass_with_warnings(" ".join(messages), *warnings)
 
@@ -200,11 +201,11 @@ def _verify_and_write_manifest(
 def _estimate_time_taken(view: ClusterView, backup: BackupSet, *, just_taken: bool) -> float:
     """Return the time at which the snapshot was written, on the local clock."""
     facts = next((host.facts.value for host in view.hosts if host.name == backup.host), None)
-    offset = facts.clock_offset if facts else None
-    written = (backup.snapshot.modified if backup.snapshot else backup.last_modified) - (offset or 0.0)
-    stamp_time = (
-        None
-        if just_taken
-        else resolve_backup_time(backup.stamp, written, facts.clock if facts else UNKNOWN_CLOCK)
-    )
-    return stamp_time.timestamp if stamp_time else written
+    clock_offset = facts.clock_offset if facts else None
+    modified_on_host = backup.snapshot.modified if backup.snapshot else backup.last_modified
+    written_at = modified_on_host - (clock_offset or 0.0)
+    if just_taken:
+        return written_at
+    host_clock = facts.clock if facts else UNKNOWN_CLOCK
+    stamp_time = resolve_backup_time(backup.stamp, written_at, host_clock)
+    return stamp_time.timestamp if stamp_time else written_at

@@ -31,24 +31,18 @@ class DownloadRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
+        """Plan the download, with any debug pods. Raises NotAllowed if the backup is gone or incomplete."""
         view, cluster = context.view, context.cluster
-        backup = next(
-            (
-                candidate
-                for candidate in view.backups
-                if (candidate.stamp, candidate.host) == (self.stamp, self.host)
-            ),
-            None,
-        )
-        if backup is None:
+        for backup in view.backups:
+            if backup.stamp == self.stamp and backup.host == self.host:
+                break
+        else:
             raise NotAllowed(f"The backup {self.stamp} is no longer on {self.host}.", code=Refusal.NO_BACKUP)
         procedure_id = context.make_run_id(KIND)
-        return add_debug_pod_steps(
-            plan_download(
-                view, cluster.get_layout, cluster.backup_locations, backup, procedure_id=procedure_id
-            ),
-            view,
+        procedure = plan_download(
+            view, cluster.get_layout, cluster.backup_locations, backup, procedure_id=procedure_id
         )
+        return add_debug_pod_steps(procedure, view)
 
 
 def plan_download(
@@ -89,7 +83,13 @@ def build(
     steps = (make_check_files_step(decision), *make_copy_steps(decision))
     stores = [f"“{name}”" for name in decision.stores]
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Copy a backup of {cluster}", decision, steps, reasons),
+        kind=KIND,
+        id=procedure_id,
+        cluster=cluster,
+        title=f"Copy a backup of {cluster}",
+        decision=decision,
+        steps=steps,
+        reasons=reasons,
         summary=(
             ("Backup", f"{decision.stamp}, {format_size(decision.expected)}"),
             ("From", decision.host),

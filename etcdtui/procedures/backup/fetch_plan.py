@@ -37,7 +37,8 @@ class FetchRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        locations, procedure_id = context.cluster.backup_locations, context.make_run_id(KIND)
+        locations = context.cluster.backup_locations
+        procedure_id = context.make_run_id(KIND)
         backup = find_backup_by_stamp(context.view, self.stamp, self.store)
         return plan_fetch(
             context.view, locations, backup, self.store, procedure_id=procedure_id, identity=self.identity
@@ -89,13 +90,13 @@ def plan_fetch(
     copy = _choose_copy(view, locations, backup, store)
     store_name = copy.location.name
     decision = FetchDecision(
-        backup.stamp,
-        store_name,
-        copy.file_set.directory,
-        format_manifest_name(copy.file_set),
-        Path(copy.file_set.directory).name,
-        copy.encrypted,
-        str(identity) if identity else "",
+        stamp=backup.stamp,
+        store=store_name,
+        directory=copy.file_set.directory,
+        manifest=format_manifest_name(copy.file_set),
+        folder=Path(copy.file_set.directory).name,
+        encrypted=copy.encrypted,
+        identity=str(identity) if identity else "",
     )
     reasons = [f"{format_size(copy.file_set.size)} will be downloaded from “{store_name}”."]
     if copy.encrypted:
@@ -109,6 +110,7 @@ def plan_fetch(
 
 
 def _list_store_copies(backup: Backup, store: str | None) -> list[BackupCopy]:
+    """List the backup's copies in ``store``, or in all stores if it is None."""
     return [
         copy
         for copy in backup.copies
@@ -121,7 +123,7 @@ def _choose_copy(
 ) -> BackupCopy:
     """Return the copy to download. Prefer a store that is available now, then an unencrypted copy."""
     if store is not None:
-        locations.get_store(store)
+        locations.get_store(store)  # raises NotAllowed if the store is not configured
     copies = _list_store_copies(backup, store)
     store_label = store or "a store"
     if not copies:
@@ -165,6 +167,7 @@ def _describe_copy_problem(copy: BackupCopy) -> str:
 def build(
     procedure_id: str, cluster: str, decision: FetchDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
+    """Build the plan that downloads a backup from a store and verifies it."""
     cancel_note = f"Downloaded data is kept, and {format_key(WriteKey.RESUME)} continues from there."
     steps = (
         Step(
@@ -187,7 +190,13 @@ def build(
         ),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Download a backup of {cluster}", decision, steps, reasons),
+        kind=KIND,
+        id=procedure_id,
+        cluster=cluster,
+        title=f"Download a backup of {cluster}",
+        decision=decision,
+        steps=steps,
+        reasons=reasons,
         summary=(("Backup", decision.stamp), ("From", f"“{decision.store}”"), ("To", "this machine")),
         action="Download",
         noun="download",

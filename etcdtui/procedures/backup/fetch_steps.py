@@ -93,25 +93,25 @@ def fetch_backup_files(context: StepContext, report: Reporter, decision: FetchDe
     directory = context.backup_locations.get_backup_directory(decision.folder)
     ensure_private_directory(directory)
     with lock_directory(directory):
-        if (manifest := _read_saved_manifest(directory)) is not None and _has_all_files(directory, manifest):
+        manifest = _read_saved_manifest(directory)
+        if manifest is not None and _has_all_files(directory, manifest):
             return CheckResult(True, f"Both files are already in {directory}.")
-        return _download_from_store(
-            context.backup_locations.get_store(decision.store), decision, directory, report
-        )
+        configured = context.backup_locations.get_store(decision.store)
+        return _download_from_store(configured, decision, directory, report)
 
 
 def _download_from_store(
     configured: ConfiguredStore, decision: FetchDecision, directory: Path, report: Reporter
 ) -> CheckResult:
+    """Download the manifest and both files into ``directory``, and decrypt the files if necessary."""
     store = configured.open()
     raw, manifest = _read_store_manifest(store, decision)
     write_file_atomically(directory / FETCHED_MANIFEST_FILE, raw)
     stored_files = sorted(
         _list_stored_files(store, decision, manifest), key=lambda stored_file: stored_file.size
     )
-    require_free_space(
-        directory, sum(_count_missing_bytes(directory, stored_file) for stored_file in stored_files)
-    )
+    missing_bytes = sum(_count_missing_bytes(directory, stored_file) for stored_file in stored_files)
+    require_free_space(directory, missing_bytes)
     identity = resolve_identity_file(configured, decision.identity) if decision.encrypted else None
     for stored_file in stored_files:
         if identity is None:
@@ -151,6 +151,7 @@ def _download_and_decrypt(
     target = directory / stored_file.file.name
     encrypted_path = directory / f".{stored_file.file.name}{ENCRYPTED_SUFFIX}"
     if is_fully_written(target):
+        # An earlier attempt has decrypted the file, so it is only compared with the manifest.
         return download_from_store(
             store, stored_file.object_name, target, size=stored_file.file.size, sha256=stored_file.file.sha256
         )
@@ -167,7 +168,7 @@ def _download_and_decrypt(
             progress=report.report_progress,
             cancelled=report.cancelled,
         )
-    expected = stored_file.file.size, stored_file.file.sha256
+    expected = (stored_file.file.size, stored_file.file.sha256)
     try:
         local_file = decrypt_file(
             encrypted_path, target, identity, report.report_progress, report.cancelled, expected=expected
@@ -205,6 +206,10 @@ def verify_fetched_backup(context: StepContext, report: Reporter, decision: Fetc
 def _verify_and_write_manifest(
     context: StepContext, decision: FetchDecision, directory: Path, report: Reporter
 ) -> CheckResult:
+    """Verify the fetched files, write their manifest, and check which cluster they belong to.
+
+    Raises NotAllowed if ``directory`` does not contain the planned backup.
+    """
     fetched_manifest = _read_saved_manifest(directory)
     if fetched_manifest is None:
         raise NotAllowed(
@@ -220,12 +225,11 @@ def _verify_and_write_manifest(
     downloaded = verify_downloaded_files(directory, decision.store, digests, report)
     if rejected := downloaded.reject_if_bad():
         return rejected
-    verification, now = downloaded.snapshot_verification, manifests.to_utc_datetime(context.now())
+    verification = downloaded.snapshot_verification
+    now = manifests.to_utc_datetime(context.now())
     assert verification.facts is not None
-    checks = (
-        *downloaded.checks,
-        *(check for check in fetched_manifest.checks if check.name in INHERITED_CHECKS),
-    )
+    inherited_checks = [check for check in fetched_manifest.checks if check.name in INHERITED_CHECKS]
+    checks = (*downloaded.checks, *inherited_checks)
     manifest = correct_cluster_identity(
         replace(fetched_manifest, etcdtui_version=__version__, verified_at=now, checks=checks),
         verification.facts,
@@ -244,10 +248,12 @@ def _verify_and_write_manifest(
             f"{verification.name} arrived intact, but {manifests.REHEARSAL_FAILED_MESSAGE}",
             code=Refusal.BAD_BACKUP,
         )
+    # The plan has already warned about another cluster's backup, unless the store's manifest hid that.
     if identity.is_foreign and manifest.openshift_id != fetched_manifest.openshift_id:
         message = f"{verification.name} must not be restored here. {identity.evidence}"
         return CheckResult(False, message, code=Refusal.OTHER_CLUSTER)
-    warning = "" if identity.is_foreign is False else identity.evidence
+    is_from_this_cluster = identity.is_foreign is False  # None means unknown
+    warning = "" if is_from_this_cluster else identity.evidence
     return pass_with_warnings(
         f"{verification.format_verdict(get_hint_style())} "
         f"{downloaded.resources_verification.verdict} Both are in {directory}.",
@@ -273,6 +279,10 @@ def _read_store_manifest(store: BackupStore, decision: FetchDecision) -> tuple[b
 
 
 def _list_stored_files(store: BackupStore, decision: FetchDecision, manifest: Manifest) -> list[_StoredFile]:
+    """List the objects in the store that hold the manifest's files.
+
+    Raises NotAllowed if an encrypted object is missing, and DigestMismatch if its size has changed.
+    """
     if not decision.encrypted:
         return [
             _StoredFile(file, f"{decision.directory}/{file.name}", file.size, file.sha256)
@@ -287,7 +297,8 @@ def _list_stored_files(store: BackupStore, decision: FetchDecision, manifest: Ma
     stored_files = []
     for file in manifest.files:
         name = f"{decision.directory}/{file.name}{ENCRYPTED_SUFFIX}"
-        object_info, manifest_entry = store.stat(name), encrypted_files.get(file.name + ENCRYPTED_SUFFIX)
+        object_info = store.stat(name)
+        manifest_entry = encrypted_files.get(file.name + ENCRYPTED_SUFFIX)
         if object_info is None:
             raise NotAllowed(
                 f"{name} is no longer in {store.name}.",
@@ -300,9 +311,8 @@ def _list_stored_files(store: BackupStore, decision: FetchDecision, manifest: Ma
                 f"but its manifest says {manifest_entry.size}.",
                 "It has changed since it was uploaded. Use another location or another backup.",
             )
-        stored_files.append(
-            _StoredFile(file, name, object_info.size, manifest_entry.sha256 if manifest_entry else None)
-        )
+        sha256 = manifest_entry.sha256 if manifest_entry else None
+        stored_files.append(_StoredFile(file, name, object_info.size, sha256))
     return stored_files
 
 
@@ -316,7 +326,9 @@ def _count_missing_bytes(directory: Path, stored_file: _StoredFile) -> int:
     for path in (directory / name, directory / f"{name}{PART_SUFFIX}"):
         with suppress(OSError):
             downloaded_bytes = max(downloaded_bytes, path.stat().st_size)
-    return max(0, stored_file.size - downloaded_bytes) + (stored_file.file.size if is_encrypted else 0)
+    bytes_to_download = max(0, stored_file.size - downloaded_bytes)
+    decrypted_bytes = stored_file.file.size if is_encrypted else 0
+    return bytes_to_download + decrypted_bytes
 
 
 def _read_saved_manifest(directory: Path) -> Manifest | None:

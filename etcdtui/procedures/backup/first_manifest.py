@@ -29,16 +29,15 @@ def write_first_manifest(
     From then on, the backup counts as verified, or as belonging to another cluster. Return the identity check
     if it failed, and otherwise a check that reports the new manifest. Raises NotAllowed, LocalFault.
     """
-    directory, backup = Path(copy.file_set.directory), copy.file_set
+    backup = copy.file_set
+    directory = Path(backup.directory)
     identity_check = identify_origin(verification.facts, get_cluster_identity(view)).check
-    host = next(
-        (
-            host_view.name
-            for host_view in view.hosts
-            if directory.name == format_backup_directory_name(backup.stamp, host_view.name)
-        ),
-        "",
-    )
+    # Only the name of the directory can tell which host the backup came from.
+    host = ""
+    for host_view in view.hosts:
+        if directory.name == format_backup_directory_name(backup.stamp, host_view.name):
+            host = host_view.name
+            break
     verified_at = manifests.to_utc_datetime(view.now)
     manifest = manifests.build_manifest(
         view,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from itertools import product
 
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Location
 from etcdtui.model.backups.origin import Origin
@@ -22,19 +21,21 @@ def format_location_prefix(label: str) -> str:
 def describe_exempt_backups(rulings: Mapping[Location, RetentionResult]) -> str:
     """Describe, by location, the backups that are kept because of their origin, if there are any."""
     messages = []
-    for (location, ruling), (origin, origin_text) in product(rulings.items(), _ORIGIN_DESCRIPTIONS.items()):
-        stamps = [
-            kept_backup.backup.key.file_set.stamp  # type: ignore[attr-defined]
-            for kept_backup in ruling.keep
-            if kept_backup.backup.origin is origin
-        ]
-        if stamps:
-            older_count = len(stamps) - MAX_LISTED_STAMPS
-            older = [f"{older_count} older"] if older_count > 0 else []
-            stamp_list = join_with_and([*stamps[:MAX_LISTED_STAMPS], *older])
+    for location, ruling in rulings.items():
+        for origin, origin_text in _ORIGIN_DESCRIPTIONS.items():
+            stamps = [
+                kept_backup.backup.key.file_set.stamp  # type: ignore[attr-defined]
+                for kept_backup in ruling.keep
+                if kept_backup.backup.origin is origin
+            ]
+            if not stamps:
+                continue
+            listed = stamps[:MAX_LISTED_STAMPS]
+            if len(stamps) > MAX_LISTED_STAMPS:
+                listed.append(f"{len(stamps) - MAX_LISTED_STAMPS} older")
             verb = "is" if len(stamps) == 1 else "are"
             summary = f"{format_count(len(stamps), 'backup')} {origin_text} {verb} kept"
-            messages.append(f"{format_location_prefix(location.label)}, {summary}: {stamp_list}.")
+            messages.append(f"{format_location_prefix(location.label)}, {summary}: {join_with_and(listed)}.")
     if messages:
         messages.append("No rule removes these; remove them by hand.")
     return " ".join(messages)

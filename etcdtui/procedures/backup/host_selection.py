@@ -52,7 +52,9 @@ class BackupCandidate:
         In order of importance: not the arbiter, no alarm, stable, not the leader, not slow, low latency,
         small lag.
         """
-        median = _get_median_latency(self)
+        median_latency = _get_median_latency(self)
+        # Differences below a millisecond do not count. An unknown latency counts as one second.
+        latency_seconds = round(median_latency, 3) if median_latency is not None else 1.0
         lag = self.health.lag or 0
         return (
             self.is_arbiter,
@@ -60,7 +62,7 @@ class BackupCandidate:
             bool(self.instability),
             self.health.role == "leader",
             self.health.state is MemberState.SLOW,
-            round(median, 3) if median is not None else 1.0,
+            latency_seconds,
             lag,
             self.host.name,
         )
@@ -124,17 +126,16 @@ def is_rollout_known(view: ClusterView) -> bool:
 def describe_rollout_check(view: ClusterView) -> str:
     """Describe the operators' rollout state in full sentences. Assumes that nothing prevents the backup."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
-    missing = _list_unreported_operators(facts) if facts is not None else CONTROL_PLANE_OPERATORS
-    if facts is not None and not missing:
-        return f"The operators {join_with_and(CONTROL_PLANE_OPERATORS)} are not rolling out anything."
-    of_operators = "" if facts is None else f" of {join_with_and(missing)}"
-    reason = ""
-    if facts is None:
-        problem = view.api.problem
-        if problem:
-            reason = f" ({problem.message})"
-        elif not view.api_configured:
-            reason = " (no API is configured)"
+    of_operators = reason = ""
+    if facts is not None:
+        unreported = _list_unreported_operators(facts)
+        if not unreported:
+            return f"The operators {join_with_and(CONTROL_PLANE_OPERATORS)} are not rolling out anything."
+        of_operators = f" of {join_with_and(unreported)}"
+    elif view.api.problem:
+        reason = f" ({view.api.problem.message})"
+    elif not view.api_configured:
+        reason = " (no API is configured)"
     return (
         f"Could not check whether a rollout{of_operators} is in progress{reason}. Since OpenShift 4.6, "
         "cluster-backup.sh queries the API itself and refuses to run if it gets no answer."
@@ -145,11 +146,9 @@ def summarise_rollout_state(view: ClusterView) -> str:
     """Describe the operators' rollout state in a few words."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
-        return (
-            "not checked: the API does not answer"
-            if view.api_configured
-            else "not checked: no API configured"
-        )
+        if view.api_configured:
+            return "not checked: the API does not answer"
+        return "not checked: no API configured"
     missing = _list_unreported_operators(facts)
     return f"not checked for {join_with_and(missing)}" if missing else "none running"
 
@@ -159,11 +158,9 @@ def list_unhealthy_members(view: ClusterView) -> list[str]:
 
 
 def describe_skipped_checks(view: ClusterView, host: HostView) -> str:
-    """Describe the other checks that could not be made, or return "". They do not prevent a backup."""
-    api_facts, host_facts = (
-        view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS),
-        host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS),
-    )
+    """Say if the cluster's age or the host's clock could not be checked. Neither prevents a backup."""
+    api_facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    host_facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
     messages = []
     if api_facts is None or api_facts.installed is None:
         messages.append(f"Could not check whether {view.name} is more than 24 hours old.")
@@ -178,11 +175,10 @@ def describe_unhealthy_members(view: ClusterView) -> str:
     Unhealthy members do not prevent a backup, because that is when a backup matters most.
     """
     unhealthy_members = list_unhealthy_members(view)
-    return (
-        f"{join_with_and(unhealthy_members)} {'is' if len(unhealthy_members) == 1 else 'are'} unhealthy."
-        if unhealthy_members
-        else ""
-    )
+    if not unhealthy_members:
+        return ""
+    verb = "is" if len(unhealthy_members) == 1 else "are"
+    return f"{join_with_and(unhealthy_members)} {verb} unhealthy."
 
 
 class HostObstacle(IntEnum):
@@ -208,11 +204,10 @@ def assess_host(
 ) -> BackupCandidate | UnsuitableHost:
     """Return the host as a candidate, or the reason why it is unsuitable."""
     if host.link.problem is not None:
-        transport = "by SSH" if host.access_method is AccessMethod.SSH else "through the API"
+        uses_ssh = host.access_method is AccessMethod.SSH
+        transport = "by SSH" if uses_ssh else "through the API"
         reason = f"{host.name} cannot be reached {transport}: {host.link.problem.message.rstrip('.')}"
-        return UnsuitableHost(
-            reason, HostObstacle.SSH if host.access_method is AccessMethod.SSH else HostObstacle.OTHER
-        )
+        return UnsuitableHost(reason, HostObstacle.SSH if uses_ssh else HostObstacle.OTHER)
     if host.link.read_at is None:
         return UnsuitableHost(f"{host.name} has not answered yet")
     health = find_member_on_host(view, host)
@@ -232,7 +227,7 @@ def assess_host(
     if facts is None:
         detail = f": {problem.message.rstrip('.')}" if problem else ""
         return UnsuitableHost(f"there is no current information about the files on {host.name}{detail}")
-    offset = facts.clock_offset
+    offset = facts.clock_offset  # positive if the host's clock is ahead of the local one
     if offset is not None and abs(offset) > MAX_CLOCK_OFFSET_SECONDS:
         if is_local_clock_wrong(view, facts):
             direction = "behind" if offset > 0 else "ahead"
@@ -252,9 +247,8 @@ def assess_host(
     disk = find_backup_disk(facts, host, layout, required_bytes)
     if isinstance(disk, UnsuitableHost):
         return disk
-    return BackupCandidate(
-        host, health, disk, _describe_instability(view, health, offset or 0.0), facts.is_arbiter
-    )
+    instability = _describe_instability(view, health, offset or 0.0)
+    return BackupCandidate(host, health, disk, instability, facts.is_arbiter)
 
 
 def _describe_instability(view: ClusterView, health: MemberHealth, offset: float) -> str:
@@ -262,7 +256,8 @@ def _describe_instability(view: ClusterView, health: MemberHealth, offset: float
 
     ``offset`` is the clock of its host minus the local clock, in seconds.
     """
-    name, api = health.member.name, view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    name = health.member.name
+    api = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if api is not None and any(departure.node == name for departure in find_departures(api)):
         return "its node is about to go down"
     if api is not None and api.find_pod_on_node(name) is not None and not is_pod_ready(api, name):
@@ -272,14 +267,14 @@ def _describe_instability(view: ClusterView, health: MemberHealth, offset: float
         return f"it is {lag} entries behind the leader"
     if health.endpoint is None:
         return ""
-    metrics, reads = (
-        health.endpoint.metrics.value,
-        health.endpoint.serializable.samples[-RECENT_READ_SAMPLES:],
-    )
-    uptime = view.now + offset - metrics.started if metrics and metrics.started else STABLE_UPTIME_SECONDS
-    if uptime < STABLE_UPTIME_SECONDS:
-        return f"its etcd started only {format_duration(max(0.0, uptime))} ago"
-    return "it was unreachable a moment ago" if reads.count(None) >= OUTAGE_FAILED_READS else ""
+    metrics = health.endpoint.metrics.value
+    if metrics and metrics.started:
+        uptime = view.now + offset - metrics.started
+        if uptime < STABLE_UPTIME_SECONDS:
+            return f"its etcd started only {format_duration(max(0.0, uptime))} ago"
+    recent_samples = health.endpoint.serializable.samples[-RECENT_READ_SAMPLES:]
+    failed_reads = recent_samples.count(None)  # a failed read has no latency
+    return "it was unreachable a moment ago" if failed_reads >= OUTAGE_FAILED_READS else ""
 
 
 def find_member_on_host(view: ClusterView, host: HostView) -> MemberHealth | None:
@@ -311,6 +306,7 @@ def explain_host_choice(
 
 
 def _describe_disadvantage(other: BackupCandidate, best: BackupCandidate) -> str:
+    """Return a clause that says why ``other`` was not chosen instead of ``best``."""
     if other.is_arbiter and not best.is_arbiter:
         return "it is the arbiter, which has no API server resources for cluster-backup.sh to save"
     if other.instability and not best.instability:
@@ -360,13 +356,13 @@ def find_backup_disk(
 
 def _list_hosts_taking_backup(view: ClusterView) -> list[str]:
     """List the hosts on which a backup is being taken, each with its job ID if there is one."""
-    hosts = {host: host for host, _ in view.backups_in_progress}
+    label_by_host = {host: host for host, _ in view.backups_in_progress}
     for host in view.hosts:
         facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
         jobs = [job for job in facts.running_jobs if job.startswith("backup-")] if facts is not None else []
         if jobs:
-            hosts[host.name] = f"{host.name} (as the job {sanitize(jobs[0], 100)})"
-    return [hosts[name] for name in sorted(hosts)]
+            label_by_host[host.name] = f"{host.name} (as the job {sanitize(jobs[0], 100)})"
+    return [label_by_host[name] for name in sorted(label_by_host)]
 
 
 def _list_progressing_operators(view: ClusterView) -> list[str]:

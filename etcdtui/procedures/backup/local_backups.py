@@ -46,6 +46,8 @@ if TYPE_CHECKING:
 
 # A snapshot's keys are scanned twice: first to find the live ones, then to read them.
 SNAPSHOT_PASSES = 2
+SUMMARY_PASSES = SNAPSHOT_PASSES + 1  # a summary scans them once more to count the tombstones
+VALUE_FIELD = 5  # the number of the field that holds the value in etcd's KeyValue message
 
 
 class ReadProgress:
@@ -88,11 +90,8 @@ class Reverification:
 
     @property
     def checks(self) -> tuple[Check, ...]:
-        return (
-            *self.snapshot.checks,
-            *(self.resources.checks if self.resources else ()),
-            *self.manifest_checks,
-        )
+        resources_checks = self.resources.checks if self.resources else ()
+        return (*self.snapshot.checks, *resources_checks, *self.manifest_checks)
 
     @property
     def is_good(self) -> bool:
@@ -116,9 +115,10 @@ def find_local_copy(backup: Backup) -> BackupCopy | None:
         for copy in backup.copies
         if copy.location == LOCAL_MACHINE and copy.file_set.snapshot is not None and not copy.encrypted
     ]
-    return next(
-        (copy for copy in local_copies if copy.is_verified), local_copies[0] if local_copies else None
-    )
+    for copy in local_copies:
+        if copy.is_verified:
+            return copy
+    return local_copies[0] if local_copies else None
 
 
 def list_own_local_backups(view: ClusterView) -> list[Backup]:
@@ -144,7 +144,7 @@ def require_local_snapshot(backup: Backup) -> Path:
 
 def summarise_backup(backup: Backup, progress: ReadProgress) -> ContentSummary:
     """Summarise the live keys of a backup. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
-    with _open_backup(backup, progress, SNAPSHOT_PASSES + 1) as snapshot:
+    with _open_backup(backup, progress, SUMMARY_PASSES) as snapshot:
         return snapshot.summarize()
 
 
@@ -153,7 +153,7 @@ def summarise_snapshot(path: Path, progress: Callable[[int, int], None]) -> Cont
 
     ``progress`` receives the number of pages read and the total. Raises Damaged, Unreadable.
     """
-    with _open_with_progress(path, SNAPSHOT_PASSES + 1, progress, lambda: False) as snapshot:
+    with _open_with_progress(path, SUMMARY_PASSES, progress, is_stopped=lambda: False) as snapshot:
         return snapshot.summarize()
 
 
@@ -161,7 +161,8 @@ def read_cluster_version(snapshot: Path) -> ClusterVersion:
     """Read the OpenShift ClusterVersion from a snapshot without verifying it. Raises Damaged, Unreadable."""
     with SnapshotReader(snapshot) as database:
         stored = database.read_newest_value(cluster_version.CLUSTER_VERSION_KEY)
-    return cluster_version.parse_value(parse_key_value(stored)[1][5])
+    _, bytes_fields = parse_key_value(stored)
+    return cluster_version.parse_value(bytes_fields[VALUE_FIELD])
 
 
 def reverify_backup(
@@ -169,9 +170,11 @@ def reverify_backup(
 ) -> Reverification:
     """Verify both local files completely. Raises NotAllowed, Unreadable, Cancelled, LocalFault.
 
-    If they are damaged, their manifest is renamed, so that this copy no longer counts as verified.
+    If they are damaged, their manifest is renamed, so that this copy no longer counts as verified. If they
+    are intact and have no manifest, one is written, provided that ``view`` is given.
     """
-    path, copy = require_local_snapshot(backup), find_local_copy(backup)
+    path = require_local_snapshot(backup)
+    copy = find_local_copy(backup)
     progress.update(path.name)
     verification = verify_snapshot(
         path,
@@ -184,9 +187,8 @@ def reverify_backup(
         progress.update(resources_file.name)
         resources = verify_resources(path.parent / resources_file.name, cancelled=progress.is_stopped)
     manifest = copy.manifest if copy else None
-    result = Reverification(
-        verification, resources, _compare_with_manifest(manifest, verification, resources) if manifest else ()
-    )
+    manifest_checks = _compare_with_manifest(manifest, verification, resources) if manifest else ()
+    result = Reverification(verification, resources, manifest_checks)
     if copy is None or manifest is None:
         if copy is None or copy.manifest_error or resources is None or view is None or not result.is_good:
             return result
@@ -195,19 +197,14 @@ def reverify_backup(
         return replace(result, manifest_checks=(write_first_manifest(view, copy, verification, resources),))
     if result.is_good:
         message = correct_stored_manifest(path, verification)
-        return (
-            replace(
-                result,
-                manifest_checks=(*result.manifest_checks, Check(MANIFEST_CHECK, CheckOutcome.OK, message)),
-            )
-            if message
-            else result
-        )
+        if not message:
+            return result
+        correction = Check(MANIFEST_CHECK, CheckOutcome.OK, message)
+        return replace(result, manifest_checks=(*manifest_checks, correction))
     invalidation_note = invalidate_manifest(path.with_name(format_manifest_name(copy.file_set)))
     message = invalidation_note or "It has no manifest, so it is not verified."
-    return replace(
-        result, manifest_checks=(*result.manifest_checks, Check("manifest", CheckOutcome.FAILED, message))
-    )
+    invalidation = Check("manifest", CheckOutcome.FAILED, message)
+    return replace(result, manifest_checks=(*manifest_checks, invalidation))
 
 
 def rehearse_local_backup(backup: Backup, progress: ReadProgress) -> RehearsalResult:
@@ -272,14 +269,16 @@ def _open_backup(backup: Backup, progress: ReadProgress, passes: int) -> Snapsho
 def _open_with_progress(
     path: Path, passes: int, progress: Callable[[int, int], None], is_stopped: Callable[[], bool]
 ) -> SnapshotReader:
+    """Open a snapshot that reports its progress while its pages are read ``passes`` times."""
     snapshot: SnapshotReader | None = None
 
-    def cancelled() -> bool:
+    # The reader has no progress callback, so progress is reported whenever it checks for cancellation.
+    def report_and_check_stopped() -> bool:
         if snapshot is not None:
             progress(snapshot.page_reads, passes * snapshot.page_count)
         return is_stopped()
 
-    snapshot = SnapshotReader(path, cancelled=cancelled)
+    snapshot = SnapshotReader(path, cancelled=report_and_check_stopped)
     return snapshot
 
 
@@ -287,13 +286,10 @@ def _compare_with_manifest(
     manifest: Manifest, verification: SnapshotVerification, resources: ResourcesVerification | None
 ) -> tuple[Check, ...]:
     """Check that the files are the ones in the manifest and have the recorded contents."""
+    snapshot_check = check_snapshot_against_manifest(manifest, verification)
     if manifest.resources is None:
-        return (check_snapshot_against_manifest(manifest, verification),)
+        return (snapshot_check,)
     if resources is None:
         message = f"{manifest.resources.name} is listed in the manifest, but is missing."
-        return check_snapshot_against_manifest(manifest, verification), Check(
-            "manifest", CheckOutcome.FAILED, message
-        )
-    return check_snapshot_against_manifest(manifest, verification), check_resources_against_manifest(
-        manifest, resources
-    )
+        return snapshot_check, Check("manifest", CheckOutcome.FAILED, message)
+    return snapshot_check, check_resources_against_manifest(manifest, resources)

@@ -77,20 +77,18 @@ def build_manifest(
     if host:
         host_names.add(host.node)
         host_names.add(host.facts.value.hostname if host.facts.value else "")
-    member = (
-        next((candidate for candidate in member_list.members if candidate.name in host_names), None)
-        if member_list
-        else None
-    )
+    members = member_list.members if member_list else ()
+    member = next((candidate for candidate in members if candidate.name in host_names), None)
     endpoint = view.find_endpoint(member) if member else None
     status = endpoint.status.value if endpoint else None
     # A snapshot does not contain etcd's cluster ID. Recording the current ID for a backup from before a
     # restore would let the retention rules remove that backup.
-    listed_members = (
-        tuple(candidate for candidate in member_list.members if candidate.listed) if member_list else ()
-    )
+    listed_members = tuple(candidate for candidate in members if candidate.listed)
     origin = identify_origin(facts, RunningCluster(members=listed_members, openshift=current_version)).origin
     is_current_cluster = origin is Origin.THIS or (just_taken and origin is not Origin.BEFORE_RESTORE)
+    etcd_cluster_id = ""
+    if is_current_cluster and member_list and member_list.cluster_id:
+        etcd_cluster_id = f"{member_list.cluster_id:x}"
     manifest = Manifest(
         etcdtui_version=__version__,
         taken_at=to_utc_datetime(taken_at),
@@ -104,9 +102,7 @@ def build_manifest(
         entries=facts.entries,
         revisions=facts.revisions,
         checks=tuple(checks),
-        cluster_id=f"{member_list.cluster_id:x}"
-        if is_current_cluster and member_list and member_list.cluster_id
-        else "",
+        cluster_id=etcd_cluster_id,
         openshift_id=current_version.cluster_id if just_taken or facts.openshift.cluster_id else "",
         openshift_version=api.version if api and just_taken else "",
         etcd_version=status.version if status and just_taken else "",
@@ -174,7 +170,8 @@ def lock_manifest(path: Path) -> AbstractContextManager[None]:
 
     Raises NotAllowed, LocalFault.
     """
-    return lock_file(path.with_name(path.name.removesuffix(MANIFEST_SUFFIX) + ".db"))
+    snapshot = path.with_name(path.name.removesuffix(MANIFEST_SUFFIX) + ".db")
+    return lock_file(snapshot)  # the manifest itself is replaced by every write, so it cannot hold the lock
 
 
 def save_manifest(directory: Path, backup: BackupSet, manifest: Manifest) -> None:
@@ -194,9 +191,13 @@ def record_copy(path: Path, copied_manifest: Manifest, copy: RecordedCopy) -> No
     Raises NotAllowed if the backup was removed, replaced or found to be bad in the meantime.
     """
     with lock_manifest(path):
-        current = load_manifest(path.parent)[1] if path.exists() else None
+        current: Manifest | None = None
+        if path.exists():
+            _, current = load_manifest(path.parent)
         if current is None or not current.is_good or current.snapshot != copied_manifest.snapshot:
-            verify_hint = choose_wording("v in its details", format_cli_command("verify", str(path.parent)))
+            verify_hint = choose_wording(
+                "press v in its details", format_cli_command("verify", str(path.parent))
+            )
             raise NotAllowed(
                 f"The backup in {path.parent} failed verification or was removed while it was being copied. "
                 f"The copy in {copy.location_name} gets no manifest and does not count as a backup.",
@@ -220,21 +221,24 @@ def load_manifest_with_bytes(directory: Path) -> tuple[Path, Manifest, bytes]:
     with translate_os_errors(f"{directory} cannot be read"):
         files = sorted(directory.glob(f"*{MANIFEST_SUFFIX}"))
     if len(files) != 1:
+        quantity = "more than one" if files else "no"
         raise NotAllowed(
-            f"{directory} has {'more than one' if files else 'no'} manifest, so its backup is not verified.",
+            f"{directory} has {quantity} manifest, so its backup is not verified.",
             f"Resume the run that copied it ({format_key(WriteKey.RESUME)}), "
             "or copy it from the cluster again.",
             code=Refusal.BAD_BACKUP,
         )
-    with translate_os_errors(f"{files[0]} cannot be read"):
-        raw = files[0].read_bytes()
-    return files[0], decode_manifest(raw, str(files[0])), raw
+    path = files[0]
+    with translate_os_errors(f"{path} cannot be read"):
+        raw = path.read_bytes()
+    return path, decode_manifest(raw, str(path)), raw
 
 
 def read_manifest(path: Path) -> Manifest | None:
     """Return the manifest at ``path``, or None if there is no such file. Raises BadManifest, LocalFault."""
     with translate_os_errors(f"{path} cannot be read"), suppress(FileNotFoundError), path.open("rb") as file:
-        return decode_manifest(file.read(MAX_MANIFEST_BYTES + 1), str(path))
+        raw = file.read(MAX_MANIFEST_BYTES + 1)  # the extra byte reveals a file that is too large
+        return decode_manifest(raw, str(path))
     return None
 
 

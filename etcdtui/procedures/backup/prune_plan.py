@@ -66,7 +66,12 @@ def build(procedure_id: str, cluster: str, decision: PruneDecision) -> Procedure
         changes=(BACKUPS_REMOVED,),
     )
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Remove old backups of {cluster}", decision, (prune_step,)),
+        kind=KIND,
+        id=procedure_id,
+        cluster=cluster,
+        title=f"Remove old backups of {cluster}",
+        decision=decision,
+        steps=(prune_step,),
         summary=_summarise_rules(decision.rules) if decision.rules else (),
         action="List them",
         noun="removal",
@@ -85,9 +90,12 @@ def _summarise_rules(rules: Retention) -> LabelledLines:
 
 
 def _describe_rule(rule: RetentionRule) -> str:
-    parts = (
-        f"the newest {rule.count}" if rule.count else "",
-        f"the last {rule.days:g} days" if rule.days else "",
-        *(f"{number} {name}" for name in ("daily", "weekly", "monthly") if (number := getattr(rule, name))),
-    )
-    return join_with_and([part for part in parts if part])
+    """List what a rule keeps, such as "the newest 3 and 4 weekly"."""
+    parts: list[str] = []
+    if rule.count:
+        parts.append(f"the newest {rule.count}")
+    if rule.days:
+        parts.append(f"the last {rule.days:g} days")
+    count_by_period = {"daily": rule.daily, "weekly": rule.weekly, "monthly": rule.monthly}
+    parts += [f"{count} {period}" for period, count in count_by_period.items() if count]
+    return join_with_and(parts)

@@ -90,22 +90,19 @@ def apply_retention_rules(
     view: ClusterView, locations: BackupLocations, now: float
 ) -> Mapping[Location, RetentionResult]:
     """Decide what to keep and what to remove in each location that has a rule and can be listed."""
-    get_rule, cluster, unlisted = (
-        make_rule_lookup(locations),
-        get_cluster_identity(view),
-        find_unavailable_locations(view),
-    )
-    entries_by_location: dict[Location, list[RetentionCandidate]] = {}
+    get_rule = make_rule_lookup(locations)
+    cluster = get_cluster_identity(view)
+    unavailable = find_unavailable_locations(view)
+    candidates_by_location: dict[Location, list[RetentionCandidate]] = {}
     for backup in view.known_backups:
         for copy in backup.copies:
             if not _is_managed_elsewhere(view, locations, copy):
-                entries_by_location.setdefault(copy.location, []).append(
-                    _make_retention_entry(backup, copy, cluster)
-                )
+                candidate = _make_retention_candidate(backup, copy, cluster)
+                candidates_by_location.setdefault(copy.location, []).append(candidate)
     return {
-        location: apply_retention_rule(entries, get_rule(location), now, zone=None)
-        for location, entries in entries_by_location.items()
-        if location not in unlisted and not get_rule(location).is_empty
+        location: apply_retention_rule(candidates, get_rule(location), now, zone=None)
+        for location, candidates in candidates_by_location.items()
+        if location not in unavailable and not get_rule(location).is_empty
     }
 
 
@@ -116,16 +113,12 @@ def _is_managed_elsewhere(view: ClusterView, locations: BackupLocations, copy: B
     """
     if copy.location.kind is LocationKind.LOCAL:
         return locations.is_in_former_directory(copy.file_set.directory)
-    facts = next(
-        (
-            host.facts.value
-            for host in view.hosts
-            if copy.location.is_host and host.name == copy.location.name
-        ),
-        None,
-    )
-    backup_directory = facts.backup_directory if facts else ""
-    return bool(backup_directory) and not f"{copy.file_set.directory}/".startswith(f"{backup_directory}/")
+    if not copy.location.is_host:
+        return False
+    facts = next((host.facts.value for host in view.hosts if host.name == copy.location.name), None)
+    if not facts or not facts.backup_directory:
+        return False
+    return not f"{copy.file_set.directory}/".startswith(f"{facts.backup_directory}/")
 
 
 def require_clocks_in_sync(view: ClusterView, locations: BackupLocations) -> None:
@@ -141,8 +134,7 @@ def require_clocks_in_sync(view: ClusterView, locations: BackupLocations) -> Non
             direction = "ahead of" if offset > 0 else "behind"
             raise NotAllowed(
                 f"The clock of {host.name} is {format_duration(abs(offset))} {direction} this machine's. "
-                "The age of backups is "
-                "uncertain, so none are removed.",
+                "The age of backups is uncertain, so none are removed.",
                 "Compare chrony on the hosts with this machine's clock, then try again.",
                 code=Refusal.CLOCK_OFF,
             )
@@ -163,10 +155,10 @@ def _determine_origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
         )
         return Origin.THIS if is_leftover and cluster.etcd_id else Origin.UNKNOWN
     origin = identify_origin(manifest, cluster).origin
-    is_unconfirmed = origin is Origin.THIS and not (
-        cluster.etcd_id and manifest.cluster_id == cluster.etcd_id
-    )
-    return Origin.UNKNOWN if is_unconfirmed else origin
+    has_same_etcd_id = bool(cluster.etcd_id) and manifest.cluster_id == cluster.etcd_id
+    if origin is Origin.THIS and not has_same_etcd_id:
+        return Origin.UNKNOWN
+    return origin
 
 
 def list_removable_backups(
@@ -183,24 +175,20 @@ def list_removable_backups(
 
 def _find_orphaned_manifests(view: ClusterView, locations: BackupLocations) -> Iterator[PruneCandidate]:
     """Yield this cluster's manifests whose files are gone. An interrupted removal leaves them behind."""
-    get_rule, cluster, unlisted = (
-        make_rule_lookup(locations),
-        get_cluster_identity(view),
-        find_unavailable_locations(view),
-    )
+    get_rule = make_rule_lookup(locations)
+    cluster = get_cluster_identity(view)
+    unavailable = find_unavailable_locations(view)
     for location_view in view.locations:
-        if location_view.location in unlisted or get_rule(location_view.location).is_empty:
+        if location_view.location in unavailable or get_rule(location_view.location).is_empty:
             continue
         for copy in location_view.copies.value or ():
             manifest = copy.manifest
-            is_ours = _determine_origin(copy, cluster) is Origin.THIS and not _is_managed_elsewhere(
-                view, locations, copy
-            )
+            is_from_this_cluster = _determine_origin(copy, cluster) is Origin.THIS
+            is_ours = is_from_this_cluster and not _is_managed_elsewhere(view, locations, copy)
             if manifest is None or copy.file_set.files or not is_ours:
                 continue
-            if manifest.snapshot.name.removesuffix(".db") + MANIFEST_SUFFIX == format_manifest_name(
-                copy.file_set
-            ):
+            expected_name = manifest.snapshot.name.removesuffix(".db") + MANIFEST_SUFFIX
+            if format_manifest_name(copy.file_set) == expected_name:
                 yield PruneCandidate(copy, "its files are already gone")
 
 
@@ -211,16 +199,12 @@ def format_by_location(candidates: Sequence[PruneCandidate]) -> LabelledLines:
         by_location.setdefault(candidate.copy.location.label, []).append(candidate)
     lines: list[tuple[str, str]] = []
     for label, in_location in by_location.items():
-        for noun, group in (
-            ("backup", [candidate for candidate in in_location if candidate.copy.file_set.files]),
-            (
-                "leftover manifest",
-                [candidate for candidate in in_location if not candidate.copy.file_set.files],
-            ),
-        ):
-            stamps = join_with_and([candidate.copy.file_set.stamp for candidate in group])
-            if group:
-                lines.append((label, f"{format_count(len(group), noun)}: {stamps}"))
+        file_sets = [candidate.copy.file_set for candidate in in_location]
+        backup_stamps = [file_set.stamp for file_set in file_sets if file_set.files]
+        manifest_stamps = [file_set.stamp for file_set in file_sets if not file_set.files]
+        for noun, stamps in (("backup", backup_stamps), ("leftover manifest", manifest_stamps)):
+            if stamps:
+                lines.append((label, f"{format_count(len(stamps), noun)}: {join_with_and(stamps)}"))
     return tuple(lines)
 
 
@@ -281,8 +265,10 @@ class Pruner:
         context.refresh_backup_listings(LISTING_TIMEOUT)
         if errors:
             return CheckResult(False, f"{removed_count} of {len(removable)} removed. {errors[0]}")
-        manifest_count = sum(not candidate.copy.file_set.files for candidate in removable[:removed_count])
-        return CheckResult(True, f"{_format_counts(removed_count - manifest_count, manifest_count)} removed.")
+        removed = removable[:removed_count]  # fewer than all if the step was cancelled
+        manifest_count = sum(not candidate.copy.file_set.files for candidate in removed)
+        backup_count = removed_count - manifest_count
+        return CheckResult(True, f"{_format_counts(backup_count, manifest_count)} removed.")
 
     def _find_removable(self, context: StepContext) -> tuple[tuple[PruneCandidate, ...], str]:
         """Return the backups to remove, and a message about those that are kept because of their origin."""
@@ -300,10 +286,8 @@ def remove_backup_copy(context: StepContext, copy: BackupCopy) -> None:
 
     Raises NotAllowed if a name is not that of a backup file. The location's errors are passed on.
     """
-    names = [
-        *(copy.get_stored_name(file) for file in copy.file_set.files),
-        format_manifest_name(copy.file_set),
-    ]
+    names = [copy.get_stored_name(file) for file in copy.file_set.files]
+    names.append(format_manifest_name(copy.file_set))
     for name in names:
         if not _BACKUP_FILE_PATTERN.fullmatch(name):
             raise NotAllowed(
@@ -334,14 +318,12 @@ def remove_backup_copy(context: StepContext, copy: BackupCopy) -> None:
 
 def _remove_orphaned_manifest(context: StepContext, copy: BackupCopy) -> None:
     """Remove a manifest after checking again that its files are gone. Raises like ``remove_backup_copy``."""
-    location, directory, name = copy.location, copy.file_set.directory, format_manifest_name(copy.file_set)
+    location, directory = copy.location, copy.file_set.directory
+    name = format_manifest_name(copy.file_set)
     manifest = copy.manifest
     assert manifest is not None
-    files = [file.name for file in manifest.files]
     possible_names = [
-        file_name
-        for file in files
-        for file_name in (file, f"{file}{PART_SUFFIX}", f"{file}{ENCRYPTED_SUFFIX}")
+        file.name + suffix for file in manifest.files for suffix in ("", PART_SUFFIX, ENCRYPTED_SUFFIX)
     ]
     exists_error = NotAllowed(
         f"The backup {copy.file_set.stamp} has reappeared in {location.label}, so its manifest is kept.",
@@ -374,7 +356,8 @@ def _remove_orphaned_manifest(context: StepContext, copy: BackupCopy) -> None:
 def _remove_empty_copy_directory(context: StepContext, copy: BackupCopy) -> None:
     """Remove the directory of a copy that came from another host, unless it still contains files."""
     directory, host = copy.file_set.directory, copy.location.name
-    if Path(directory).name.startswith(f"{copy.file_set.stamp}-"):
+    has_own_directory = Path(directory).name.startswith(f"{copy.file_set.stamp}-")
+    if has_own_directory:
         with suppress(EtcdTuiError):  # the backup itself is gone, which is what matters
             context.runner(host).run(
                 (*context.get_layout(host).sudo, "rmdir", "--", directory), timeout=REMOVE_TIMEOUT
@@ -394,7 +377,8 @@ def _remove_local_files(directory: Path, names: Sequence[str], unless_present: S
         # Lock the partial files too: their transfer may be stalled rather than over.
         for part in directory.glob(f"*{PART_SUFFIX}"):
             locks.enter_context(PartialFile(part.with_name(part.name.removesuffix(PART_SUFFIX))))
-        locks.enter_context(manifests.lock_manifest(directory / names[-1]))
+        manifest_path = directory / names[-1]
+        locks.enter_context(manifests.lock_manifest(manifest_path))
         if any((directory / name).exists() for name in unless_present):
             raise NotAllowed(
                 f"A backup has reappeared in {directory}, so its manifest is kept.",
@@ -420,7 +404,10 @@ def _format_counts(backup_count: int, manifest_count: int) -> str:
     return join_with_and(parts)
 
 
-def _make_retention_entry(backup: Backup, copy: BackupCopy, cluster: RunningCluster) -> RetentionCandidate:
+def _make_retention_candidate(
+    backup: Backup, copy: BackupCopy, cluster: RunningCluster
+) -> RetentionCandidate:
+    """Collect what a retention rule needs to know about one copy of a backup."""
     manifest = copy.manifest
     return RetentionCandidate(
         key=copy,

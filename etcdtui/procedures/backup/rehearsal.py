@@ -69,8 +69,10 @@ class RehearsalResult:
     def check(self) -> Check:
         """The result as a check for the manifest."""
         timestamp = manifests.to_utc_datetime(self.started_at).isoformat(timespec="seconds")
-        details = (f"rehearsed {timestamp}", *([f"etcd {self.etcd_version}"] if self.etcd_version else []))
-        return Check(REHEARSAL_CHECK, self.outcome, self.message, details)
+        details = [f"rehearsed {timestamp}"]
+        if self.etcd_version:
+            details.append(f"etcd {self.etcd_version}")
+        return Check(REHEARSAL_CHECK, self.outcome, self.message, tuple(details))
 
 
 def rehearse_restore(
@@ -79,23 +81,21 @@ def rehearse_restore(
     on_progress: RehearsalProgress,
     cancelled: Callable[[], bool],
 ) -> RehearsalResult:
-    """Verify the file, restore it with the etcd from ``find_binaries``, compare, clean up, and save the
-    result.
+    """Rehearse a restore of ``snapshot`` with a temporary etcd, and save the result in its manifest.
 
     Raises Cancelled. All other errors are reported in the result.
     """
-    now, started = time.time(), time.monotonic()
+    started_at = time.time()
+    timer_start = time.monotonic()
     try:
         result = _run_rehearsal(snapshot, find_binaries, on_progress, cancelled)
     except Cancelled:
         raise
     except EtcdTuiError as error:
         result = _make_not_run_result(snapshot, error)
-    return _save_result(
-        replace(
-            result, started_at=now, seconds=time.monotonic() - started, cluster=_read_cluster_name(snapshot)
-        )
-    )
+    seconds = time.monotonic() - timer_start
+    result = replace(result, started_at=started_at, seconds=seconds, cluster=_read_cluster_name(snapshot))
+    return _save_result(result)
 
 
 def _run_rehearsal(
@@ -104,6 +104,7 @@ def _run_rehearsal(
     on_progress: RehearsalProgress,
     cancelled: Callable[[], bool],
 ) -> RehearsalResult:
+    """Verify the snapshot, restore it into a temporary etcd, and compare the restored data with it."""
     verification = verify_snapshot(
         snapshot,
         progress=lambda bytes_done, total: on_progress(f"verifying {snapshot.name}", bytes_done, total),
@@ -126,9 +127,8 @@ def _run_rehearsal(
     )
     version_problem = _describe_outdated_etcd(binaries.version, verification.facts)
     if version_problem:
-        return replace(
-            result, outcome=CheckOutcome.NOT_APPLICABLE, message=version_problem[0], hint=version_problem[1]
-        )
+        message, hint = version_problem
+        return replace(result, outcome=CheckOutcome.NOT_APPLICABLE, message=message, hint=hint)
     samples = read_samples(snapshot, SAMPLED_KEYS, seed=secrets.randbits(32), cancelled=cancelled)
     try:
         checks = tuple(
@@ -166,6 +166,7 @@ def _restore_and_compare(
     on_progress: RehearsalProgress,
     cancelled: Callable[[], bool],
 ) -> Iterator[Check]:
+    """Restore the snapshot into a temporary etcd, and yield one check for each comparison with it."""
     facts = verification.facts
     assert facts is not None
     with ScratchEtcd(binaries, cancelled) as etcd:
@@ -187,9 +188,8 @@ def _restore_and_compare(
         for number, sample in enumerate(samples, 1):
             if cancelled():
                 raise Cancelled("The rehearsal was stopped. Nothing was left behind.")
-            mismatches += _list_mismatch(
-                sample, _convert_to_sample(sample.key, etcd.read_key(sample.key, revision))
-            )
+            restored_sample = _convert_to_sample(sample.key, etcd.read_key(sample.key, revision))
+            mismatches += _list_mismatch(sample, restored_sample)
             on_progress("comparing", number, len(samples))
         yield _check_objects(mismatches, len(samples))
 
@@ -201,8 +201,9 @@ def _check_etcd_hash(
     status = etcd.read_snapshot_status(snapshot)
     expected = (facts.revision, facts.etcd_hash)
     reported = (status.get("revision"), status.get("hash"))
-    # The entry of a raised revision counts as a stored key, but no request returns it.
-    acceptable_counts = (facts.entries, facts.live_keys, facts.live_keys + facts.revision_bumped)
+    # A restore that bumped the revision left a marker. It counts as a stored key, but is never served.
+    live_keys_with_marker = facts.live_keys + int(facts.revision_bumped)
+    acceptable_counts = (facts.entries, facts.live_keys, live_keys_with_marker)
     matches = expected == reported and status.get("totalKey") in acceptable_counts
     if matches:
         message = f"etcd {binaries.version} computes the same hash for the file: {facts.etcd_hash:x}."
@@ -215,7 +216,7 @@ def _check_etcd_hash(
 
 
 def _check_revision(actual: int, facts: SnapshotFacts) -> Check:
-    expected = max(1, facts.last_revision)
+    expected = max(1, facts.last_revision)  # an empty etcd starts at revision 1
     # A lease that expires immediately deletes its keys, which adds a revision.
     matches = actual == expected or (facts.leases > 0 and actual > expected)
     message = f"It is at revision {format_number(actual)}"
@@ -243,6 +244,7 @@ def _check_objects(mismatches: list[str], count: int) -> Check:
 def _compare_database_file(
     database: Path, facts: SnapshotFacts, samples: tuple[Sample, ...], cancelled: Callable[[], bool]
 ) -> Iterator[Check]:
+    """Yield the checks of the key count and the sampled objects, read from the restored database file."""
     with SnapshotReader(database, cancelled=cancelled) as contents:
         revisions = {entry.key: entry.revision for entry in contents.iter_live_keys()}
         yield _check_key_count(len(revisions), facts)
@@ -283,7 +285,8 @@ def _describe_outdated_etcd(version: str, facts: SnapshotFacts) -> tuple[str, st
     needed = max(_parse_minor_version(facts.cluster_version), _parse_minor_version(facts.storage_version))
     if _parse_minor_version(version) >= needed:
         return None
-    needed_text = f"{needed[0]}.{needed[1]}"
+    major, minor = needed
+    needed_text = f"{major}.{minor}"
     return (
         f"The local etcd is {version}, which is too old to restore a backup written by etcd {needed_text}.",
         f"Put etcd {needed_text} in a directory and set {ETCD_DIR_VARIABLE} to it.",
@@ -291,6 +294,7 @@ def _describe_outdated_etcd(version: str, facts: SnapshotFacts) -> tuple[str, st
 
 
 def _parse_minor_version(version: str) -> tuple[int, int]:
+    """Return the major and minor number of a version, or (0, 0) if it cannot be parsed."""
     parts = version.split(".")
     if len(parts) >= 2 and parts[0].isdigit() and parts[1].isdigit():
         return int(parts[0]), int(parts[1])

@@ -91,4 +91,6 @@ def make_error_explainer(host: str, directory: str, script: str) -> FailureExpla
 def _extract_line_at(output: str, position: int) -> str:
     start = output.rfind("\n", 0, position) + 1
     end = output.find("\n", position)
-    return sanitize(output[start : end if end >= 0 else len(output)].strip(), 200)
+    if end < 0:
+        end = len(output)
+    return sanitize(output[start:end].strip(), 200)

@@ -88,14 +88,13 @@ def explain_missing_copy(decision: BackupDecision, context: StepContext) -> str:
         return f"No second node has a copy: {decision.no_second}."
     if not decision.second or get_copied_node(decision, context):
         return ""
-    return (
-        f"There is no copy on {decision.second}. "
-        f"{context.get_step_message(SECOND_NODE_STEP_KEY).rstrip('.')}."
-    )
+    step_message = context.get_step_message(SECOND_NODE_STEP_KEY).rstrip(".")
+    return f"There is no copy on {decision.second}. {step_message}."
 
 
 @deferred
 def _check_no_debug_pod(context: StepContext, host: str) -> CheckResult:
+    """Pass if ``host`` has no debug pod. The copy step is then skipped, with this message as the reason."""
     if debug_pods.has_debug_pod(context, host):
         return CheckResult(False, f"{host} has a debug pod.")
     return CheckResult(True, f"there is no debug pod on {host}.")
@@ -105,15 +104,18 @@ def _check_no_debug_pod(context: StepContext, host: str) -> CheckResult:
 def _copy_to_second_node(
     context: StepContext, report: Reporter, decision: BackupDecision, resolve_paths: BackupPathsResolver
 ) -> CheckResult:
-    backup_paths, host, layout = resolve_paths(context), decision.second, context.get_layout(decision.second)
+    """Upload both files to the second node, and record that copy in the local manifest."""
+    backup_paths = resolve_paths(context)
+    host = decision.second
+    layout = context.get_layout(host)
     with lock_directory(backup_paths.directory):
         path, manifest = manifests.load_manifest(backup_paths.directory)
         total = sum(file.size for file in manifest.files)
         # Require only half the space that the plan did, because an interrupted attempt may have copied part
         # of it.
-        problem = _describe_unsuitable_host(
-            context.refresh_view(REFRESH_TIMEOUT), host, layout, total + host_selection.RESERVE_BYTES
-        )
+        required_bytes = total + host_selection.RESERVE_BYTES
+        view = context.refresh_view(REFRESH_TIMEOUT)
+        problem = _describe_unsuitable_host(view, host, layout, required_bytes)
         if problem:
             return CheckResult(False, f"{problem}.")
         # Use a separate directory, because backups from different hosts may have the same file names.

@@ -38,6 +38,7 @@ def upload_to_store(
 def _upload_and_record(
     context: StepContext, report: Reporter, backup_paths: BackupPaths, name: str
 ) -> CheckResult:
+    """Upload both files to the store ``name``, and record that copy in the local manifest."""
     path, manifest = manifests.load_manifest(backup_paths.directory)
     configured = context.backup_locations.get_store(name)
     store = configured.open()
@@ -45,15 +46,14 @@ def _upload_and_record(
         UploadItem(backup_paths.directory / file.name, f"{backup_paths.prefix}/{file.name}", file.sha256)
         for file in manifest.files
     ]
-    uploads = _encrypt_and_upload(
-        configured, store, items, backup_paths.directory, f"{backup_paths.prefix}/{path.name}", report
-    )
+    manifest_name = f"{backup_paths.prefix}/{path.name}"
+    uploads = _encrypt_and_upload(configured, store, items, backup_paths.directory, manifest_name, report)
     comparison_method = join_with_and(list(dict.fromkeys(uploaded.verified_by for uploaded in uploads)))
     encrypted_files: tuple[ManifestFile, ...] = ()
     if configured.encrypt:
         encrypted_files = tuple(
-            ManifestFile(stored_object.name.rpartition("/")[2], stored_object.size, stored_object.sha256)
-            for stored_object in uploads
+            ManifestFile(_get_file_name(uploaded.name), uploaded.size, uploaded.sha256)
+            for uploaded in uploads
         )
     copy = RecordedCopy(
         name,
@@ -86,16 +86,13 @@ def _encrypt_and_upload(
     if configured.encrypt is None:
         return _upload_items(configured, store, items, report, replace_leftovers=manifest_missing)
     _, local_manifest = manifests.load_manifest(directory)
-    store_manifest = (
-        None if manifest_missing else _read_matching_manifest(store, manifest_name, local_manifest)
-    )
-    in_store, missing = _partition_by_uploaded(
-        configured,
-        store,
-        items,
-        [known_manifest for known_manifest in (local_manifest, store_manifest) if known_manifest],
-        report,
-    )
+    known_manifests = [local_manifest]
+    store_manifest = None
+    if not manifest_missing:
+        store_manifest = _read_matching_manifest(store, manifest_name, local_manifest)
+    if store_manifest:
+        known_manifests.append(store_manifest)
+    in_store, missing = _partition_by_uploaded(configured, store, items, known_manifests, report)
     if missing:
         with configured.encrypt(
             missing, directory, report.report_progress, report.cancelled
@@ -105,17 +102,12 @@ def _encrypt_and_upload(
             in_store += _upload_items(
                 configured, store, encrypted_items, report, replace_leftovers=replace_leftovers
             )
-    recorded = (
-        {(file.size, file.sha256) for file in _list_encrypted_files(store_manifest)}
-        if store_manifest
-        else set()
-    )
-    if (
-        recorded
-        and not {(stored_object.size, stored_object.sha256) for stored_object in in_store} <= recorded
-    ):
-        # It lists objects that were replaced; a new one is written later
-        store.delete(manifest_name)
+    if store_manifest:
+        recorded = {(file.size, file.sha256) for file in _list_encrypted_files(store_manifest)}
+        actual = {(uploaded.size, uploaded.sha256) for uploaded in in_store}
+        if recorded and not actual.issubset(recorded):
+            # The store's manifest lists objects that were replaced. A new one is uploaded later.
+            store.delete(manifest_name)
     return in_store
 
 
@@ -138,7 +130,7 @@ def _partition_by_uploaded(
             file
             for known_manifest in known_manifests
             for file in _list_encrypted_files(known_manifest)
-            if file.name == name.rpartition("/")[2]
+            if file.name == _get_file_name(name)
         ]
         uploaded = find_matching_object(store, name, recorded, report.report_progress, report.cancelled)
         if uploaded is None:
@@ -147,6 +139,11 @@ def _partition_by_uploaded(
             report.log(f"{name} is already in {configured.name} and intact, so it is not uploaded again.")
             in_store.append(uploaded)
     return tuple(in_store), missing
+
+
+def _get_file_name(object_name: str) -> str:
+    """Return the part of an object's name after the last slash."""
+    return object_name.rpartition("/")[2]
 
 
 def _list_encrypted_files(manifest: Manifest) -> list[ManifestFile]:
@@ -170,10 +167,12 @@ def _upload_items(
     *,
     replace_leftovers: bool,
 ) -> tuple[UploadedFile, ...]:
-    for item in items if replace_leftovers else ():
-        if _has_conflicting_object(store, item, report):
-            report.log(f"Replacing {item.name} in {configured.name}, left by an interrupted upload.")
-            store.delete(item.name)
+    """Upload and verify the items. With ``replace_leftovers``, delete conflicting objects first."""
+    if replace_leftovers:
+        for item in items:
+            if _has_conflicting_object(store, item, report):
+                report.log(f"Replacing {item.name} in {configured.name}, left by an interrupted upload.")
+                store.delete(item.name)
     return upload_and_verify(store, items, report.report_progress, report.cancelled)
 
 

@@ -50,9 +50,11 @@ class UploadRequest:
         pending_uploads = find_pending_uploads(context.view, [store.name for store in locations.stores])
         if not pending_uploads:
             raise NothingToDo("Every reachable store already has the last verified backup.")
-        newest = next((backup for backup, _ in pending_uploads if not backup.dirty), pending_uploads[0][0])
-        stores = [name for backup, name in pending_uploads if backup == newest]
-        return plan_upload(locations, newest, stores, procedure_id=context.make_run_id(KIND))
+        pending_backups = [backup for backup, _ in pending_uploads]  # newest first for each store
+        clean_backups = [backup for backup in pending_backups if not backup.dirty]
+        chosen_backup = clean_backups[0] if clean_backups else pending_backups[0]
+        stores = [name for backup, name in pending_uploads if backup == chosen_backup]
+        return plan_upload(locations, chosen_backup, stores, procedure_id=context.make_run_id(KIND))
 
 
 def plan_upload(
@@ -70,12 +72,13 @@ def plan_upload(
     if not stores:
         raise NotAllowed(f"No store is missing the backup {backup.stamp}.", code=Refusal.NOTHING_TO_DO)
     for name in stores:
-        locations.get_store(name)
+        locations.get_store(name)  # raises NotAllowed if the store is not configured
     decision = UploadDecision(Path(copy.file_set.directory).name, backup.stamp, tuple(stores))
     return build(procedure_id, locations.cluster, decision)
 
 
 def build(procedure_id: str, cluster: str, decision: UploadDecision) -> Procedure:
+    """Build the plan that uploads the backup to each store, adds its manifest, and lists the copies."""
     directory_name, stamp, stores = decision.folder, decision.stamp, decision.stores
 
     def resolve_paths(context: StepContext) -> BackupPaths:
@@ -109,9 +112,8 @@ def build(procedure_id: str, cluster: str, decision: UploadDecision) -> Procedur
 
     def report_copies(context: StepContext, report: Reporter) -> CheckResult:
         _, local_manifest = manifests.load_manifest(resolve_paths(context).directory)
-        locations_text = describe_copy_locations(
-            context.refresh_backup_listings(LISTING_TIMEOUT), context.backup_locations, local_manifest, stores
-        )
+        view = context.refresh_backup_listings(LISTING_TIMEOUT)
+        locations_text = describe_copy_locations(view, context.backup_locations, local_manifest, stores)
         return CheckResult(True, f"The backup {stamp} is {locations_text}")
 
     summary_step = Step(
@@ -124,7 +126,11 @@ def build(procedure_id: str, cluster: str, decision: UploadDecision) -> Procedur
     )
     destinations = join_with_and([f"“{name}”" for name in stores])
     return Procedure(
-        *(KIND, procedure_id, cluster, f"Upload a backup of {cluster}", decision),
+        kind=KIND,
+        id=procedure_id,
+        cluster=cluster,
+        title=f"Upload a backup of {cluster}",
+        decision=decision,
         steps=(*upload_steps, manifest_step, summary_step),
         summary=(("Backup", f"{stamp}, verified"), ("From", "this machine"), ("To", destinations)),
         action="Upload",

@@ -30,7 +30,9 @@ MANIFEST_WRITTEN: Final = StepChange("the backup's manifest is stored with every
 
 def load_run_manifest(context: StepContext, decision: BackupDecision) -> Manifest:
     """Load the local manifest of this run's backup. Raises like ``manifests.load_manifest``."""
-    return manifests.load_manifest(resolve_backup_paths(decision)(context).directory)[1]
+    resolve_paths = resolve_backup_paths(decision)
+    _, manifest = manifests.load_manifest(resolve_paths(context).directory)
+    return manifest
 
 
 @deferred_work
@@ -50,7 +52,8 @@ def distribute_manifest(
     written_to = [LOCAL_MACHINE]
     errors: list[str] = []
     for host, directory in _list_host_copies(decision, manifest):
-        remote_path, sudo = f"{directory}/{path.name}", context.get_layout(host).sudo
+        remote_path = f"{directory}/{path.name}"
+        sudo = context.get_layout(host).sudo
         try:
             manifests.write_to_host(context.runner(host), sudo, remote_path, raw, digest)
             written_to.append(Location(LocationKind.HOST, host))
@@ -58,18 +61,13 @@ def distribute_manifest(
             errors.append(str(exc))
     item = UploadItem(path, f"{backup_paths.prefix}/{path.name}", digest)
     for copy in manifest.copies:
-        configured = next(
-            (
-                candidate
-                for candidate in context.backup_locations.stores
-                if candidate.name == copy.location_name
-            ),
-            None,
-        )
+        configured_stores = context.backup_locations.stores
+        configured = next((known for known in configured_stores if known.name == copy.location_name), None)
         if configured is None:
-            continue
+            continue  # this copy is not in a configured store
         try:
-            store, names = configured.open(), [file.name for file in _get_stored_files(manifest, copy)]
+            store = configured.open()
+            names = [file.name for file in _get_stored_files(manifest, copy)]
             if missing := [name for name in names if store.stat(f"{backup_paths.prefix}/{name}") is None]:
                 report.log(
                     f"{configured.name} no longer has {join_with_and(missing)}, so it gets no manifest."
@@ -118,12 +116,12 @@ def describe_copy_locations(
         for backup in view.known_backups
         if backup.manifest and backup.manifest.snapshot == manifest.snapshot
     ]
-    unlisted = find_unavailable_locations(view)
+    unavailable = find_unavailable_locations(view)
     verified = [
         copy.location
         for backup in backups
         for copy in backup.copies
-        if copy.is_verified and copy.location not in unlisted
+        if copy.is_verified and copy.location not in unavailable
     ]
     unknown: list[str] = []
     unverified: list[Location] = []
@@ -134,7 +132,7 @@ def describe_copy_locations(
         if location in verified:
             continue
         try:
-            if location.is_host and location in unlisted:
+            if location.is_host and location in unavailable:
                 unknown.append(location.name)
             elif not location.is_host and _has_complete_copy(locations, manifest, location.name):
                 verified.append(location)
@@ -143,22 +141,21 @@ def describe_copy_locations(
         except EtcdTuiError:
             unknown.append(location.name)
     stamp = parse_stamp(manifest.snapshot.name)
-    complete = {
+    locations_with_files = {
         copy.location
         for backup in view.known_backups
         if backup.stamp == stamp
         for copy in backup.copies
         if copy.is_complete
     }
-    without_manifest = [location.name for location in unverified if location in complete]
-    absent = [location for location in unverified if location not in complete]
+    without_manifest = [location.name for location in unverified if location in locations_with_files]
+    absent = [location for location in unverified if location not in locations_with_files]
     verified_labels = list(dict.fromkeys(_format_location(location) for location in verified))
-    messages = ["not in any location that is reachable now."]
     if verified_labels:
-        messages = [
-            f"stored {join_with_and(verified_labels)}: "
-            f"{format_count(len(verified_labels), 'copy', 'copies')}."
-        ]
+        copy_count = format_count(len(verified_labels), "copy", "copies")
+        messages = [f"stored {join_with_and(verified_labels)}: {copy_count}."]
+    else:
+        messages = ["not in any location that is reachable now."]
     if missing_stores := [f"“{location.name}”" for location in absent if not location.is_host]:
         messages.append(
             f"It is NOT in {join_with_and(missing_stores)}. The upload is offered again at the next start."

@@ -50,11 +50,10 @@ class DownloadedBackup:
         failed_check = next((check for check in self.checks if not check.ok), None)
         if failed_check is None:
             return None
-        file_name = (
-            self.resources_verification.name
-            if self.snapshot_verification.is_good and not self.resources_verification.is_good
-            else self.snapshot_verification.name
-        )
+        if self.snapshot_verification.is_good and not self.resources_verification.is_good:
+            file_name = self.resources_verification.name
+        else:
+            file_name = self.snapshot_verification.name
         advice = f"Do not rely on it. Move {self.backup.directory} away and copy it again, or take a new one."
         manifest_note = manifests.invalidate_manifest(self.manifest_path)
         message = f"{file_name} is NOT good: {failed_check.message} {advice} {manifest_note}"
@@ -87,14 +86,16 @@ def verify_downloaded_files(
     """
     with translate_os_errors(f"{directory} cannot be read"):
         backups = group_files_into_sets(
-            ListedFile(origin, str(directory), name, (directory / name).stat().st_size, 0.0)
+            ListedFile(origin, str(directory), name, (directory / name).stat().st_size, modified=0.0)
             for name in digests
         )
-    if len(backups) != 1 or backups[0].snapshot is None or backups[0].resources is None:
+    backup = backups[0] if len(backups) == 1 else None
+    if backup is None or backup.snapshot is None or backup.resources is None:
         raise NotAllowed(
             f"The backup in {directory} is incomplete.", "Copy it again.", code=Refusal.BAD_BACKUP
         )
-    snapshot, is_cancelled = directory / backups[0].snapshot.name, report.cancelled.is_set
+    snapshot = directory / backup.snapshot.name
+    is_cancelled = report.cancelled.is_set
     verification = verify_snapshot(
         snapshot,
         progress=lambda done, total: report.report_progress(
@@ -102,8 +103,9 @@ def verify_downloaded_files(
         ),
         cancelled=is_cancelled,
     )
-    resources = verify_resources(directory / backups[0].resources.name, cancelled=is_cancelled)
-    if {verification.name: verification.sha256, resources.name: resources.sha256} == digests:
+    resources = verify_resources(directory / backup.resources.name, cancelled=is_cancelled)
+    actual_digests = {verification.name: verification.sha256, resources.name: resources.sha256}
+    if actual_digests == digests:
         arrival_check = Check(
             "arrival", CheckOutcome.OK, f"Both SHA-256 digests match the files from {origin}."
         )
@@ -113,7 +115,7 @@ def verify_downloaded_files(
     checks = (*combine_file_checks(verification, resources), arrival_check)
     for check in checks:
         report.log(f"{OUTCOME_SYMBOLS[check.outcome]} {check.name}: {check.message}")
-    return DownloadedBackup(backups[0], verification, resources, checks)
+    return DownloadedBackup(backup, verification, resources, checks)
 
 
 def combine_file_checks(snapshot: SnapshotVerification, resources: ResourcesVerification) -> list[Check]:
@@ -127,18 +129,19 @@ def _merge_manifests(manifest: Manifest, earlier: Manifest, *, keep_rehearsal: b
     With ``keep_rehearsal``, the earlier rehearsal result is kept too. A new verification does not invalidate
     it.
     """
-    rehearsal_checks = [check for check in earlier.checks if keep_rehearsal and check.name == REHEARSAL_CHECK]
-    locations = {copy.location_name for copy in manifest.copies}
+    checks = list(manifest.checks)
+    earlier_rehearsals = [check for check in earlier.checks if check.name == REHEARSAL_CHECK]
+    if keep_rehearsal and earlier_rehearsals:
+        checks = [check for check in checks if check.name != REHEARSAL_CHECK] + earlier_rehearsals
+    known_locations = {copy.location_name for copy in manifest.copies}
+    other_copies = [copy for copy in earlier.copies if copy.location_name not in known_locations]
     return replace(
         manifest,
-        checks=(
-            *(check for check in manifest.checks if not rehearsal_checks or check.name != REHEARSAL_CHECK),
-            *rehearsal_checks,
-        ),
+        checks=tuple(checks),
         taken_at=min(manifest.taken_at, earlier.taken_at),
         member=earlier.member or manifest.member,
         host=earlier.host or manifest.host,
         openshift_version=manifest.openshift_version or earlier.openshift_version,
         etcd_version=manifest.etcd_version or earlier.etcd_version,
-        copies=(*manifest.copies, *(copy for copy in earlier.copies if copy.location_name not in locations)),
+        copies=(*manifest.copies, *other_copies),
     )

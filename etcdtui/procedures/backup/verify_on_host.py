@@ -14,6 +14,7 @@ from etcdtui.text import format_size, join_with_and, sanitize
 
 LIST_TIMEOUT = 20.0  # seconds to list a directory
 VERIFY_TIMEOUT = 300.0  # seconds to read a snapshot once
+SHA256_HEX_LENGTH = 64
 
 _LIST_SCRIPT = load_script("backup/list")
 
@@ -52,59 +53,72 @@ def list_backup_directory(runner: Runner, sudo: Sequence[str], directory: str) -
     for line in result.stdout_text().splitlines():
         match = _FILE_LINE_PATTERN.fullmatch(line)
         if match:
-            name = match[5]
-            files.append(
-                ListedFile(runner.host, directory, name, int(match[1]), float(match[2]), int(match[3], 8))
-            )
-            owners[name] = match[4]
+            size, modified, octal_mode, owner, name = match.groups()
+            mode = int(octal_mode, 8)
+            files.append(ListedFile(runner.host, directory, name, int(size), float(modified), mode))
+            owners[name] = owner
     return HostBackupListing(group_files_into_sets(files), owners)
 
 
 def verify_files(runner: Runner, sudo: Sequence[str], backup: BackupSet) -> HostVerification:
-    """Read both files once on the host. Raises CommandFailed and the Runner's errors."""
+    """Verify the snapshot's checksum and list the archive, both on the host.
+
+    Raises CommandFailed and the Runner's errors.
+    """
     snapshot, resources = backup.snapshot, backup.resources
     assert snapshot is not None and resources is not None
     paths = (f"{backup.directory}/{snapshot.name}", f"{backup.directory}/{resources.name}")
     result = runner.run((*sudo, "sh", "-c", _VERIFY_SCRIPT, "check-backup", *paths), timeout=VERIFY_TIMEOUT)
     if not result.ok:
         raise _make_command_error(runner.host, f"the backup on {runner.host} cannot be read", result)
-    checksum: bool | None = None
+    checksum_matches: bool | None = None
     entries, archive_error = 0, ""
     for line in result.stdout_text().splitlines():
         match line.split(" "):
-            case ["sum", computed, stored] if len(computed) == 64:
-                checksum = computed == stored
+            case ["sum", computed, stored] if len(computed) == SHA256_HEX_LENGTH:
+                checksum_matches = computed == stored
             case ["tar", count]:
                 entries = int(count) if count.isdigit() else 0
             case ["broken", *error_parts]:
                 archive_error = sanitize(" ".join(error_parts), 200)
-    return HostVerification(checksum, entries, archive_error)
+    return HostVerification(checksum_matches, entries, archive_error)
 
 
 def parse_stamps(output: str) -> tuple[str, ...]:
-    """Return the stamps of the snapshots named in the script's output, with the saved one first."""
-    saved = [match[1] for match in _SAVED_SNAPSHOT_PATTERN.finditer(output)][::-1]
-    mentioned = [match[1] for match in _ANY_SNAPSHOT_PATTERN.finditer(output)][::-1]
-    return tuple(dict.fromkeys([*saved, *mentioned]))
+    """Return the stamps of the snapshots that the output of cluster-backup.sh names.
+
+    Those reported as saved come first. Within each group, the one that is named last comes first.
+    """
+    saved = _SAVED_SNAPSHOT_PATTERN.findall(output)
+    mentioned = _ANY_SNAPSHOT_PATTERN.findall(output)
+    return tuple(dict.fromkeys([*reversed(saved), *reversed(mentioned)]))
 
 
-def find_new_backup(listing: HostBackupListing, output: str, newest_before: str) -> BackupSet | None:
-    """Return the backup that this run wrote: the one named in its output, or else the newest new one."""
+def find_new_backup(listing: HostBackupListing, output: str, previous_newest_stamp: str) -> BackupSet | None:
+    """Return the backup that this run wrote, or None if the listing does not have it.
+
+    Normally the script's ``output`` names it. Otherwise, it is the latest backup that was added after
+    ``previous_newest_stamp``, the last one that existed before the run.
+    """
     for stamp in parse_stamps(output):
         named_backup = next((backup for backup in listing.backups if backup.stamp == stamp), None)
         if named_backup is not None:
             return named_backup
-    # On one host, compare modification times, because stamps repeat when the clocks go back in autumn.
-    previous_finished = next(
-        (backup.last_modified for backup in listing.backups if backup.stamp == newest_before), None
-    )
-    if previous_finished is not None:
-        return next((backup for backup in listing.backups if backup.last_modified > previous_finished), None)
-    return next((backup for backup in listing.backups if backup.stamp > newest_before), None)
+    previous = next((backup for backup in listing.backups if backup.stamp == previous_newest_stamp), None)
+    if previous is not None:
+        # Prefer modification times to stamps, which repeat when daylight saving time ends.
+        added = [backup for backup in listing.backups if backup.last_modified > previous.last_modified]
+    else:
+        added = [backup for backup in listing.backups if backup.stamp > previous_newest_stamp]
+    return added[0] if added else None  # the listing is sorted newest first
 
 
 def describe_file_problem(backup: BackupSet, in_use: int) -> str:
-    """Explain why the names or sizes of the files rule out a good backup. Return "" if they do not."""
+    """Explain why the names or sizes of the files rule out a good backup. Return "" if they do not.
+
+    ``in_use`` is the number of bytes in use in the database. A snapshot of less than half that size is
+    rejected.
+    """
     location = f"in {backup.directory} on {backup.host}"
     files = join_with_and([f"{file.name} ({format_size(file.size)})" for file in backup.files])
     problem = {

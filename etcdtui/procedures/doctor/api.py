@@ -27,6 +27,7 @@ Commands = tuple[tuple[str, ...], ...]
 
 
 def check_api(config: ClusterConfig, log_in: Callable[[], ApiClient]) -> list[DoctorResult]:
+    """Log in to the API, and check that the login has the permissions that etcdtui needs."""
     if config.kubeconfig is None:
         message = "No kubeconfig: replace, recover and restore need the API."
         return [
@@ -56,10 +57,9 @@ def check_permissions(
     config: ClusterConfig, namespace: str, is_permitted: Callable[[Permission], bool]
 ) -> list[DoctorResult]:
     """Check that the login has the permissions for each feature. ``namespace`` is its current namespace."""
-    required_by_feature: dict[str, Sequence[Permission]] = {
-        **READ_PERMISSIONS,
-        **({} if config.read_only else WRITE_PERMISSIONS),
-    }
+    required_by_feature: dict[str, Sequence[Permission]] = dict(READ_PERMISSIONS)
+    if not config.read_only:
+        required_by_feature.update(WRITE_PERMISSIONS)
     if config.reach != "ssh":
         required_by_feature["status without SSH"] = list_exec_permissions(etcd_pod.NAMESPACE)
         get_etcd_pods = Permission("get", "pods", namespace=etcd_pod.NAMESPACE)
@@ -77,9 +77,9 @@ def check_permissions(
                 )
                 for pod_namespace in debug_pod.list_candidate_namespaces(namespace)
             ]
-            required_by_feature["backup without SSH"] = next(
-                (choice for choice in choices if all(map(is_permitted, choice))), choices[0]
-            )
+            granted_choices = (choice for choice in choices if all(map(is_permitted, choice)))
+            # If no namespace allows it, report what is missing in the first one.
+            required_by_feature["backup without SSH"] = next(granted_choices, choices[0])
     missing_by_feature = {
         feature: [permission for permission in permissions if not is_permitted(permission)]
         for feature, permissions in required_by_feature.items()
@@ -105,6 +105,7 @@ def _build_login_command(config: ClusterConfig) -> Commands:
 def _summarise_permissions(
     missing_by_feature: Mapping[str, Sequence[Permission]], login_commands: Commands
 ) -> DoctorResult:
+    """Return one result that lists the missing permissions and the features that need them."""
     missing = tuple(
         dict.fromkeys(
             str(permission) for permissions in missing_by_feature.values() for permission in permissions
@@ -117,13 +118,14 @@ def _summarise_permissions(
         DoctorCode.PERMISSION_MISSING,
         f"The login lacks {format_count(len(missing), 'permission')}:",
         "Ask an administrator for access, or log in as one:",
-        login_commands,
-        missing,
-        tuple(feature for feature, permissions in missing_by_feature.items() if permissions),
+        commands=login_commands,
+        details=missing,
+        subjects=tuple(feature for feature, permissions in missing_by_feature.items() if permissions),
     )
 
 
 def _explain_api_error(error: EtcdTuiError, login_commands: Commands) -> DoctorResult:
+    """Return the result for a failed login or permission query, with a remedy."""
     # Only the anonymous user is forbidden to query its own permissions.
     if isinstance(error, AuthFailed | Forbidden):
         code, message = DoctorCode.LOGIN_REFUSED, "The API does not accept the login."
@@ -131,9 +133,10 @@ def _explain_api_error(error: EtcdTuiError, login_commands: Commands) -> DoctorR
         code, message = DoctorCode.BAD_CONFIGURATION, "The kubeconfig cannot be used."
     else:
         code, message = DoctorCode.UNREACHABLE, "The API cannot be reached."
-    remedy, commands = (
-        ("Log in again:", login_commands) if code is DoctorCode.LOGIN_REFUSED else (error.hint, ())
-    )
+    remedy = error.hint
+    commands: Commands = ()
+    if code is DoctorCode.LOGIN_REFUSED:
+        remedy, commands = "Log in again:", login_commands
     return DoctorResult(
-        Topic.API, code, message, remedy, commands, (error.message,), blocked=(Topic.PERMISSIONS,)
+        Topic.API, code, message, remedy, commands, details=(error.message,), blocked=(Topic.PERMISSIONS,)
     )

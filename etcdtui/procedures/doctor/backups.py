@@ -22,7 +22,9 @@ def find_backup_finding(view: ClusterView) -> Finding | None:
 
 
 def check_backups(view: ClusterView) -> list[DoctorResult]:
-    finding, last_verified = find_backup_finding(view), find_latest_verified_backup(view)
+    """Check that there is a recent verified backup. If any verified backup exists, check rehearsals too."""
+    finding = find_backup_finding(view)
+    last_verified = find_latest_verified_backup(view)
     blocked = () if last_verified else (Topic.REHEARSAL,)
     # Until a host has been read, it is also unknown which cluster a backup belongs to.
     no_host_read = not any(host.facts.value for host in view.hosts)
@@ -43,6 +45,7 @@ def check_backups(view: ClusterView) -> list[DoctorResult]:
 
 
 def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
+    """Check that the most recently taken backup with a rehearsal passed it and is not too old."""
     own_backups = (backup for backup in view.known_backups if is_from_other_cluster(view, backup) is False)
     rehearsed = next(
         (backup for backup in own_backups if backup.failed_rehearsal or _has_passed_rehearsal(backup)), None
@@ -54,13 +57,14 @@ def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
     # `etcdtui fetch` only downloads from stores, so a backup that is only on a host has to be taken again.
     download_commands = (("etcdtui", "fetch", last_verified.stamp),) if is_in_store else _BACKUP_COMMANDS
     preparation = () if local_copy is not None and local_copy.is_verified else download_commands
-    commands = (*preparation, ("etcdtui", "rehearse", "last"))
+    rehearse_command = ("etcdtui", "rehearse", "last")
+    commands = (*preparation, rehearse_command)
     if rehearsed is None:
         message = "None of the existing backups has been rehearsed."
         return DoctorResult(Topic.REHEARSAL, DoctorCode.REHEARSAL_MISSING, message, "Rehearse one:", commands)
     if failed_check := rehearsed.failed_rehearsal:
         message = f"Backup {rehearsed.stamp} failed its rehearsal."
-        retry_commands = (*_BACKUP_COMMANDS, commands[-1])
+        retry_commands = (*_BACKUP_COMMANDS, rehearse_command)
         remedy = "Take another, and rehearse it:"
         return DoctorResult(
             Topic.REHEARSAL,
@@ -68,15 +72,14 @@ def _check_rehearsal(view: ClusterView, last_verified: Backup) -> DoctorResult:
             message,
             remedy,
             retry_commands,
-            (failed_check.message,),
+            details=(failed_check.message,),
         )
     backup_age = rehearsed.age(view.now)
     age_text = "of unknown age" if backup_age is None else f"{format_duration(backup_age)} old"
     message = f"Last rehearsed backup: {age_text}."
     # If the last backup is itself that old, the backup check already reports it.
-    if rehearsed.stamp != last_verified.stamp and (
-        backup_age is None or backup_age > MAX_REHEARSED_AGE_SECONDS
-    ):
+    is_too_old = backup_age is None or backup_age > MAX_REHEARSED_AGE_SECONDS
+    if is_too_old and rehearsed.stamp != last_verified.stamp:
         return DoctorResult(
             Topic.REHEARSAL, DoctorCode.REHEARSAL_OLD, message, "Rehearse a newer one:", commands
         )

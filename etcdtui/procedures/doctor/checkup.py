@@ -77,13 +77,15 @@ def run_all_checks(
     api_task = CheckTask(
         Topic.API, partial(check_api, config, cluster.get_api_client), FIRST_VIEW_TIMEOUT + CHECK_TIMEOUT
     )
-    deadline = time.monotonic() + FIRST_VIEW_TIMEOUT
+    listing_deadline = time.monotonic() + FIRST_VIEW_TIMEOUT
     if config.hosts or config.kubeconfig is not None:
         cluster.wait(are_hosts_known, FIRST_VIEW_TIMEOUT)
     hosts_task = CheckTask(
         Topic.SSH, partial(_check_hosts, cluster, config), CHECK_TIMEOUT + MANIFEST_READ_TIMEOUT
     )
-    view = cluster.wait(are_locations_listed, max(MANIFEST_READ_TIMEOUT, deadline - time.monotonic()))
+    # Even if the hosts used up the time, leave enough to read the manifests.
+    listing_timeout = max(MANIFEST_READ_TIMEOUT, listing_deadline - time.monotonic())
+    view = cluster.wait(are_locations_listed, listing_timeout)
     local_task = CheckTask(
         Topic.LOCAL, partial(check_local_directories, view, config.backups.directory, state_directory)
     )
@@ -92,14 +94,15 @@ def run_all_checks(
         store.name: CheckTask(Topic.STORE, partial(check_store, view, store, identities[store.name]))
         for store in config.stores
     }
-    results = check_backups(
-        cluster.wait(lambda later_view: find_backup_finding(later_view) is not None, MANIFEST_READ_TIMEOUT)
+    view_with_backups = cluster.wait(
+        lambda later_view: find_backup_finding(later_view) is not None, MANIFEST_READ_TIMEOUT
     )
+    results = check_backups(view_with_backups)
     results += [*api_task.wait(), *hosts_task.wait(), *local_task.wait()]
     for name, task in store_tasks.items():
         results += assign_subject(name, task.wait())
     if not store_tasks:
-        message = "No store: off the cluster, only this machine has backups."
+        message = "No store: only this machine has backups off the cluster."
         results.append(DoctorResult(Topic.STORE, DoctorCode.NOT_CONFIGURED, message))
     return merge_results(fold_into_api_failure(results))
 
@@ -113,14 +116,15 @@ def are_hosts_known(view: ClusterView) -> bool:
     problems = [host.facts.problem for host in view.hosts if host.link.problem is None]
     if view.api.problem is None:
         problems += [host.link.problem for host in view.hosts if host.access_method is AccessMethod.API]
-    return are_hosts_inspected(view) and not any(
-        problem and problem.fault is Fault.SILENT for problem in problems
-    )
+    has_timed_out = any(problem and problem.fault is Fault.SILENT for problem in problems)
+    return are_hosts_inspected(view) and not has_timed_out
 
 
 def _check_hosts(cluster: Cluster, config: ClusterConfig) -> list[DoctorResult]:
+    """Check all hosts in parallel over SSH. Those for which SSH is not set up are checked through the API."""
     view = cluster.view()
-    health, configured_names = assess_cluster_health(view), {host.name for host in config.hosts}
+    health = assess_cluster_health(view)
+    configured_names = {host.name for host in config.hosts}
     current_hosts = [
         host
         for host in view.hosts

@@ -32,22 +32,26 @@ _NO_SSH_CODES = (DoctorCode.UNREACHABLE, DoctorCode.CONNECTION_REFUSED, DoctorCo
 
 
 def check_host(view: ClusterView, host: HostView, layout: Layout, ssh: Runner) -> list[DoctorResult]:
+    """Check the SSH login, sudo, the scripts, the job directory and the disk space of one host.
+
+    The checks stop at a failure that the later ones would only repeat. Those are reported as blocked.
+    """
     try:
         ssh.run(("true",), timeout=COMMAND_TIMEOUT)
     except errors.EtcdTuiError as error:
         return [explain_ssh_error(error)]
     results = [DoctorResult(Topic.SSH, DoctorCode.OK, "The login works.")]
-    pending = [Topic.SUDO, *ROOT_TOPICS]
-    checks: tuple[Callable[[], DoctorResult], ...] = (
-        lambda: _check_sudo(ssh, layout),
-        lambda: _check_scripts(
+    checks: dict[Topic, Callable[[], DoctorResult]] = {
+        Topic.SUDO: lambda: _check_sudo(ssh, layout),
+        Topic.SCRIPTS: lambda: _check_scripts(
             ssh, layout, run_report_script(ssh, layout, view, host), find_node_name(view, host)
         ),
-        lambda: check_job_directory(ssh, layout),
-        lambda: _check_disk_space(view, host, layout),
-    )
-    for check in checks:
-        topic = pending.pop(0)
+        Topic.JOBS: lambda: check_job_directory(ssh, layout),
+        Topic.DISK_SPACE: lambda: _check_disk_space(view, host, layout),
+    }
+    pending = list(checks)
+    for topic, check in checks.items():
+        pending.remove(topic)
         try:
             result = check()
         except errors.EtcdTuiError as error:
@@ -55,24 +59,28 @@ def check_host(view: ClusterView, host: HostView, layout: Layout, ssh: Runner) -
                 topic, DoctorCode.NO_ANSWER, "No usable answer.", error.hint, details=(error.message,)
             )
             return [*results, replace(no_answer, blocked=tuple(pending))]
-        if result.code in (
-            DoctorCode.SUDO_REFUSED,
-            DoctorCode.DISK_FULL,
-        ):  # jobs and backups usually share a disk
+        # A full disk also ends the checks, because jobs and backups usually share one.
+        if result.code in (DoctorCode.SUDO_REFUSED, DoctorCode.DISK_FULL):
             return [*results, replace(result, blocked=tuple(pending))]
         results.append(result)
     return results
 
 
 def explain_ssh_error(error: errors.EtcdTuiError) -> DoctorResult:
+    """Return the result for a failed SSH login, with a remedy. It blocks all other checks of that host."""
     result = DoctorResult(
         Topic.SSH, DoctorCode.UNREACHABLE, "Unreachable.", error.hint, details=(error.message,)
     )
     match error:
         case errors.HostKeyUnknown():
-            remedy = "Open the dashboard to compare and trust the fingerprint:"
-            result = replace(result, code=DoctorCode.HOST_KEY_UNKNOWN, message="The host key is unknown.")
-            result = replace(result, remedy=remedy, commands=(("etcdtui",),), details=())
+            result = replace(
+                result,
+                code=DoctorCode.HOST_KEY_UNKNOWN,
+                message="The host key is unknown.",
+                remedy="Open the dashboard to compare and trust the fingerprint:",
+                commands=(("etcdtui",),),
+                details=(),
+            )
         case errors.HostKeyChanged():
             result = replace(
                 result, code=DoctorCode.HOST_KEY_CHANGED, message="The host key is not accepted."
@@ -81,10 +89,12 @@ def explain_ssh_error(error: errors.EtcdTuiError) -> DoctorResult:
             result = replace(result, code=DoctorCode.LOGIN_REFUSED, message="The login was refused.")
         case errors.ConnectionRefused():
             result = replace(
-                result, code=DoctorCode.CONNECTION_REFUSED, message="The connection was refused."
+                result,
+                code=DoctorCode.CONNECTION_REFUSED,
+                message="The connection was refused.",
+                remedy="Check the port, or run on the console:",
+                commands=(("sudo", "systemctl", "start", "sshd"),),
             )
-            start_sshd = ("sudo", "systemctl", "start", "sshd")
-            result = replace(result, remedy="Check the port, or run on the console:", commands=(start_sshd,))
         case errors.ConfigError():
             result = replace(
                 result, code=DoctorCode.BAD_CONFIGURATION, message="Its settings cannot be used."
@@ -97,10 +107,8 @@ def explain_no_host(config: ClusterConfig, view: ClusterView) -> DoctorResult:
     if config.kubeconfig is None:
         code, remedy = DoctorCode.BAD_CONFIGURATION, "Set hosts or a kubeconfig in clusters.toml."
     else:
-        code, remedy = (
-            DoctorCode.NO_ANSWER,
-            external_manager.hint if external_manager else "Specify one with --ssh core@HOST",
-        )
+        code = DoctorCode.NO_ANSWER
+        remedy = external_manager.hint if external_manager else "Specify one with --ssh core@HOST"
     return DoctorResult(Topic.SSH, code, "No host is known.", remedy, blocked=(Topic.SUDO, *ROOT_TOPICS))
 
 
@@ -123,10 +131,8 @@ def _check_sudo(ssh: Runner, layout: Layout) -> DoctorResult:
     completed = ssh.run((*layout.sudo, "true"), timeout=COMMAND_TIMEOUT)
     if completed.ok:
         return DoctorResult(Topic.SUDO, DoctorCode.OK, "Commands can be run as root.")
-    remedy = (
-        make_script_error(ssh.host, completed.status, completed.stderr_text()).hint
-        or "Give the login user sudo there."
-    )
+    script_error = make_script_error(ssh.host, completed.status, completed.stderr_text())
+    remedy = script_error.hint or "Give the login user sudo there."
     return DoctorResult(Topic.SUDO, DoctorCode.SUDO_REFUSED, f"{completed.reason}.", remedy)
 
 
@@ -137,12 +143,12 @@ def _check_scripts(ssh: Runner, layout: Layout, report: HostReport, node: str) -
         layout.resolve(layout.restore_script): bool(report.script),
         layout.common_tools: bool(report.tools),
     }
-    return evaluate_scripts(
-        ssh.host, node, report, [path for path, is_present in present.items() if not is_present]
-    )
+    missing = [path for path, is_present in present.items() if not is_present]
+    return evaluate_scripts(ssh.host, node, report, missing)
 
 
 def evaluate_scripts(host: str, node: str, report: HostReport, missing: Sequence[str]) -> DoctorResult:
+    """Check that no script is ``missing``, that their release is known, and that a restore could run."""
     if missing:
         return DoctorResult(
             Topic.SCRIPTS,
@@ -166,13 +172,14 @@ def evaluate_scripts(host: str, node: str, report: HostReport, missing: Sequence
             DoctorCode.HOST_UNFIT,
             "A restore could not run there.",
             "See what is wrong with the member:",
-            (("etcdtui", "diagnose"),),
-            tuple(f"{host}: {reason}." for reason in reasons),
+            commands=(("etcdtui", "diagnose"),),
+            details=tuple(f"{host}: {reason}." for reason in reasons),
         )
     return DoctorResult(Topic.SCRIPTS, DoctorCode.OK, f"Present, from OpenShift {release}.")
 
 
 def check_job_directory(ssh: Runner, layout: Layout) -> DoctorResult:
+    """Check that the job directory is trusted, writable and not full. Raises the script's and SSH errors."""
     directory = layout.resolve(layout.jobs).rstrip("/")
     completed = ssh.run(
         (*layout.sudo, "sh", "-c", load_script("jobs/check"), "etcdtui-job", directory),
@@ -182,10 +189,10 @@ def check_job_directory(ssh: Runner, layout: Layout) -> DoctorResult:
         reason, remedy = background_jobs.describe_script_failure(completed, directory)
         return DoctorResult(Topic.JOBS, DoctorCode.DIRECTORY_UNTRUSTED, f"{reason}.", remedy)
     parent = posixpath.dirname(directory)
-    match completed.stdout_text().split()[-1:]:
-        case ["usable"]:
+    match completed.stdout_text().split():  # the script's last word is its result
+        case [*_, "usable"]:
             return DoctorResult(Topic.JOBS, DoctorCode.OK, "The job directory is usable.")
-        case ["unwritable"]:
+        case [*_, "unwritable"]:
             remedy = "Make it writable, or set layout.jobs. Check its mount:"
             mount_command = ("findmnt", "-T", parent)  # findmnt prints nothing for a missing directory
             return DoctorResult(
@@ -195,7 +202,7 @@ def check_job_directory(ssh: Runner, layout: Layout) -> DoctorResult:
                 remedy,
                 (mount_command,),
             )
-        case ["full"]:
+        case [*_, "full"]:
             usage_command = ("sudo", "du", "-hd2", parent)
             remedy = "Free some space or inodes. On the host, start with:"
             return DoctorResult(
@@ -209,6 +216,7 @@ def check_job_directory(ssh: Runner, layout: Layout) -> DoctorResult:
 
 
 def _check_disk_space(view: ClusterView, host: HostView, layout: Layout) -> DoctorResult:
+    """Check that the host has enough free disk space for a backup."""
     facts = host.facts.value
     if facts is None or (facts.backup_disk if facts.has_host_access else facts.data_disk) is None:
         details = (host.facts.problem.message,) if host.facts.problem else ()
@@ -222,15 +230,16 @@ def _check_disk_space(view: ClusterView, host: HostView, layout: Layout) -> Doct
             DoctorCode.DISK_FULL,
             "No space for a backup.",
             remedy,
-            (("etcdtui", "backups"),),
-            details,
+            commands=(("etcdtui", "backups"),),
+            details=details,
         )
     return DoctorResult(Topic.DISK_SPACE, DoctorCode.OK, "Enough space for a backup.")
 
 
 def is_ssh_unconfigured(config: ClusterConfig, results_by_host: Mapping[str, Sequence[DoctorResult]]) -> bool:
     """Return whether SSH was only tried speculatively: it is not configured, and no host has a known key."""
-    is_configured = config.hosts or config.reach == "ssh" or replace(config.ssh, user=None) != SshOptions()
+    has_ssh_options = replace(config.ssh, user=None) != SshOptions()  # a user name alone does not count
+    is_configured = config.hosts or config.reach == "ssh" or has_ssh_options
     logins = [
         result for results in results_by_host.values() for result in results if result.topic is Topic.SSH
     ]
@@ -251,15 +260,15 @@ def check_hosts_without_ssh(
             DoctorCode.NOT_CONFIGURED,
             "Not set up. SSH is needed to restore, or if the API is down.",
             "Set it up as described in:",
-            (("etcdtui", "help", "reach"),),
-            next((result.details for result in ssh_results), ()),
+            commands=(("etcdtui", "help", "reach"),),
+            details=ssh_results[0].details if ssh_results else (),
         ),
         DoctorResult(
             Topic.SCRIPTS,
             DoctorCode.NEEDS_WRITE,
             "Without SSH, checking them needs a debug pod.",
             "A backup tests the pod, script and job directory:",
-            (("etcdtui", "backup"),),
+            commands=(("etcdtui", "backup"),),
             blocked=(Topic.JOBS,),
         ),
     ]
@@ -270,6 +279,7 @@ def check_hosts_without_ssh(
 
 
 def _check_pod_exec(view: ClusterView, host: HostView, layout: Layout) -> list[DoctorResult]:
+    """Check that commands can be run in the host's etcd pod, and if so, check its disk space."""
     problem = host.link.problem
     if problem is None and host.link.read_at is not None:
         exec_result = DoctorResult(Topic.EXEC, DoctorCode.OK, "Commands can be run in the etcd pod.")
@@ -281,15 +291,13 @@ def _check_pod_exec(view: ClusterView, host: HostView, layout: Layout) -> list[D
                 Topic.EXEC, DoctorCode.NO_ANSWER, "The API ran no command there.", blocked=(Topic.DISK_SPACE,)
             )
         ]
-    message, details = "Unreachable through the API.", (problem.message,)
     return [
         DoctorResult(
             Topic.EXEC,
             DoctorCode.UNREACHABLE,
-            message,
+            "Unreachable through the API.",
             problem.hint,
-            (),
-            details,
+            details=(problem.message,),
             blocked=(Topic.DISK_SPACE,),
         )
     ]

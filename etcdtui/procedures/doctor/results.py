@@ -123,17 +123,18 @@ def fold_into_api_failure(results: Sequence[DoctorResult]) -> list[DoctorResult]
     if api_failure is None:
         return list(results)
     consequences = [
-        result
-        for result in results
-        if result.code is DoctorCode.NO_ANSWER
-        and (result.topic is Topic.EXEC or (result.topic is Topic.SSH and not result.subjects))
+        result for result in results if result.code is DoctorCode.NO_ANSWER and _depends_only_on_api(result)
     ]
-    blocked = (
-        *api_failure.blocked,
-        *(topic for consequence in consequences for topic in (consequence.topic, *consequence.blocked)),
-    )
+    blocked = list(api_failure.blocked)
+    for consequence in consequences:
+        blocked += [consequence.topic, *consequence.blocked]
     other_results = (result for result in results if result is not api_failure and result not in consequences)
     return [replace(api_failure, blocked=tuple(dict.fromkeys(blocked))), *other_results]
+
+
+def _depends_only_on_api(result: DoctorResult) -> bool:
+    # An SSH result that names no host means that no host was discovered.
+    return result.topic is Topic.EXEC or (result.topic is Topic.SSH and not result.subjects)
 
 
 def choose_exit_code(results: Iterable[DoctorResult]) -> int:
@@ -142,6 +143,6 @@ def choose_exit_code(results: Iterable[DoctorResult]) -> int:
     Checks that would need a write are ignored. Otherwise every run would end as unknown.
     """
     codes = {result.code for result in results}
-    if codes - _STATE_BY_CODE.keys():
+    if any(code not in _STATE_BY_CODE for code in codes):  # every code that is not listed is a failure
         return EXIT_CHECKS_FAILED
     return EXIT_CHECKS_UNKNOWN if DoctorCode.NO_ANSWER in codes else EXIT_CHECKS_PASSED

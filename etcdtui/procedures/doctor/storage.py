@@ -26,6 +26,7 @@ JOURNAL_BYTES = 1024 * 1024  # space that the record of one run may need
 def check_local_directories(
     view: ClusterView, backups_directory: Path, state_directory: Path
 ) -> list[DoctorResult]:
+    """Check that the local directories for backups and the journal are writable and have enough space."""
     problems = (
         check_directory(Topic.LOCAL, backups_directory, compute_required_bytes(view)),
         check_directory(Topic.LOCAL, state_directory, JOURNAL_BYTES),
@@ -65,31 +66,39 @@ def check_directory(topic: Topic, directory: Path, required_bytes: int) -> Docto
 
 
 def check_store(view: ClusterView, store: StoreConfig, identity: Path | None) -> list[DoctorResult]:
+    """Check that a store can be listed and written to, and that its encryption key works."""
     location = Location(LocationKind.STORE, store.name)
     listing = next(
         (location_view.copies for location_view in view.locations if location_view.location == location), None
     )
-    copies = (listing.value or ()) if listing is not None else ()
-    if listing is not None and (problem := listing.problem) is not None:
-        result = DoctorResult(Topic.STORE, DoctorCode.LOCATION_UNLISTED, "It cannot be listed.", problem.hint)
-        result, copies = replace(result, details=(problem.message,)), ()
+    copies: tuple[BackupCopy, ...] = ()
+    if listing is not None and listing.problem is not None:
+        problem = listing.problem
+        result = DoctorResult(
+            Topic.STORE,
+            DoctorCode.LOCATION_UNLISTED,
+            "It cannot be listed.",
+            problem.hint,
+            details=(problem.message,),
+        )
     elif listing is None or listing.value is None:
         result = DoctorResult(Topic.STORE, DoctorCode.NO_ANSWER, "Listing it timed out.")
     else:
+        copies = listing.value
         result = _check_store_writable(view, store)
     return [result, check_encryption_key(store, identity, copies)]
 
 
 def _check_store_writable(view: ClusterView, store: StoreConfig) -> DoctorResult:
-    # Not with --store, because every other store would then be missing that backup.
+    """Check a store as far as possible without writing to it: its directory, and any overdue uploads."""
+    # Suggest a backup without --store, because every other store would then be missing that backup.
     backup_commands = (("etcdtui", "backup"),)
     directory = store.settings.path if isinstance(store.settings, DirectorySettings) else None
-    if directory is not None and (
-        problem := check_directory(
-            Topic.STORE, directory / make_safe_name(view.name), compute_required_bytes(view)
-        )
-    ):
-        return problem
+    if directory is not None:
+        cluster_directory = directory / make_safe_name(view.name)
+        problem = check_directory(Topic.STORE, cluster_directory, compute_required_bytes(view))
+        if problem:
+            return problem
     pending_manifests = [
         backup.manifest
         for backup, _ in find_pending_uploads(view, (store.name,))
@@ -150,13 +159,19 @@ def check_encryption_key(
         return DoctorResult(
             Topic.KEY, code, "The key cannot be tested.", error.hint, details=(error.message,)
         )
-    descriptions = {(True, True): "new backups and the last one", (True, False): "new backups"}
-    description = descriptions.get((recipients is not None, newest is not None), "the last encrypted backup")
+    if recipients is None:
+        description = "the last encrypted backup"
+    elif newest is None:
+        description = "new backups"
+    else:
+        description = "new backups and the last one"
     return DoctorResult(Topic.KEY, DoctorCode.OK, f"The key decrypts {description}.")
 
 
 def _read_header(store: StoreConfig, copy: BackupCopy) -> bytes:
-    file, head = copy.file_set.files[0], b""
+    """Return the beginning of the copy's first encrypted file, which is enough to test a key."""
+    file = copy.file_set.files[0]
+    head = b""
     with store.open().open_object(f"{file.directory}/{copy.get_stored_name(file)}") as blocks:
         for block in blocks:
             head += block

@@ -102,11 +102,9 @@ class Checker:
         """
         session, waited = self._session, Stopwatch()
         refusal = self._run_prechecks(step)
-        while (
-            refusal
-            and refusal.facts.get(TEMPORARY_REFUSAL_FACT)
-            and waited.seconds < session.intervals.rollout_timeout
-        ):
+        while refusal and refusal.facts.get(TEMPORARY_REFUSAL_FACT):
+            if waited.seconds >= session.intervals.rollout_timeout:
+                break
             session.report_progress(step, refusal.reason)
             session.wait_for_answer(step, session.intervals.goal_poll_interval)
             session.raise_if_interrupted()
@@ -126,12 +124,13 @@ class Checker:
         passed: list[CheckResult] = []
         for check in step.prechecks:
             result = self.run_check(step, check, waiting_for or "Checking before this step")
-            if not waiting_for or (not result.allowed and result.reason != waiting_for):
+            is_new_refusal = not result.allowed and result.reason != waiting_for
+            if not waiting_for or is_new_refusal:
                 self._record_result(step, "precheck", result)
             if not result.allowed:
                 return result
             passed.append(result)
-        if waiting_for:
+        if waiting_for:  # the loop above did not record the checks that passed
             for result in passed:
                 self._record_result(step, "precheck", result)
         facts = {name: fact for result in passed for name, fact in result.facts.items()}
@@ -139,8 +138,7 @@ class Checker:
         return None
 
     def _consume_recent_refresh(self, step: Step) -> bool:
-        """Return whether ``check_already_done`` has just polled all sources, with no command or question
-        since.
+        """Return whether the prechecks can reuse the poll that ``check_already_done`` has just made.
 
         Polling again could take seconds for each host that is down. That poll can be reused only once,
         because a retry needs current data.
@@ -188,6 +186,7 @@ class Checker:
         return _GoalWaiter(self, self._session, step, step.goal).wait()
 
     def refresh_view(self, step: Step, awaiting: str = READING_CLUSTER_MESSAGE) -> None:
+        """Poll all sources while showing ``awaiting``. An error is recorded in the journal, not raised."""
         session = self._session
         timeout = session.intervals.refresh_timeout
         # Report progress immediately, because the step's question can be read and answered from now on.
@@ -228,6 +227,7 @@ class _GoalWaiter:
         self._wait_started = time.monotonic()
 
     def wait(self) -> CheckResult:
+        """Poll until the goal is reached, and record each result that differs from the previous one."""
         self._session.start_step_clock()
         self._start_waiting()
         while True:
@@ -245,6 +245,7 @@ class _GoalWaiter:
             self._wait_for_next_poll()
 
     def _start_waiting(self) -> None:
+        """Restart the timeout, and show that the step is waiting for the user or for its goal."""
         step = self._step
         self._wait_started = time.monotonic()
         if self._is_manual:
@@ -256,6 +257,7 @@ class _GoalWaiter:
             self._session.set_step_state(step, self._state)
 
     def _prompt_if_overdue(self) -> None:
+        """Once the goal's timeout has passed, ask the user what to do. Polling continues in the meantime."""
         waited = time.monotonic() - self._wait_started
         if waited < self._goal.timeout:
             return
@@ -264,14 +266,16 @@ class _GoalWaiter:
             self._wait_started = time.monotonic()
             message = f"{step.title}. Still waiting: {self._last_reason}{self._describe_options()}"
             session.show_prompt(step, self._state, message, self._choices)
-        elif step.action is None and not self._choices:
+            return
+        if self._choices:
+            return  # the question is already on the screen
+        if step.action is None:  # the step only checks, so there is nothing to retry
             self._choices = build_choices(step, UserChoice.WAIT)
             self._state = StepState.FAILED
             waited_for = f" Waited for {format_duration(waited)}." if self._goal.usual_seconds else ""
-            session.show_prompt(
-                step, self._state, f"{self._last_reason}{waited_for}{self._describe_options()}", self._choices
-            )
-        elif not self._choices:
+            message = f"{self._last_reason}{waited_for}{self._describe_options()}"
+            session.show_prompt(step, self._state, message, self._choices)
+        else:
             self._choices = build_choices(step, UserChoice.WAIT, UserChoice.RETRY)
             self._state = StepState.WAITING
             session.show_prompt(step, self._state, self._describe_timeout(waited), self._choices)
@@ -291,6 +295,10 @@ class _GoalWaiter:
         return f"{usual} {goal.alternatives}".rstrip()
 
     def _wait_for_next_poll(self) -> None:
+        """Pause until the next poll, and act on any answer to the open question.
+
+        Raises a StepOutcome if the user retries, skips or stops, and LeftRunning or CancelRequested.
+        """
         session, step = self._session, self._step
         deadline = time.monotonic() + session.intervals.goal_poll_interval
         while (remaining := deadline - time.monotonic()) > 0:
@@ -306,16 +314,13 @@ class _GoalWaiter:
             if self._is_manual and not session.history.has_side_effects:
                 ending = Ending.CANCELLED  # no command has run, so there is nothing to resume
             raise_for_answer(answer, ending, f"Stopped at “{step.title}”: {self._last_reason}")
-            self._start_waiting()
+            self._start_waiting()  # the user chose to keep waiting
             return
 
     def _describe_progress(self) -> str:
         if self._last_reason:
             return self._last_reason
-        usual = (
-            f", usually within {format_duration(self._goal.usual_seconds)}"
-            if self._goal.usual_seconds
-            else ""
-        )
         activity = "Waiting for you" if self._is_manual else "Checking the result"
-        return f"{activity}{usual}"
+        if self._goal.usual_seconds:
+            return f"{activity}, usually within {format_duration(self._goal.usual_seconds)}"
+        return activity

@@ -19,6 +19,7 @@ from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Reporter, 
 
 REACH_FACT = "reach"  # recorded by a step that opened a pod
 HOST_FACTS_TIMEOUT = 15.0  # seconds to wait for the host's state
+POLL_TIMEOUT = 1.0  # seconds for each poll during that wait
 
 
 def add_debug_pod_steps(
@@ -30,16 +31,18 @@ def add_debug_pod_steps(
     other reachable host, because a second user could otherwise lock those.
     """
     if hosts is None:
-        hosts = {step.host for step in procedure.steps} | (
-            list_reachable_hosts(view) if procedure.needs_locks else frozenset()
-        )
+        hosts = {step.host for step in procedure.steps}
+        if procedure.needs_locks:
+            hosts = {*hosts, *list_reachable_hosts(view)}
     nodes = {host.name: get_debug_pod_node(host) for host in view.hosts if host.name in hosts}
     return prepend_debug_pod_steps(procedure, {host: node for host, node in nodes.items() if node})
 
 
 def get_debug_pod_node(host: HostView) -> str:
     """Return the node on which a debug pod for ``host`` would run, or "" if SSH reaches the host."""
-    return "" if host.access_method is AccessMethod.SSH else host.node or host.name
+    if host.access_method is AccessMethod.SSH:
+        return ""
+    return host.node or host.name
 
 
 def has_debug_pod(context: StepContext, host: str) -> bool:
@@ -52,11 +55,9 @@ def list_reachable_hosts(view: ClusterView) -> frozenset[str]:
 
 
 def prepend_debug_pod_steps(procedure: Procedure, nodes: Mapping[str, str]) -> Procedure:
-    """Return ``procedure`` with a leading debug pod step for each entry of ``nodes`` (host name to node
-    name).
-    """
-    steps = (*(make_debug_pod_step(host, node) for host, node in nodes.items()), *procedure.steps)
-    return replace(procedure, steps=steps, debug_pods=nodes)
+    """Return ``procedure`` with a debug pod step for each host in front. ``nodes`` maps hosts to nodes."""
+    pod_steps = [make_debug_pod_step(host, node) for host, node in nodes.items()]
+    return replace(procedure, steps=(*pod_steps, *procedure.steps), debug_pods=nodes)
 
 
 def make_debug_pod_step(host: str, node: str) -> Step:
@@ -78,12 +79,15 @@ def make_debug_pod_step(host: str, node: str) -> Step:
 
 @deferred_work
 def _open_debug_pod(context: StepContext, report: Reporter, host: str) -> CheckResult:
-    reach = context.open_host(host)
+    """Open access to the host, and wait briefly until its state has been read that way."""
+    access_method = context.open_host(host)
     deadline = time.monotonic() + HOST_FACTS_TIMEOUT
     while not _has_complete_facts(context.view().hosts, host) and time.monotonic() < deadline:
-        context.refresh_view(1.0)
-    transport = "a debug pod" if reach is AccessMethod.DEBUG_POD else "SSH"
-    return CheckResult(True, f"Commands run on {host} through {transport}.", {REACH_FACT: reach.value})
+        context.refresh_view(POLL_TIMEOUT)
+    transport = "a debug pod" if access_method is AccessMethod.DEBUG_POD else "SSH"
+    return CheckResult(
+        True, f"Commands run on {host} through {transport}.", {REACH_FACT: access_method.value}
+    )
 
 
 def _has_complete_facts(hosts: Sequence[HostView], name: str) -> bool:

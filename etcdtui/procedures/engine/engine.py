@@ -158,14 +158,15 @@ class _StepSequence:
 
     def _append_changes(self, finished: Finished) -> Finished:
         """If the run ended early, append a description of the changes made so far to its message."""
-        describe_changes, history = self._procedure.describe_changes, self._session.history
+        describe_changes = self._procedure.describe_changes
+        history = self._session.history
         if describe_changes is None or not history.has_side_effects or finished.ending is Ending.DONE:
             return finished
-        return replace(
-            finished, message=f"{finished.message} {describe_changes(self._procedure, history)}".strip()
-        )
+        changes_text = describe_changes(self._procedure, history)
+        return replace(finished, message=f"{finished.message} {changes_text}".strip())
 
     def _run_and_handle_errors(self) -> Finished:
+        """Run the remaining steps, and turn every way in which they can end into the run's result."""
         try:
             return self._make_done_result(self._run_all_steps())
         except EndRun as end:
@@ -232,11 +233,12 @@ class _StepSequence:
             except SameAttempt:
                 continue
             except Retry:
-                if step_history.announced and (
+                command_may_have_run = step_history.announced and (
                     step_history.job_started
                     or step_history.status is not None
                     or isinstance(step.action, HostCommand)
-                ):
+                )
+                if command_may_have_run:  # then the next try is a new attempt, with a new job ID
                     self._session.write_entry("attempt", step, number=step_history.attempt + 1)
             except Skipped as skipped:
                 self._session.set_step_state(step, StepState.SKIPPED, skipped.message, facts=skipped.facts)
@@ -255,18 +257,18 @@ class _StepSequence:
             if already_done is not None:
                 return already_done
             command_result = self._execute_action(step, step_history)
-        else:
+        else:  # the journal already has the command's exit code, so it does not run again
+            was_terminated = step_history.cancelling and step_history.status != 0
             command_result = CommandOutcome(
-                step_history.status,
-                step_history.last_output,
-                step_history.cancelling and step_history.status != 0,
+                step_history.status, step_history.last_output, cancelled=was_terminated
             )
         if step_history.cancelling and command_result is not None:
             self._end_cancelled_run(step, command_result)
         if command_result is not None and command_result.status != 0:
             diagnosis = self._checker.diagnose_failure(step, command_result.status, command_result.output)
             if diagnosis is not None:
-                return CheckResult(True, prompt_after_diagnosis(self._session, step, diagnosis))
+                continue_message = prompt_after_diagnosis(self._session, step, diagnosis)
+                return CheckResult(True, continue_message)
             prompt_after_failure(self._session, step, describe_command_failure(step, command_result))
         goal_result = self._checker.wait_for_goal(step)
         if self._checker.needs_repeat(step):
@@ -278,12 +280,18 @@ class _StepSequence:
         return self._work_result if isinstance(step.action, LocalWork) else self._checker.precheck_result
 
     def _check_already_done(self, step: Step, step_history: StepHistory) -> CheckResult | None:
+        """Return the step's result if its goal is already reached, and None if its action has to run.
+
+        If an interrupted command may have run and cannot safely be repeated, the user is asked, which raises
+        a StepOutcome.
+        """
         if step_history.announced and isinstance(step.action, HostJob | LocalWork):
             # A job tracks its own state, and local work detects what it has already done.
             return None
         result = self._checker.check_already_done(step)
         repeatable = isinstance(step.action, HostCommand) and step.action.repeatable
-        if result is None and step_history.announced and step.already_done is None and not repeatable:
+        is_outcome_unknown = step_history.announced and step.already_done is None
+        if result is None and is_outcome_unknown and not repeatable:
             prompt_after_failure(
                 self._session,
                 step,
@@ -295,33 +303,35 @@ class _StepSequence:
         return result
 
     def _execute_action(self, step: Step, step_history: StepHistory) -> CommandOutcome | None:
+        """Run the prechecks, get any confirmation, and run the step's action.
+
+        A job that has already started is followed instead. Return the outcome of the command, or None if the
+        step has no command.
+        """
         if isinstance(step.action, HostJob) and step_history.announced:
             job_result = self._executor.resume_job(step, step_history)
             if job_result is not None:
                 return job_result
         self._enforce_prechecks(step, step_history)
-        waited = self._wait_for_confirmation(step)
-        if waited > self._session.intervals.max_precheck_age:
+        waited_seconds = self._wait_for_confirmation(step)
+        if waited_seconds > self._session.intervals.max_precheck_age:
             self._enforce_prechecks(step, step_history)
         self._session.raise_if_interrupted()
+        repeat_prechecks = partial(self._enforce_prechecks, step, step_history)
         match step.action:
             case HostCommand(timeout=timeout):
                 return self._executor.run_command(step, timeout)
             case HostJob():
-                return self._executor.run_job(
-                    step, step_history, partial(self._enforce_prechecks, step, step_history)
-                )
+                return self._executor.run_job(step, step_history, repeat_prechecks)
             case LocalWork(run=work):
-                self._work_result = self._executor.run_local_work(
-                    step, work, partial(self._enforce_prechecks, step, step_history)
-                )
+                self._work_result = self._executor.run_local_work(step, work, repeat_prechecks)
         return None
 
     # -- Before a step
 
     def _enforce_prechecks(self, step: Step, step_history: StepHistory) -> None:
-        # Lock first, because until then another run could change what is being checked.
         """Take the locks and run the prechecks. On a refusal, raise Retry or EndRun."""
+        # Lock first, because until then another run could change what is being checked.
         if self._locks.acquire(step):
             self._checker.invalidate_refresh()
         refusal = self._checker.find_precheck_refusal(step)
@@ -352,11 +362,9 @@ class _StepSequence:
             prompt_after_failure(self._session, step, str(exc))
         if gate.kind is GateKind.NONE:
             return waited.seconds
-        choices = (
-            (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
-            if gate.optional
-            else (UserChoice.PROCEED, UserChoice.STOP)
-        )
+        choices: tuple[UserChoice, ...] = (UserChoice.PROCEED, UserChoice.STOP)
+        if gate.optional:
+            choices = (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
         needs_phrase = gate.kind is GateKind.PHRASE
         prompt = gate.prompt or f"{step.title}?"
         while True:
@@ -371,6 +379,7 @@ class _StepSequence:
             prompt = f"You typed {typed}, not “{gate.phrase}”. Nothing has run. {gate.prompt}"
 
     def _stop_before(self, step: Step) -> EndRun:
+        """Return the ending for a user who stops at the step's gate. It is resumable if anything has run."""
         if self._session.history.has_side_effects:
             return EndRun(
                 Ending.STOPPED,
@@ -395,6 +404,7 @@ class _StepSequence:
             clean_up_job_records(self._journal, self._procedure.id, delete_record, self._cluster.now)
 
     def _end_cancelled_run(self, step: Step, job_result: CommandOutcome) -> None:
+        """End the run after the user cancelled its job, and say what the job left behind. Raises EndRun."""
         if not job_result.cancelled:
             raise EndRun(
                 Ending.STOPPED,
@@ -433,9 +443,7 @@ class _StepSequence:
 
     @property
     def _ending_after_error(self) -> Ending:
-        """The ending after an error. While a command may still be running, the run stays resumable and
-        locked.
-        """
+        """The ending after an error: STOPPED (resumable and locked) while a command may still be running."""
         return Ending.STOPPED if self._busy_host else Ending.FAILED
 
     @property

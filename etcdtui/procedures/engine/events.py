@@ -11,8 +11,9 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 
 @dataclass(frozen=True, slots=True)
 class UserAnswer:
-    """The user's answer. ``step`` names the step that asked, so a second key press cannot answer the next
-    one.
+    """The user's answer.
+
+    ``step`` names the step that asked, so that a second key press cannot answer the next step's question.
     """
 
     choice: UserChoice

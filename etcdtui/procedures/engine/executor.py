@@ -29,7 +29,8 @@ class Executor:
 
     def run_command(self, step: Step, timeout: float) -> CommandOutcome:
         """Run a short command to its end."""
-        session, runner = self._session, self._context.runner(step.host)
+        session = self._session
+        runner = self._context.runner(step.host)
         session.start_step_clock()
         session.set_step_state(step, StepState.RUNNING)
         session.write_entry("command", step, host=step.host, argv=list(step.argv))
@@ -43,7 +44,7 @@ class Executor:
         except (KubeletUnreachable, PodMissing) as exc:  # the command did not start
             prompt_after_failure(session, step, str(exc))
         except Unreachable as exc:
-            # its hint would repeat the next sentence
+            # Leave out the hint of a dropped connection, which would repeat the sentence added here.
             message = exc.message if isinstance(exc, ConnectionDropped) else exc
             prompt_after_unknown_result(session, step, f"{message} The command may or may not have run.")
         except EtcdTuiError as exc:
@@ -67,7 +68,8 @@ class Executor:
         session = self._session
         session.start_step_clock()
         session.set_step_state(step, StepState.RUNNING)
-        session.write_entry("work", step, **({"passing": True} if step.transient else {}))
+        facts = {"passing": True} if step.transient else {}  # the journal's word for transient
+        session.write_entry("work", step, **facts)
         while True:
             try:
                 result = Worker(session, self._context, step).run(work)
@@ -99,7 +101,8 @@ class Executor:
 
     def resume_job(self, step: Step, step_history: StepHistory) -> CommandOutcome | None:
         """Continue following the job of an interrupted run. Return None if it never started."""
-        session, follower = self._session, self._make_follower(step, step_history)
+        session = self._session
+        follower = self._make_follower(step, step_history)
         session.set_step_state(step, StepState.RUNNING, f"Looking for the command on {step.host}.")
         try:
             state = follower.query_state()

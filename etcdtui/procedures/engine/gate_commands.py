@@ -9,10 +9,10 @@ from etcdtui.procedures.states import GateKind
 
 
 def list_confirmed_steps(procedure: Procedure, step: Step) -> tuple[Step, ...]:
-    """List the steps that confirming the gate of ``step`` starts.
+    """List the steps that start when the user confirms the gate of ``step``.
 
-    That is the step itself. If it has no action, it is the steps before the next gate that run a command or
-    change something.
+    Normally that is the step itself. A step without an action confirms the following steps instead, up to the
+    next gate. Of those, only the ones that run a command or change something are listed.
     """
     if step.action is not None:
         return (step,)

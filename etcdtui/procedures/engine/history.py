@@ -90,7 +90,8 @@ class RunHistory:
         if entry.kind == "resumed":
             # Forget cancellations that have completed. They would otherwise end the resumed run too.
             for step_history in self.steps.values():
-                step_history.cancelling = step_history.cancelling and step_history.status is None
+                if step_history.status is not None:
+                    step_history.cancelling = False
         if not entry.step:
             return
         step_history = self.get_step(entry.step)
@@ -106,7 +107,7 @@ class RunHistory:
                 step_history.baseline = baseline if isinstance(baseline, int) else 0
             case "work":
                 step_history.announced = True
-                step_history.transient = entry.facts.get("passing") is True
+                step_history.transient = entry.facts.get("passing") is True  # the journal's word for it
             case "started":
                 step_history.job_started = True
             case "cancelling":

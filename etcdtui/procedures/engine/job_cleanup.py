@@ -25,11 +25,11 @@ def clean_up_job_records(
     unreachable_hosts: set[str] = set()
     _delete_run_job_records(run, delete_record, unreachable_hosts)
     for other_run in journal.list_runs(run.cluster):
-        if (
-            other_run.abandon_reason
-            and not other_run.is_cleaned_up
-            and _delete_run_job_records(other_run, delete_record, unreachable_hosts)
-        ):
+        needs_cleanup = other_run.abandon_reason and not other_run.is_cleaned_up
+        if not needs_cleanup:
+            continue
+        all_deleted = _delete_run_job_records(other_run, delete_record, unreachable_hosts)
+        if all_deleted:
             journal.mark_cleaned_up(other_run.id, now())
 
 
@@ -38,12 +38,16 @@ def _delete_run_job_records(
 ) -> bool:
     """Delete a run's job records and return True if none is left. An unreachable host is not tried again."""
     all_deleted = True
-    for announced in filter(None, map(parse_job, run.entries)):
-        host, job = announced.host, announced.job
+    for entry in run.entries:
+        announced = parse_job(entry)
+        if announced is None:
+            continue
+        host = announced.host
+        if host in unreachable_hosts:
+            all_deleted = False
+            continue
         try:
-            if host in unreachable_hosts:
-                raise Unreachable(f"{host} did not answer a moment ago.")
-            delete_record(host, job)
+            delete_record(host, announced.job)
         except EtcdTuiError as exc:
             all_deleted = False
             if isinstance(exc, Unreachable):

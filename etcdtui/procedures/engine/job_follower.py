@@ -23,6 +23,8 @@ from etcdtui.text import sanitize
 
 NO_STATUS = -1  # Stands in for the exit code when the command was killed or its host restarted.
 MAX_PARTIAL_LINE_CHARS = 4096  # a longer incomplete line is passed on as it is
+JOB_ID_DIGEST_CHARS = 12  # hex digits of the digest at the end of a shortened job ID
+MAX_QUOTED_LINES = 3  # last lines of output in the message about a failed command
 
 
 class JobBackend(Protocol):
@@ -55,8 +57,8 @@ def make_job(run_id: str, step: Step, attempt: int) -> Job:
     slug = _slugify(f"{run_id}-{step.key}")
     name = f"{slug}{suffix}"
     if len(name) > MAX_JOB_ID_CHARS:
-        digest = hashlib.sha256(name.encode()).hexdigest()[:12]
-        name = f"{name[: MAX_JOB_ID_CHARS - 13]}-{digest}"
+        digest_suffix = "-" + hashlib.sha256(name.encode()).hexdigest()[:JOB_ID_DIGEST_CHARS]
+        name = name[: MAX_JOB_ID_CHARS - len(digest_suffix)] + digest_suffix
     assert isinstance(step.action, HostJob)
     return Job(name, step.action.directory, step.argv)
 
@@ -100,6 +102,7 @@ class OutputLines:
         self.tail = ""
 
     def feed(self, data: bytes, *, final: bool = False) -> None:
+        """Add output and report its complete lines. With ``final``, report an incomplete one too."""
         text = self._decode(data, final)
         self.tail = (self.tail + text)[-OUTPUT_TAIL_CHARS:]
         self._pending += text
@@ -160,14 +163,13 @@ class JobFollower:
         self._step, self._job = step, job
         action = step.action
         assert isinstance(action, HostJob)
-        self._measure, self.can_diagnose = action.progress_files, action.diagnose is not None
-        self._watcher = (
-            _JobWatcher(session, step, action.watch, context) if action.watch and context else None
-        )
-        self._stdout, self._stderr = (
-            OutputLines(session, step, stderr=False),
-            OutputLines(session, step, stderr=True),
-        )
+        self._progress_files = action.progress_files
+        self.can_diagnose = action.diagnose is not None
+        self._watcher: _JobWatcher | None = None
+        if action.watch and context:
+            self._watcher = _JobWatcher(session, step, action.watch, context)
+        self._stdout = OutputLines(session, step, stderr=False)
+        self._stderr = OutputLines(session, step, stderr=True)
         self._offset_out = self._offset_err = 0
         self._measured_bytes: int | None = None
         self._poll_error: EtcdTuiError | None = None
@@ -190,12 +192,17 @@ class JobFollower:
         """
         step, session = self._step, self._session
         waited = Stopwatch()
-        baseline = self._measure_baseline() if self._measure else 0
+        baseline = self._measure_baseline() if self._progress_files else 0
         if waited.seconds > session.intervals.max_precheck_age:
             repeat_prechecks()
-        job_fields = {"job": self._job.id, "directory": self._job.directory}
         session.write_entry(
-            "command", step, host=step.host, argv=list(step.argv), baseline=baseline, **job_fields
+            "command",
+            step,
+            host=step.host,
+            argv=list(step.argv),
+            baseline=baseline,
+            job=self._job.id,
+            directory=self._job.directory,
         )
         session.start_step_clock()
         try:
@@ -245,7 +252,7 @@ class JobFollower:
                     self._watcher.poll(self._stdout.tail)
                 if state.state == "ended" and not state.has_more_output:
                     if self._confirming_cancel:
-                        # the request to stop also applies to the next steps
+                        # The job ended during the stop prompt, so stop before the next step instead.
                         self._session.mailbox.request_cancel()
                     return self._record_end(state.status)
                 if state.state in {"vanished", "absent"} and not state.has_more_output:
@@ -256,6 +263,7 @@ class JobFollower:
                 return self._cancel()
 
     def _poll_once(self) -> JobState | None:
+        """Poll the job and report its progress. After an error, lengthen the interval and return None."""
         session = self._session
         try:
             state = session.run_with_progress(
@@ -268,7 +276,8 @@ class JobFollower:
             self._poll_interval = min(session.intervals.max_backoff, self._poll_interval * 2)
             session.report_progress(self._step, self._describe_progress(), self._measured_bytes)
             return None
-        self._poll_error, self._poll_interval = None, session.intervals.job_poll_interval
+        self._poll_error = None
+        self._poll_interval = session.intervals.job_poll_interval
         if state.measured_bytes is not None:
             written = state.measured_bytes - session.history.get_step(self._step.key).baseline
             # A finished file is renamed and no longer measured, so the value must not drop.
@@ -277,9 +286,10 @@ class JobFollower:
         return state
 
     def _fetch_state(self, *, measure_only: bool = False) -> JobState:
-        measure = self._measure
-        prefix = f"{measure.directory.rstrip('/')}/{measure.prefix}" if measure else None
-        past_end_offset = 1 << 62
+        """Query the job's state and its new output. With ``measure_only``, no output is read."""
+        files = self._progress_files
+        prefix = f"{files.directory.rstrip('/')}/{files.prefix}" if files else None
+        past_end_offset = 1 << 62  # beyond the end of any output
         return self._jobs.poll_job(
             self._runner,
             self._job,
@@ -295,6 +305,7 @@ class JobFollower:
         self._stderr.feed(state.stderr)
 
     def _record_end(self, status: int | None, *, cancelled: bool = False) -> CommandOutcome:
+        """Report the remaining output, write the job's end to the journal, and return its outcome."""
         self._stdout.feed(b"", final=True)
         self._stderr.feed(b"", final=True)
         code = NO_STATUS if status is None else status
@@ -311,10 +322,9 @@ class JobFollower:
     def _describe_progress(self) -> str:
         host = self._step.host
         if self._poll_error is None:
-            status = (
-                f"; {self._watcher.status_message}" if self._watcher and self._watcher.status_message else ""
-            )
-            return f"Waiting for the command on {host}{status}"
+            if self._watcher and self._watcher.status_message:
+                return f"Waiting for the command on {host}; {self._watcher.status_message}"
+            return f"Waiting for the command on {host}"
         if isinstance(self._poll_error, Unreachable):
             return (
                 f"the connection to {host} dropped; the command continues there ({self._poll_error.message})"
@@ -345,9 +355,10 @@ class JobFollower:
     # -- Cancelling
 
     def _wait_for_confirmed_cancel(self) -> bool:
-        """Wait until the next poll, and return whether the user has confirmed a cancellation.
+        """Wait until the next poll, and return whether the user has confirmed that the job is to be stopped.
 
-        A new request to cancel makes it ask for that confirmation.
+        If the user has just asked to cancel, the confirmation prompt is shown, and a later call gets the
+        answer.
         """
         session, step = self._session, self._step
         answer = session.wait_for_answer(step, self._poll_interval)
@@ -372,6 +383,10 @@ class JobFollower:
         return self._cancel()
 
     def _cancel(self) -> CommandOutcome:
+        """Stop the job, read the rest of its output, and record its end.
+
+        Raises EtcdTuiError if it keeps running.
+        """
         session, step = self._session, self._step
         self._cancelling = True
         session.write_entry("cancelling", step)
@@ -391,7 +406,8 @@ class JobFollower:
 
     def _retry_until_reachable(self, call: Callable[[], JobState], awaiting: str) -> JobState:
         """Retry ``call`` until the host answers. Raises LeftRunning, and errors other than Unreachable."""
-        session, pause = self._session, self._session.intervals.job_poll_interval
+        session = self._session
+        pause = session.intervals.job_poll_interval
         message = awaiting
         while True:
             try:
@@ -404,7 +420,7 @@ class JobFollower:
                 session.wait_for_answer(self._step, pause)
                 if session.mailbox.is_cancel_requested and not self._cancelling:
                     raise CancelRequested from exc
-                session.mailbox.take_cancel_request()
+                session.mailbox.take_cancel_request()  # discard it: the job is already being stopped
 
 
 def describe_command_failure(step: Step, outcome: CommandOutcome) -> str:
@@ -414,5 +430,6 @@ def describe_command_failure(step: Step, outcome: CommandOutcome) -> str:
     if explanation:
         return explanation
     lines = [line for line in outcome.output.splitlines() if line.strip()]
-    details = f": {sanitize(' / '.join(lines[-3:]))}" if lines else " and no output."
+    last_lines = " / ".join(lines[-MAX_QUOTED_LINES:])
+    details = f": {sanitize(last_lines)}" if lines else " and no output."
     return f"The command on {step.host} ended with exit code {outcome.status}{details}"

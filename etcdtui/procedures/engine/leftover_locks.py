@@ -30,14 +30,17 @@ def explain_lock(journal: Journal, lock: Lock) -> Lock:
     """Return ``lock`` with what this machine's journal knows about its run."""
     with suppress(JournalError):
         run = journal.read_run(lock.run)
-        undo = WriteKey.UNDO_RESTORE if run.kind in RESTORE_KINDS and run.abandon_reason else None
-        end_reason = _describe_run_end(run)
-        next_step = WriteKey.RESUME if run.is_resumable or run.is_retriable else undo
-        return replace(lock, end_reason=end_reason, recovery_key=next_step)
+        recovery_key: WriteKey | None = None
+        if run.is_resumable or run.is_retriable:
+            recovery_key = WriteKey.RESUME
+        elif run.kind in RESTORE_KINDS and run.abandon_reason:
+            recovery_key = WriteKey.UNDO_RESTORE
+        return replace(lock, end_reason=_describe_run_end(run), recovery_key=recovery_key)
     return lock
 
 
 def _describe_run_end(run: RunRecord) -> str:
+    """Return a clause that says why the run is over, or "" if it may still be active."""
     if run.abandon_reason:
         reason = "it was abandoned"
     elif run.ending is not None:
@@ -47,6 +50,7 @@ def _describe_run_end(run: RunRecord) -> str:
     else:
         return ""
     jobs = list_unfinished_jobs(run.entries)
-    return (
-        f"{reason}; one of its commands may still be running on {sanitize(jobs[-1].host)}" if jobs else reason
-    )
+    if not jobs:
+        return reason
+    last_job = jobs[-1]
+    return f"{reason}; one of its commands may still be running on {sanitize(last_job.host)}"

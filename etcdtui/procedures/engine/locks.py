@@ -72,7 +72,7 @@ class RunLocks:
         self._procedure, self._cluster, self._session, self._journal = procedure, cluster, session, journal
         self._held_hosts: set[str] = set()
         self._reported_failures: dict[str, str] = {}
-        self._displaced = False  # another run has locked a host
+        self._is_displaced = False  # whether another run has locked a host
         self._request_lock = threading.Lock()  # serialises requests to the hosts
         self._run_finished = threading.Event()
         self._refresh_thread: threading.Thread | None = None
@@ -85,16 +85,18 @@ class RunLocks:
         Return whether any host was newly locked. Raises a StepOutcome if another run holds a lock, or if no
         host can be reached.
         """
-        # A step that opens access to a host has to run before that host can be locked.
-        if not self._procedure.needs_locks or isinstance(step.action, ManualTask | None) or step.transient:
+        # A transient step opens access to a host, so it has to run before that host can be locked.
+        changes_nothing = step.action is None or isinstance(step.action, ManualTask)
+        if not self._procedure.needs_locks or changes_nothing or step.transient:
             return False
-        session, host_names = self._session, self._list_lockable_hosts()
+        session = self._session
+        host_names = self._list_lockable_hosts()
         if set(host_names) - session.history.locked_hosts:
             session.write_entry("lock", hosts=sorted(host_names))  # recorded before the lock exists on a host
         attempt = session.run_with_progress(
             step, lambda: self._lock_all_hosts(host_names), "Locking the hosts", interruptible=False
         )
-        self._displaced = attempt.other_lock is not None
+        self._is_displaced = attempt.other_lock is not None
         if attempt.other_lock is not None:
             self._handle_other_lock(step, attempt.host, attempt.other_lock)
         if not self._held_hosts:
@@ -124,15 +126,18 @@ class RunLocks:
         if not hosts:
             return finished
         is_half_done = finished.ending is Ending.FAILED and get_kind(self._procedure.kind).attended
-        if (is_half_done or finished.ending is Ending.STOPPED) and self._session.history.has_side_effects:
-            if self._displaced:
+        can_be_resumed = is_half_done or finished.ending is Ending.STOPPED
+        if can_be_resumed and self._session.history.has_side_effects:
+            if self._is_displaced:
                 return finished
             lock_note = "Its lock stays on the hosts until it is resumed or abandoned."
             return replace(finished, message=f"{finished.message} {lock_note}")
         failures = self._release_hosts(hosts)
-        deadline = time.monotonic() + self._session.intervals.lock_release_timeout
+        timeout = self._session.intervals.lock_release_timeout
+        retry_interval = min(1.0, timeout / 4)
+        deadline = time.monotonic() + timeout
         while failures and time.monotonic() < deadline:
-            time.sleep(min(1.0, self._session.intervals.lock_release_timeout / 4))
+            time.sleep(retry_interval)
             failures = self._release_hosts(sorted(failures))
         with suppress(JournalError):
             self._session.write_entry("unlock", left=failures)
@@ -147,17 +152,19 @@ class RunLocks:
     # -- Requests to the hosts
 
     def _list_lockable_hosts(self) -> list[str]:
-        """List the reachable hosts, or all hosts if none is reachable.
+        """List the hosts to lock: the reachable ones on which commands can run outside the etcd pod.
 
-        Hosts on which commands cannot be run are left out. A host that joined during the run has no debug
-        pod.
+        That leaves out a host that joined during the run, because it has no debug pod. If no host qualifies,
+        all reachable hosts are listed, or else all hosts.
         """
         hosts = self._cluster.view().hosts
         reachable = [host for host in hosts if host.link.problem is None]
         fully_accessible = [host for host in reachable if host.access_method.has_host_access]
-        return sorted(host.name for host in fully_accessible or reachable or hosts)
+        lockable = fully_accessible or reachable or hosts
+        return sorted(host.name for host in lockable)
 
     def _lock_all_hosts(self, host_names: Sequence[str]) -> _LockAttempt:
+        """Lock the hosts in order. If another run holds one of them, release those just taken and stop."""
         newly_locked: list[str] = []
         failures: dict[str, str] = {}
         hint = ""
@@ -165,9 +172,10 @@ class RunLocks:
             try:
                 reply = self._lock_host(host_name)
             except EtcdTuiError as exc:
-                failures[host_name], hint = exc.message, exc.hint or hint
+                failures[host_name] = exc.message
+                hint = exc.hint or hint
                 continue
-            if reply.result is LockResult.HELD:
+            if reply.result is LockResult.HELD:  # by another run
                 self._release_hosts(newly_locked)
                 self._held_hosts.difference_update(newly_locked)
                 self._held_hosts.discard(host_name)
@@ -179,6 +187,7 @@ class RunLocks:
         return _LockAttempt(failures=failures, hint=hint, newly_locked=bool(newly_locked))
 
     def _lock_host(self, host_name: str) -> LockReply:
+        """Take the lock on one host, replacing a leftover lock of a finished run."""
         with self._request_lock:
             if self._run_finished.is_set():  # the user left while the hosts were being locked
                 raise EtcdTuiError("This run has ended.")
@@ -196,7 +205,8 @@ class RunLocks:
         """
         with suppress(JournalError):
             run = self._journal.read_run(other_lock.run)
-            if run.abandon_reason or not (run.ending in {None, Ending.STOPPED} or run.is_half_done):
+            can_continue = run.ending in {None, Ending.STOPPED} or run.is_half_done
+            if run.abandon_reason or not can_continue:
                 return not describe_known_running_job(self._cluster.runner, list_unfinished_jobs(run.entries))
         return False
 
@@ -235,9 +245,8 @@ class RunLocks:
 
     def _handle_other_lock(self, step: Step, host: str, other_lock: Lock) -> None:
         """Show whose lock it is, and offer to break it if it is stale. Always raises a StepOutcome."""
-        other_lock = replace(
-            other_lock, end_reason=explain_run_end(self._journal, other_lock.run) if other_lock.run else ""
-        )
+        end_reason = explain_run_end(self._journal, other_lock.run) if other_lock.run else ""
+        other_lock = replace(other_lock, end_reason=end_reason)
         busy_host = ""
         if other_lock.is_stale:
             busy_host = self._session.run_with_progress(
@@ -260,7 +269,7 @@ class RunLocks:
         raise Retry
 
     def _refuse_or_prompt(self, step: Step, message: str, choices: tuple[UserChoice, ...]) -> None:
-        """Refuse the run if it has not run a command yet, since waiting is then pointless. Otherwise ask.
+        """Refuse the run if it has not run a command yet. Otherwise, ask the user whether to retry or stop.
 
         Always raises a StepOutcome.
         """
@@ -281,15 +290,13 @@ class RunLocks:
             view = self._cluster.refresh_view(self._session.intervals.refresh_timeout)
             for host in view.hosts:
                 facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
-                if (
-                    run_id
-                    and facts is not None
-                    and any(is_job_of_run(job, run_id) for job in facts.running_jobs)
-                ):
+                running_jobs = facts.running_jobs if facts is not None else ()
+                if run_id and any(is_job_of_run(job, run_id) for job in running_jobs):
                     return host.name
         return ""
 
     def _advise_on_lock(self, other_lock: Lock, busy_host: str) -> str:
+        """Say what to do about another run's lock. ``busy_host`` still runs a command of that run."""
         with suppress(JournalError):
             run = self._journal.read_run(other_lock.run)
             if run.is_resumable or run.is_retriable:

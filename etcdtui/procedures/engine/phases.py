@@ -23,6 +23,7 @@ class PlanPhase:
 
 def group_into_phases(steps: Sequence[Step]) -> tuple[PlanPhase, ...]:
     """Return the phases in order. A step without a phase gets a line of its own."""
+    # A step without a phase is grouped by its key, with a NUL in front so that it cannot equal a phase.
     groups = groupby(steps, key=lambda step: step.phase or f"\0{step.key}")
     step_groups = [tuple(group) for _, group in groups]
     return tuple(PlanPhase(group[0].phase or group[0].title, group) for group in step_groups)

@@ -319,7 +319,7 @@ class Step:
     goal: Goal | None = None
     cancel_note: str = ""  # a sentence about what a cancellation leaves behind
     skippable: bool = True  # if False, the user can only retry the step or stop
-    # No rule can answer its question, so without the dashboard the answer is no.
+    # Only a person can answer its question, so without the dashboard the answer is no.
     needs_screen: bool = False
     phase: str = ""  # steps of one phase share a line of the plan
     estimate: float = 0.0  # usual seconds without the user's part; 0 for a very short step
@@ -387,8 +387,8 @@ class Procedure:
     @property
     def writes(self) -> bool:
         """Whether it may change anything other than this machine. Any command on a host counts."""
-        commands = (isinstance(step.action, HostCommand | HostJob) for step in self.steps)
-        return get_kind(self.kind).writes or any(commands)
+        runs_commands = any(isinstance(step.action, HostCommand | HostJob) for step in self.steps)
+        return get_kind(self.kind).writes or runs_commands
 
     def make_header(self) -> RunHeader:
         parameters = asdict(self.decision) | {"debug_pods": self.debug_pods}
@@ -404,19 +404,18 @@ class Procedure:
         """List the changes that a run has made so far, in the order in which they started."""
         steps = {step.key: step for step in self.steps}
         histories = history.steps
-        undone = {
+        undone_keys = {
             step.undoes for step in self.steps if step.key in histories and histories[step.key].succeeded
         }
         changes: list[StepChange] = []
         for key, step_history in list(histories.items()):
-            if not step_history.has_started or key not in steps or key in undone:
+            if not step_history.has_started or key not in steps or key in undone_keys:
                 continue
             step = steps[key]
-            changes.extend(
-                step.derive_changes(step_history)
-                if step.derive_changes
-                else filter_recorded_changes(step.changes or (), step_history)
-            )
+            if step.derive_changes:
+                changes.extend(step.derive_changes(step_history))
+            else:
+                changes.extend(filter_recorded_changes(step.changes or (), step_history))
         return tuple(changes)
 
 
@@ -437,11 +436,12 @@ WARNING_FACT: Final = "warning"
 
 
 def refuse_during_rollout(message: str) -> CheckResult:
-    """Return a precheck's temporary refusal for the time in which the etcd operator is rolling out."""
+    """Return a temporary refusal for a precheck, because the etcd operator is rolling out a change."""
     return CheckResult(False, message, {TEMPORARY_REFUSAL_FACT: True}, Refusal.ROLLOUT_RUNNING)
 
 
 def pass_with_warnings(message: str, *warnings: str) -> CheckResult:
     """Return a successful result whose message ends with the non-empty ``warnings``."""
     warning = " ".join(filter(None, warnings))
-    return CheckResult(True, f"{message} {warning}".strip(), {WARNING_FACT: warning} if warning else {})
+    facts = {WARNING_FACT: warning} if warning else {}
+    return CheckResult(True, f"{message} {warning}".strip(), facts)

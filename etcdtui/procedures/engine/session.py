@@ -21,6 +21,7 @@ from etcdtui.procedures.states import StepState, UserChoice
 
 T = TypeVar("T")
 MAX_OUTPUT_CHARS = 1024 * 1024  # of one command; the rest is not passed on
+PROMPT_WAIT_SECONDS = 3600.0  # one round of waiting; a prompt itself never times out
 
 log = logging.getLogger(__name__)
 
@@ -77,7 +78,10 @@ class RunSession:
         now: Callable[[], float],
         intervals: Intervals,
     ) -> None:
-        self.writer, self.history, self.mailbox, self.intervals = writer, history, mailbox, intervals
+        self.writer = writer
+        self.history = history
+        self.mailbox = mailbox
+        self.intervals = intervals
         self._emit, self._now = emit, now
         self._output_chars = 0
         self._step_started = time.monotonic()
@@ -86,7 +90,9 @@ class RunSession:
 
     def write_entry(self, kind: str, step: Step | None = None, **facts: Any) -> None:
         """Append an entry to the record. It is on disk when this returns. Raises JournalError."""
-        self.history.apply_entry(self.writer.write(self._now(), kind, step.key if step else "", **facts))
+        step_key = step.key if step else ""
+        entry = self.writer.write(self._now(), kind, step_key, **facts)
+        self.history.apply_entry(entry)
 
     def set_step_state(
         self,
@@ -109,17 +115,15 @@ class RunSession:
     def make_state_event(self, step: Step) -> StepChanged:
         """Return an event with the last recorded state of a step."""
         step_history = self.history.get_step(step.key)
-        not_needed, declined = (step_history.facts.get(name) is True for name in ("not_needed", "declined"))
-        state = step_history.state or StepState.PENDING
-        warning = str(step_history.facts.get(WARNING_FACT, ""))
+        facts = step_history.facts
         return StepChanged(
             step.key,
-            state,
+            step_history.state or StepState.PENDING,
             step_history.message,
-            not_needed=not_needed,
-            declined=declined,
-            warning=warning,
-            already_done=step_history.facts.get(ALREADY_DONE_FACT) is True,
+            not_needed=facts.get("not_needed") is True,
+            declined=facts.get("declined") is True,
+            warning=str(facts.get(WARNING_FACT, "")),
+            already_done=facts.get(ALREADY_DONE_FACT) is True,
         )
 
     def send_event(self, event: Event) -> None:
@@ -147,8 +151,18 @@ class RunSession:
             self.report_progress(step, "")
             return
         awaiting = f"{transfer.name}: {transfer.note}" if transfer.note else transfer.name
-        metrics = transfer.total, transfer.rate, transfer.seconds_left
-        self.send_event(Progress(step.key, self.elapsed, transfer.done, awaiting, *metrics, transfer.note))
+        self.send_event(
+            Progress(
+                step.key,
+                self.elapsed,
+                measured_bytes=transfer.done,
+                awaiting=awaiting,
+                total=transfer.total,
+                rate=transfer.rate,
+                seconds_left=transfer.seconds_left,
+                note=transfer.note,
+            )
+        )
 
     def report_output(self, step: Step, text: str, *, stderr: bool) -> None:
         if not text or self._output_chars > MAX_OUTPUT_CHARS:
@@ -237,7 +251,7 @@ class RunSession:
         """Ask a question and wait for a valid answer. Raises LeftRunning and CancelRequested."""
         self.show_prompt(step, state, message, choices, gate)
         while True:
-            answer = self.wait_for_answer(step, 3600.0)
+            answer = self.wait_for_answer(step, PROMPT_WAIT_SECONDS)
             if self.mailbox.is_cancel_requested:
                 raise CancelRequested
             if answer is not None and self.accept_answer(step, state, answer, choices):
@@ -258,7 +272,10 @@ class RunSession:
     def accept_answer(
         self, step: Step, state: StepState, answer: UserAnswer, choices: tuple[UserChoice, ...]
     ) -> bool:
-        """Record the answer and return True if it is a valid choice. If it needs a reason, ask for one."""
+        """Record the answer and return True if it is one of ``choices``.
+
+        Skipping a step or breaking a lock needs a reason. Without one, ask for it and return False.
+        """
         if answer.choice not in choices:
             return False
         if answer.choice in {UserChoice.SKIP, UserChoice.BREAK_LOCK} and not answer.text.strip():

@@ -65,7 +65,7 @@ def build_choices(step: Step, *leading: UserChoice) -> tuple[UserChoice, ...]:
 
 
 def raise_for_answer(answer: UserAnswer, ending: Ending, message: str) -> None:
-    """Raise the outcome that an answer asks for. For "keep waiting" and "go", simply return."""
+    """Raise the StepOutcome for RETRY, SKIP or STOP. For any other answer, simply return."""
     match answer.choice:
         case UserChoice.RETRY:
             raise Retry

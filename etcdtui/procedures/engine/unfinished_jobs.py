@@ -59,12 +59,9 @@ def describe_running_job(get_runner: RunnerLookup, unfinished_jobs: Sequence[Unf
     Raises Unreachable and its subclasses, CommandFailed.
     """
     for unfinished_job in unfinished_jobs:
-        if (
-            background_jobs.poll_job(
-                get_runner(unfinished_job.host), unfinished_job.job, timeout=QUERY_TIMEOUT
-            ).state
-            == "running"
-        ):
+        runner = get_runner(unfinished_job.host)
+        job_state = background_jobs.poll_job(runner, unfinished_job.job, timeout=QUERY_TIMEOUT)
+        if job_state.state == "running":
             return (
                 f"The command of “{unfinished_job.step}” is still running on {unfinished_job.host} as "
                 f"job {unfinished_job.job.id}."

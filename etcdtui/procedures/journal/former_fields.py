@@ -44,6 +44,7 @@ def add_former_fields(kind: str, parameters: Mapping[str, Any]) -> Document:
 
 
 def _derive_fields(kind: str, decision: Document) -> Document:
+    """Derive the parameters that schema 1 stored for this kind of procedure."""
     match kind:
         case "backup" | "bring":
             return _derive_paths(decision)
@@ -92,9 +93,15 @@ def _derive_offered_backup(decision: Document) -> Document:
 
 
 def _format_rules(rules: Document | None) -> str:
+    """Format retention rules as schema 1 stored them: JSON in which a rule looks like "last=3,days=7"."""
+
     def format_rule(rule: Document) -> str:
-        counts = {"last" if name == "count" else name: number for name, number in rule.items() if number}
-        return ",".join(f"{name}={str(number).removesuffix('.0')}" for name, number in counts.items())
+        parts: list[str] = []
+        for name, number in rule.items():
+            if number:
+                former_name = "last" if name == "count" else name
+                parts.append(f"{former_name}={str(number).removesuffix('.0')}")
+        return ",".join(parts)
 
     if rules is None:
         return ""
@@ -115,25 +122,30 @@ def _derive_move(move: Document | None) -> Document:
 
 
 def _derive_repair(decision: Document) -> Document:
+    """Derive a repair's schema 1 decision, in which the facts about the platform were nested."""
     platform = {name: decision[name] for name in _PLATFORM_FIELDS}
     for name in ("ours", "largest"):
         platform[name] = [[file["path"], file["size"]] for file in platform[name]]
     former = _omit_keys(decision, *platform) | {"platform": platform}
-    return {"decided": json.dumps(former | {"cause": decision["cause"].replace("-", " ")})}
+    former["cause"] = decision["cause"].replace("-", " ")
+    return {"decided": json.dumps(former)}
 
 
 def _derive_replacement(members: list[Document]) -> Document:
+    """Derive a replacement's schema 1 fields: those of the first member, and one decision per member."""
     first = members[0]
     target = msgspec.convert(first["target"], Member)
     fields = {"member": target.hex_id, "name": target.label, "case": first["case"]}
     for number, member in enumerate(members, 1):
-        fields["decided" if number == 1 else f"decided {number}"] = json.dumps(member, sort_keys=True)
+        key = "decided" if number == 1 else f"decided {number}"
+        fields[key] = json.dumps(member, sort_keys=True)
     if len(members) > 1:
         fields["together"] = " ".join(f"{member['target']['id']:x}" for member in members)
     return fields
 
 
 def _derive_restore(decision: Document) -> Document:
+    """Derive a restore's schema 1 fields, including its decision as JSON with the former field names."""
     former_names = {current: former for former, current in RENAMED_RESTORE_FIELDS.items()}
     former = {former_names.get(name, name): value for name, value in decision.items()}
     overrides = {"others": "as they are in the backup"}

@@ -28,11 +28,13 @@ RENAMED_RESTORE_FIELDS: Final = {
 
 def migrate_parameters(kind: str, old: LegacyParameters) -> Document:
     """Convert parameters from schema 1 to schema 2. A damaged record raises the usual parsing errors."""
+    # Schema 1 stored the debug pods as "host=node,host=node".
     pods = dict(pair.split("=") for pair in old.get("debug_pods", "").split(",") if pair)
     return _migrate_decision(kind, old) | {"debug_pods": pods}
 
 
 def _migrate_decision(kind: str, old: LegacyParameters) -> Document:
+    """Convert the schema 1 parameters of this kind of procedure into its schema 2 decision."""
     match kind:
         case "backup" | "bring":
             return _migrate_backup(old)
@@ -60,14 +62,14 @@ def _migrate_decision(kind: str, old: LegacyParameters) -> Document:
             return _migrate_repair(json.loads(old["decided"]))
         case "replace":
             first = json.loads(old["decided"])
-            others = [
-                json.loads(old[f"decided {index + 1}"]) for index in range(1, len(first.get("together", ())))
-            ]
+            member_count = len(first.get("together", ()))
+            others = [json.loads(old[f"decided {number}"]) for number in range(2, member_count + 1)]
             return {"members": [first, *others], **_migrate_offered_backup(old)}
         case "restore" | "quorum-restore":
             return _migrate_restore(old)
         case "restore-undone":
             undo = json.loads(old["undo"])
+            # Schema 1 stored a job's own fields next to its step and host; they are now nested under "job".
             undo["open"] = [{**job, "job": job} for job in undo.get("open", ())]
             field_name = "quorum" if undo.get("kind") == "quorum-restore" else "restore"
             return {"undo": undo, field_name: _migrate_restore(old)}
@@ -149,9 +151,12 @@ def parse_legacy_facts(message: str) -> Mapping[str, Any]:
     if revision := _REVISION_PATTERN.search(message):
         facts["revision"] = int("".join(char for char in revision[1] if char.isdigit()))
     if watch := _WATCH_PATTERN.match(message):
-        facts["answer"] = next(
-            (name for name, prefix in _WATCH_RESULT_PREFIXES.items() if watch[1].startswith(prefix)), None
-        )
+        watch_result = watch[1]
+        facts["answer"] = None
+        for name, prefix in _WATCH_RESULT_PREFIXES.items():
+            if watch_result.startswith(prefix):
+                facts["answer"] = name
+                break
     if message.startswith(_NO_DATA_PREFIX):
         facts["no_data"] = True
     if message.startswith(_NOT_NEEDED_PREFIX):

@@ -72,12 +72,18 @@ class ClusterJournal(Journal):
         return choose_wording(shlex.join(("etcdtui", *flags, *args)), format_cli_command(*args))
 
     def _resolve_cluster_name(self, run: RunRecord) -> RunRecord:
+        """Return the run under this cluster's name if it belongs to it, and else under its own cluster's.
+
+        A run under a former name is claimed as soon as its record shows that it is this cluster's.
+        """
         own_run = replace(run, cluster=self._config.name)
         assigned = self.read_assigned_clusters(run)
         if own_run.cluster in assigned:
             return own_run
-        if run.cluster == own_run.cluster and not (assigned and self._identify(run) is Origin.OTHER):
-            return own_run
+        if run.cluster == own_run.cluster:
+            belongs_to_other_cluster = bool(assigned) and self._identify(run) is Origin.OTHER
+            if not belongs_to_other_cluster:
+                return own_run
         if self.has_former_name(run) and self._identify(run) is Origin.THIS:
             self.claim(run)
             return own_run
@@ -120,7 +126,8 @@ def identify_run(run: RunRecord, members: MemberList | None) -> Origin:
 
 
 def _collect_evidence(run: RunRecord) -> tuple[set[int], set[str]]:
-    # rarely needed at startup
+    """Return the etcd IDs and the URLs in a run's decision. Both are empty if the record is damaged."""
+    # Imported late, because it is rarely needed at startup.
     from etcdtui.procedures.journal.migration import migrate_parameters
 
     try:
@@ -132,7 +139,7 @@ def _collect_evidence(run: RunRecord) -> tuple[set[int], set[str]]:
     ids: set[int] = set()
     urls: set[str] = set()
     for field, value in _iterate_leaves("", decision):
-        if field in _ID_FIELDS and type(value) is int and value:
+        if field in _ID_FIELDS and type(value) is int and value:  # isinstance would accept a bool
             ids.add(value)
         elif isinstance(value, str):
             urls.update(_URL_PATTERN.findall(value))
@@ -140,6 +147,7 @@ def _collect_evidence(run: RunRecord) -> tuple[set[int], set[str]]:
 
 
 def _iterate_leaves(field: str, value: Any) -> Iterator[tuple[str, Any]]:
+    """Yield each plain value in nested mappings and lists, with the name of the field that holds it."""
     if isinstance(value, Mapping):
         for name, inner in value.items():
             yield from _iterate_leaves(name, inner)

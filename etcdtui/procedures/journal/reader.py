@@ -107,13 +107,15 @@ class RunRecord:
     @property
     def last_message(self) -> str:
         """The final message, or else that of the last step. A question that was answered does not count."""
-        answered = set()
+        answered_steps: set[str] = set()
         for entry in reversed(self.entries):
-            message = entry.get_text("sentence") if entry.kind in {"finished", "state"} else ""
             if entry.kind == "answer":
-                answered.add(entry.step)
-            elif message and not (entry.step in answered and entry.get_text("state") == StepState.WAITING):
-                return message
+                answered_steps.add(entry.step)
+            elif entry.kind in {"finished", "state"}:
+                message = entry.get_text("sentence")
+                is_question = entry.get_text("state") == StepState.WAITING
+                if message and not (is_question and entry.step in answered_steps):
+                    return message
         return ""
 
     @property
@@ -147,9 +149,11 @@ class RunRecord:
         not be left half done.
         """
         step = self.last_step
+        has_failed = self.ending is Ending.FAILED and not self.abandon_reason
+        if not has_failed or step is None:
+            return False
         local_work_steps = {entry.step for entry in self.entries if entry.kind == "work"}
-        failed = self.ending is Ending.FAILED and not self.abandon_reason
-        return failed and step is not None and (step.key in local_work_steps or get_kind(self.kind).attended)
+        return step.key in local_work_steps or get_kind(self.kind).attended
 
     @property
     def is_half_done(self) -> bool:
@@ -213,14 +217,22 @@ def read_record(path: Path) -> RunRecord | None:
     header = next((candidate for candidate in entries if candidate.kind == "header"), None)
     if header is None:
         return None
-    latest = next(candidate for candidate in reversed(entries) if candidate.kind in {"header", "resumed"})
+    # The process that started or resumed the run most recently is the one that owns it.
+    last_start = next(candidate for candidate in reversed(entries) if candidate.kind in {"header", "resumed"})
     try:
         plan = msgspec.convert(header.facts, RunHeader)
-        who = msgspec.convert(latest.facts, OperatorProcess)
+        who = msgspec.convert(last_start.facts, OperatorProcess)
     except msgspec.ValidationError:
         return None
     return RunRecord(
-        *(path.stem, plan.procedure, plan.cluster, plan.title, plan.parameters, plan.steps, header.at, who),
+        id=path.stem,
+        kind=plan.procedure,
+        cluster=plan.cluster,
+        title=plan.title,
+        parameters=plan.parameters,
+        steps=plan.steps,
+        started_at=header.at,
+        who=who,
         version=header.get_text("version"),
         entries=tuple(entries),
         path=path,

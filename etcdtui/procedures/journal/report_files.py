@@ -10,13 +10,16 @@ from pathlib import Path
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.journal.reader import describe_os_error
 
+MAX_CLUSTER_NAME_CHARS = 60  # in a file name
+
 
 def save_report(
     directory: Path, cluster: str, text: str, now: float, *, report_kind: str = "incident", suffix: str = "md"
 ) -> Path:
     """Write ``text`` to a new file that only its owner can read, and return the path. Raises EtcdTuiError."""
-    stem = re.sub(r"[^A-Za-z0-9_-]+", "-", cluster)[:60].strip("-") or "cluster"
-    name = f"{stem}-{time.strftime('%Y%m%d-%H%M%S', time.localtime(now))}"
+    safe_cluster_name = re.sub(r"[^A-Za-z0-9_-]+", "-", cluster)[:MAX_CLUSTER_NAME_CHARS].strip("-")
+    timestamp = time.strftime("%Y%m%d-%H%M%S", time.localtime(now))
+    name = f"{safe_cluster_name or 'cluster'}-{timestamp}"
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         directory.chmod(0o700)

@@ -50,6 +50,8 @@ __all__ = [
 
 _RUN_ID_PATTERN = re.compile(r"^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$")
 _ASSIGNMENT_SUFFIX = ".cluster"
+_LOCK_ATTEMPTS = 4
+_LOCK_RETRY_INTERVAL = 0.05  # seconds
 _SECRET_PATTERN = re.compile(
     r"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)"
     r"|(?<=://)[^/\s:@]+:[^/\s@]+(?=@)"
@@ -77,9 +79,9 @@ class RecordWriter:
         self._fd = descriptor
 
     def write(self, timestamp: float, kind: str, step: str = "", **facts: Any) -> JournalEntry:
-        entry = JournalEntry(
-            self._run_id, timestamp, kind, step, {key: redact_secrets(value) for key, value in facts.items()}
-        )
+        """Append an entry with its secrets redacted, and return it."""
+        redacted_facts = {key: redact_secrets(value) for key, value in facts.items()}
+        entry = JournalEntry(self._run_id, timestamp, kind, step, redacted_facts)
         line: dict[str, Any] = {"at": round(timestamp, 3), "kind": kind}
         if step:
             line["step"] = step
@@ -90,7 +92,8 @@ class RecordWriter:
     def _append(self, data: bytes) -> None:
         try:
             while data:
-                data = data[os.write(self._fd, data) :]
+                written_bytes = os.write(self._fd, data)
+                data = data[written_bytes:]
             os.fsync(self._fd)
         except OSError as exc:
             raise _make_write_error(self.path, exc) from exc
@@ -123,6 +126,7 @@ class Journal:
             return self._open_or_resume(procedure, now)
 
     def _open_or_resume(self, procedure: RecordableProcedure, now: float) -> tuple[RecordWriter, RunRecord]:
+        """Open the record, and write a header if the run is new or a "resumed" entry if it is not."""
         path = self._get_record_path(procedure.id)
         who = get_current_process()
         writer = self._open_record(path, procedure.id)
@@ -171,9 +175,7 @@ class Journal:
         path = self._get_record_path(run_id)
         run = read_record(path)
         if run is None:
-            raise JournalError(
-                f"{path} is not the record of a procedure.", "Another program may have written it."
-            )
+            raise JournalError(f"{path} is not a valid journal file.", "Another program may have written it.")
         return self._resolve_cluster_name(run)
 
     def assign_clusters(self, run_id: str, *clusters: str) -> None:
@@ -219,8 +221,8 @@ class Journal:
 
     def iter_entries(self, cluster: str | None = None) -> Iterator[JournalEntry]:
         """Yield every entry of every run, oldest first."""
-        lines = [entry for run in self.list_runs(cluster) for entry in run.entries]
-        yield from sorted(lines, key=lambda entry: entry.at)
+        entries = [entry for run in self.list_runs(cluster) for entry in run.entries]
+        yield from sorted(entries, key=lambda entry: entry.at)
 
     def _list_record_files(self) -> list[Path]:
         try:
@@ -244,6 +246,10 @@ class Journal:
         return self.directory / f"{run_id}.jsonl"
 
     def _open_record(self, path: Path, run_id: str, *, create: bool = True) -> RecordWriter:
+        """Open a record for appending, and lock it.
+
+        Raises NotAllowed if another process holds the lock, and JournalError.
+        """
         try:
             if create:
                 self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -307,15 +313,16 @@ def _lock_record(descriptor: int) -> None:
 
     Nothing happens on a filesystem that does not support locks.
     """
-    for is_last_attempt in (False, False, False, True):
+    for attempt in range(1, _LOCK_ATTEMPTS + 1):
         try:
-            return fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return
         except BlockingIOError:
-            if is_last_attempt:
+            if attempt == _LOCK_ATTEMPTS:
                 raise
-            time.sleep(0.05)
+            time.sleep(_LOCK_RETRY_INTERVAL)
         except OSError:
-            return None
+            return
 
 
 def _sync_directory(directory: Path) -> None:

@@ -29,7 +29,8 @@ def check_control_plane_settled(
 
     The others follow etcd: the API servers get its new addresses, and a new node gets all their pods.
     """
-    result, view = check_etcd_settled(context, resource, deleted_secrets), context.view()
+    result = check_etcd_settled(context, resource, deleted_secrets)
+    view = context.view()
     operators = view.api.value.operators if view.api.value else ()
     progressing = [
         operator.name
@@ -49,15 +50,15 @@ def check_etcd_settled(
     if not rollout.is_complete:
         return CheckResult(False, rollout.description)
     api, view = context.get_api_client(), context.view()
-    voters = operator_activity.parse_voters(
-        read_optional_object(api, operator_activity.build_endpoints_path(rollout.latest))
-    )
+    endpoints = read_optional_object(api, operator_activity.build_endpoints_path(rollout.latest))
+    voters = operator_activity.parse_voters(endpoints)
     if is_revision_pending(view, voters):
         return CheckResult(False, "The operator has yet to create a revision for the current members.")
-    pending = _describe_pending_certificates(api, rollout, deleted_secrets) or _describe_unready_pods(
-        view, rollout
-    )
-    return CheckResult(not pending, pending or rollout.description)
+    if pending_certificates := _describe_pending_certificates(api, rollout, deleted_secrets):
+        return CheckResult(False, pending_certificates)
+    if unready_pods := _describe_unready_pods(view, rollout):
+        return CheckResult(False, unready_pods)
+    return CheckResult(True, rollout.description)
 
 
 def _describe_pending_certificates(
@@ -73,22 +74,19 @@ def _describe_pending_certificates(
     missing = [name for name, secret in secrets.items() if not secret]
     if missing:
         return f"The operator has yet to issue {join_with_and(missing)}. Another rollout will follow."
-    issue_times = [
-        created_at
-        for secret in secrets.values()
-        if (created_at := operator_activity.parse_creation_time(secret))
-    ]
+    creation_times = [operator_activity.parse_creation_time(secret) for secret in secrets.values()]
+    issue_times = [created_at for created_at in creation_times if created_at]
     if not issue_times:
         return ""
-    revision_created_at = operator_activity.parse_creation_time(
-        read_optional_object(api, operator_activity.build_revision_path(rollout.latest))
-    )
+    latest_revision = read_optional_object(api, operator_activity.build_revision_path(rollout.latest))
+    revision_created_at = operator_activity.parse_creation_time(latest_revision)
     if revision_created_at is not None and revision_created_at < max(issue_times):
         return "The operator has yet to create a revision with the new certificates."
     return ""
 
 
 def _describe_unready_pods(view: ClusterView, rollout: OperatorRollout) -> str:
+    """Say where etcd's usual pod is not ready yet, or that this is unknown. Return "" if all are ready."""
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return "The API is not responding, so the state of the pods is unknown."
@@ -105,7 +103,8 @@ def build_open_item_facts(view: ClusterView, *next_steps: str) -> dict[str, Any]
     The steps for the open items come before ``next_steps``.
     """
     items = list_open_items(view)
-    steps = [*dict.fromkeys(item.next_step for item in items), *next_steps]
+    item_steps = dict.fromkeys(item.next_step for item in items)  # without duplicates
+    steps = [*item_steps, *next_steps]
     facts: dict[str, Any] = {NEXT_STEPS_FACT: steps} if steps else {}
     if items:
         facts[INCOMPLETE_FACT] = join_with_and([item.state for item in items])

@@ -28,7 +28,7 @@ ROLLOUT_TIMEOUT = 3600.0  # seconds; every member is restarted, often several ti
 USUAL_ROLLOUT_SECONDS = 900.0
 # The operator renews its lease every 26 s, and its conditions were seen to lag by up to 100 s.
 STEADY_RENEWALS = 5
-# This long is enough instead if the lease is unreadable, or on a single node, where renewals are rare.
+# This many seconds suffice instead if the lease is unreadable, or on a single node, where renewals are rare.
 STEADY_SECONDS = 120.0
 MAX_CONDITIONS_SHOWN = 2
 
@@ -66,7 +66,8 @@ class OperatorWait:
         self._last_renewal: float | None = None
         self._has_lease = path == ETCD_PATH  # until the API says otherwise
         self._renewals = 0  # since the wait started or the API last failed
-        self._holds_since: tuple[int, float] | None = None  # in renewals, and in epoch seconds
+        # The renewal count and the epoch time at which the goal began to hold
+        self._holds_since: tuple[int, float] | None = None
 
     @property
     def is_operator_working(self) -> bool:
@@ -74,25 +75,32 @@ class OperatorWait:
         return self._renewals > 0 or not self._has_lease
 
     def as_goal(self, timeout: float = ROLLOUT_TIMEOUT) -> Goal:
-        alternatives = (
-            f"If there is no progress, read the operator's log: {LOG_COMMAND}"
-            if self._path == ETCD_PATH
-            else ""
-        )
-        return Goal(self, timeout, USUAL_ROLLOUT_SECONDS, alternatives)
+        """Return this check as the goal of a step."""
+        alternatives = ""
+        if self._path == ETCD_PATH:
+            alternatives = f"If there is no progress, read the operator's log: {LOG_COMMAND}"
+        return Goal(self, timeout, usual_seconds=USUAL_ROLLOUT_SECONDS, alternatives=alternatives)
 
     def __call__(self, context: StepContext) -> CheckResult:
+        """Poll once, and return whether the members and the operator's status have reached the goal."""
         members_result = self._check_members(context) if self._check_members else CheckResult(True, "")
         if self._goal is None and members_result.allowed:
             return members_result
         try:
             return self._evaluate_status(context, members_result)
         except EtcdTuiError as error:
-            self._last_renewal, self._renewals, self._holds_since = None, 0, None
+            # After an API failure the status may be outdated again, so start counting from the beginning.
+            self._last_renewal = None
+            self._renewals = 0
+            self._holds_since = None
             self._has_lease = self._path == ETCD_PATH
             return CheckResult(False, _join_messages(members_result.reason, error.message))
 
     def _evaluate_status(self, context: StepContext, members_result: CheckResult) -> CheckResult:
+        """Read the operator's status, and combine the result of the goal with ``members_result``.
+
+        The status does not count until the operator has renewed its lease during this wait.
+        """
         api = context.get_api_client()
         if self._path == ETCD_PATH:
             self._count_renewal(api)  # first, so that the status is not older than the renewal
@@ -121,6 +129,7 @@ class OperatorWait:
         self._last_renewal = renewal
 
     def _has_held_long_enough(self, now: float) -> bool:
+        """Return whether the goal has held for long enough that the operator could have started a rollout."""
         if self._holds_since is None:
             self._holds_since = (self._renewals, now)
         renewals_at_start, started_at = self._holds_since
@@ -139,6 +148,7 @@ def read_optional_object(api: KubernetesApi, path: str) -> Mapping[str, Any]:
 
 
 def _quote_conditions(resource: Mapping[str, Any]) -> str:
+    """Quote the operator's Degraded conditions that block a rollout, or else the first Degraded one."""
     degraded = [
         condition
         for condition in parse_conditions(dict(resource))
@@ -148,17 +158,18 @@ def _quote_conditions(resource: Mapping[str, Any]) -> str:
         condition for condition in degraded if condition.type.startswith(_BLOCKING_CONDITION_PREFIXES)
     ]
     selected = blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1]
-    return _join_messages(
-        *(
-            f"The operator reports {sanitize(condition.type, 60)}: "
-            f"{sanitize(condition.message, 150).rstrip('.')}."
-            for condition in selected
-        )
-    )
+    quotes: list[str] = []
+    for condition in selected:
+        message = sanitize(condition.message, 150).rstrip(".")
+        quotes.append(f"The operator reports {sanitize(condition.type, 60)}: {message}.")
+    return _join_messages(*quotes)
 
 
 def _suggest_next_step(view: ClusterView) -> str:
-    """Return the next step for the two obstacles that never clear by themselves, or ""."""
+    """Return advice if the rollout is stuck or the quorum guard blocks it, and "" otherwise.
+
+    Neither of these clears by itself.
+    """
     facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
     if facts is None:
         return ""
@@ -166,7 +177,7 @@ def _suggest_next_step(view: ClusterView) -> str:
         return f"For now {stuck_target.state}. {stuck_target.next_step}"
     health = assess_cluster_health(view)
     if health.expected_members and is_guard_blocking(facts, health):
-        return f"The quorum guard is blocking it. To turn the quorum guard off: {GUARD_OFF_COMMAND}"
+        return f"The quorum guard is blocking the rollout. To turn the quorum guard off: {GUARD_OFF_COMMAND}"
     return ""
 
 

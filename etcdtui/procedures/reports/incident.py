@@ -64,11 +64,11 @@ class Timeline:
         current = {finding.key: finding for finding in findings}
         for key, finding in self._active_findings.items():
             if key not in current:
-                self._add_event(FindingEvent(timestamp, False, finding))
+                self._add_event(FindingEvent(timestamp, appeared=False, finding=finding))
         for key, finding in current.items():
             previous = self._active_findings.get(key)
             if previous is None or previous.severity is not finding.severity:
-                self._add_event(FindingEvent(timestamp, True, finding))
+                self._add_event(FindingEvent(timestamp, appeared=True, finding=finding))
         self._active_findings = current
 
     def _add_event(self, event: FindingEvent) -> None:
@@ -110,13 +110,10 @@ def format_markdown(incident: Incident, runs: Iterable[RunRecord]) -> str:
 
 
 def _format_current_state(incident: Incident) -> Iterator[str]:
+    """Yield the section with the cluster's status, a table of its members, and the current findings."""
     view, health = incident.view, incident.health
-    yield from (
-        "## Current state",
-        "",
-        f"**{choose_status_label(health, incident.findings)[0]}.** {_escape_markdown(health.summary)}",
-        "",
-    )
+    status_label, _ = choose_status_label(health, incident.findings)
+    yield from ("## Current state", "", f"**{status_label}.** {_escape_markdown(health.summary)}", "")
     yield from (
         "| Member | ID | State | Role | Database / in use | Lag | etcd |",
         "|---|---|---|---|---|---|---|",
@@ -136,7 +133,8 @@ def _format_current_state(incident: Incident) -> Iterator[str]:
 
 def _format_member_row(row: MemberHealth, now: float) -> str:
     status = row.status
-    state = row.state.value + (f" for {duration}" if (duration := row.format_problem_duration(now)) else "")
+    duration = row.format_problem_duration(now)
+    state = f"{row.state.value} for {duration}" if duration else row.state.value
     cells = (
         row.member.label,
         row.member.hex_id,
@@ -150,6 +148,7 @@ def _format_member_row(row: MemberHealth, now: float) -> str:
 
 
 def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[str]:
+    """Yield the section with the chart, and a line for each time that a finding appeared or cleared."""
     yield from ("## Timeline", "")
     chart_lines = draw_chart(incident.events, runs, incident.since, incident.view.now)
     if chart_lines:
@@ -169,18 +168,12 @@ def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[
 
 
 def _format_metrics(incident: Incident) -> Iterator[str]:
-    """Yield the data of the graphs as tables."""
-    history, now = incident.view.history, incident.view.now
-    if (started_at := history.start_time) is None:
+    """Yield the section with the data of the graphs, as one table for each metric."""
+    history = incident.view.history
+    started_at = history.start_time
+    if started_at is None:
         return
-    period = next(
-        (
-            candidate
-            for candidate in METRIC_PERIODS_SECONDS
-            if now - started_at <= candidate * MAX_METRIC_ROWS
-        ),
-        METRIC_PERIODS_SECONDS[-1],
-    )
+    period = _choose_metric_period(incident.view.now - started_at)
     yield from ("## Metrics", "", f"Each row shows the highest values within {format_duration(period)}.", "")
     if history.events:
         yield from (
@@ -189,12 +182,10 @@ def _format_metrics(incident: Incident) -> Iterator[str]:
         )
         yield ""
     for metric in GraphMetric:
-        columns = {
-            name: {
-                timestamp // period * period: value for timestamp, value in find_peaks(series.points, period)
-            }
-            for name, series in history.select_series(metric, started_at).items()
-        }
+        columns = {}  # series name -> start of a period -> the highest value in it
+        for name, series in history.select_series(metric, started_at).items():
+            peaks = find_peaks(series.points, period)
+            columns[name] = {timestamp // period * period: value for timestamp, value in peaks}
         if not columns:
             continue
         limits = get_thresholds(metric, incident.health)
@@ -210,6 +201,14 @@ def _format_metrics(incident: Incident) -> Iterator[str]:
         yield ""
 
 
+def _choose_metric_period(duration: float) -> int:
+    """Return the seconds per row: the shortest period with which ``duration`` fits, or else the longest."""
+    for period in METRIC_PERIODS_SECONDS:
+        if duration <= period * MAX_METRIC_ROWS:
+            return period
+    return METRIC_PERIODS_SECONDS[-1]
+
+
 def _format_procedures(runs: Sequence[RunRecord], now: float) -> Iterator[str]:
     yield from ("## What was done", "")
     if not runs:
@@ -220,9 +219,10 @@ def _format_procedures(runs: Sequence[RunRecord], now: float) -> Iterator[str]:
 
 def _format_commands(commands: Sequence[CommandRecord]) -> Iterator[str]:
     yield from (f"## The last {format_count(len(commands), 'command')} on hosts", "")
-    yield from (
-        _make_code_block([_format_command(command) for command in commands]) if commands else ("None ran.",)
-    )
+    if commands:
+        yield from _make_code_block([_format_command(command) for command in commands])
+    else:
+        yield "None ran."
 
 
 def _format_command(command: CommandRecord) -> str:

@@ -33,26 +33,23 @@ def draw_chart(
     events: Sequence[FindingEvent], runs: Sequence[RunRecord], since: float, now: float
 ) -> list[str]:
     """Draw the chart from the first finding until now. Return no lines if there was no finding."""
-    spans = list(_list_finding_spans(events, now))[:MAX_CHART_ROWS]
-    if not spans:
+    finding_spans = list(_list_finding_spans(events, now))[:MAX_CHART_ROWS]
+    if not finding_spans:
         return []
-    chart_start = min([since, *(start for _, start, _ in spans)])
-    run_spans = [
-        (f"▸ {run.title}", run.started_at, run.updated_at) for run in runs if run.updated_at >= chart_start
-    ]
-    rows = [(label, max(start, chart_start), end, "━") for label, start, end in spans]
-    rows += [
-        (label, max(start, chart_start), end, "▬")
-        for label, start, end in reversed(run_spans[:MAX_CHART_ROWS])
-    ]
-    span = max(now - chart_start, 1.0)
-    return [
-        _draw_axis(chart_start, now),
-        *(
-            _draw_row(label, mark, start - chart_start, end - chart_start, span)
-            for label, start, end, mark in rows
-        ),
-    ]
+    first_finding_at = min(start for _, start, _ in finding_spans)
+    chart_start = min(since, first_finding_at)
+    chart_seconds = max(now - chart_start, 1.0)
+
+    def draw_span(label: str, mark: str, start: float, end: float) -> str:
+        start_offset = max(start, chart_start) - chart_start
+        return _draw_row(label, mark, start_offset, end - chart_start, chart_seconds)
+
+    lines = [_draw_axis(chart_start, now)]
+    lines += [draw_span(label, "━", start, end) for label, start, end in finding_spans]
+    charted_runs = [run for run in runs if run.updated_at >= chart_start][:MAX_CHART_ROWS]
+    for run in reversed(charted_runs):  # oldest first
+        lines.append(draw_span(f"▸ {run.title}", "▬", run.started_at, run.updated_at))
+    return lines
 
 
 def _list_finding_spans(events: Sequence[FindingEvent], now: float) -> Iterator[tuple[str, float, float]]:
@@ -60,7 +57,7 @@ def _list_finding_spans(events: Sequence[FindingEvent], now: float) -> Iterator[
 
     A finding that has dropped to mere advice counts as ended.
     """
-    open_spans: dict[str, int] = {}
+    open_spans: dict[str, int] = {}  # key of a finding -> index in ``spans``
     spans: list[tuple[str, float, float]] = []
     for event in events:
         key = event.finding.key
@@ -68,7 +65,8 @@ def _list_finding_spans(events: Sequence[FindingEvent], now: float) -> Iterator[
         if is_charted and key not in open_spans:
             open_spans[key] = len(spans)
             spans.append((event.finding.summary, event.at, now))
-        elif not is_charted and (index := open_spans.pop(key, None)) is not None:
+        elif not is_charted and key in open_spans:
+            index = open_spans.pop(key)
             label, started_at, _ = spans[index]
             spans[index] = (label, started_at, event.at)
     yield from spans
@@ -84,8 +82,9 @@ def _draw_axis(chart_start: float, now: float) -> str:
     return " " * (LABEL_WIDTH + 1) + first + middle.center(BAR_WIDTH - len(first) - len(last)) + last
 
 
-def _draw_row(label: str, mark: str, start: float, end: float, span: float) -> str:
-    first = min(BAR_WIDTH - 1, int(start / span * BAR_WIDTH))
-    last = min(BAR_WIDTH, max(first + 1, round(end / span * BAR_WIDTH)))
-    name = sanitize(label, LABEL_WIDTH)
-    return f"{name:<{LABEL_WIDTH}} {' ' * first}{mark * (last - first)}".rstrip()
+def _draw_row(label: str, mark: str, start: float, end: float, chart_seconds: float) -> str:
+    """Draw a label and a bar of at least one cell. ``start`` and ``end`` are seconds into the chart."""
+    start_cell = min(BAR_WIDTH - 1, int(start / chart_seconds * BAR_WIDTH))
+    end_cell = min(BAR_WIDTH, max(start_cell + 1, round(end / chart_seconds * BAR_WIDTH)))
+    bar = " " * start_cell + mark * (end_cell - start_cell)
+    return f"{sanitize(label, LABEL_WIDTH):<{LABEL_WIDTH}} {bar}".rstrip()

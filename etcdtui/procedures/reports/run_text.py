@@ -65,12 +65,12 @@ def format_run_details(run: RunRecord, *, read_only: bool = False) -> list[str]:
     who = f"{run.who.user}@{run.who.host}, process {run.who.pid}"
     state = describe_run_state(run)
     reason = run.abandon_reason if state == "abandoned" else run.last_message
+    state_text = f"{state}: {sanitize(reason, 2000)}" if reason else state
     lines = [
         f"{sanitize(run.title)}  [{run.id}]",
         f"  cluster {sanitize(run.cluster)}, started {_format_time(run.started_at, date=True)} by "
-        f"{sanitize(who)}, "
-        f"etcdtui {sanitize(run.version)}",
-        f"  {state}{': ' + sanitize(reason, 2000) if reason else ''}",
+        f"{sanitize(who)}, etcdtui {sanitize(run.version)}",
+        f"  {state_text}",
     ]
     lines += [
         f"  {sanitize(line, 1000)}" for line in change_report.format_change_report(run, read_only=read_only)
@@ -83,6 +83,7 @@ def format_run_details(run: RunRecord, *, read_only: bool = False) -> list[str]:
 
 
 def _format_entry(run: RunRecord, entry: JournalEntry) -> list[str]:
+    """Format one journal entry as lines that start with its time and the number of its step."""
     number = run.get_step_number(entry.step)
     step_prefix = f"{number}. " if number else ""
     prefix = f"  {_format_time(entry.at)}  {step_prefix}"
@@ -96,12 +97,10 @@ def _format_entry(run: RunRecord, entry: JournalEntry) -> list[str]:
             ]
         case "state":
             message = entry.get_text("sentence")
-            state = (
-                "skipped"
-                if read_step_facts(entry).get(ALREADY_DONE_FACT) is True
-                else entry.get_text("state")
-            )
-            return [f"{prefix}{state}{': ' + sanitize(message, 1000) if message else ''}"]
+            is_already_done = read_step_facts(entry).get(ALREADY_DONE_FACT) is True
+            state = "skipped" if is_already_done else entry.get_text("state")
+            details = f": {sanitize(message, 1000)}" if message else ""
+            return [f"{prefix}{state}{details}"]
         case "answer":
             text = entry.get_text("text")
             typed = f" “{sanitize(text)}”" if text else ""
