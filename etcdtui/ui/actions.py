@@ -61,6 +61,7 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
         if self.is_action_disabled(command.action):
             self.show_error(make_read_only_error(self.cluster.name, command.action))
         elif command.example_argument:
+            # Textual takes an action with arguments as (namespace, name, arguments).
             self.call_later(self.run_action, ("app", command.action, (argument,)))
         else:
             self.call_later(self.run_action, f"app.{command.action}")
@@ -132,11 +133,14 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
     def action_command_line(self) -> None:
         from etcdtui.ui.dialogs.command_line import CommandLineScreen
 
+        def run_typed_command(result: tuple[AppCommand, str] | None) -> None:
+            if result:
+                command, argument = result
+                self.run_command(command, argument)
+
         if not isinstance(self.screen, CommandLineScreen):
             allowed = [command for command in COMMANDS if not self.is_action_disabled(command.action)]
-            self.push_screen(
-                CommandLineScreen(allowed), lambda result: self.run_command(*result) if result else None
-            )
+            self.push_screen(CommandLineScreen(allowed), run_typed_command)
 
     async def action_back(self) -> None:
         if len(self.screen_stack) > 1:

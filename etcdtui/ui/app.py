@@ -86,12 +86,10 @@ class EtcdTui(AppActions):
         super().__init__(
             driver_class=driver_class or choose_terminal_driver(), ansi_color=None if colour else True
         )
-        self.cluster, self.procedures, self.collect_findings, self.clock = (
-            cluster,
-            procedures,
-            findings,
-            clock,
-        )
+        self.cluster = cluster
+        self.procedures = procedures
+        self.collect_findings = findings
+        self.clock = clock
         self.contexts = contexts
         self.register_theme(DEFAULT_THEME)
         if not os.environ.get("TEXTUAL_THEME"):
@@ -118,8 +116,9 @@ class EtcdTui(AppActions):
         self.call_after_refresh(self._start_monitoring)
 
     def _start_monitoring(self) -> None:
-        """Start the monitors and timers. This waits for the first frame, because imports and connections are
-        slow.
+        """Start the monitors and timers.
+
+        This is called after the first frame is drawn, because imports and connections are slow.
         """
         self.cluster.start(self._post_view_changed)
         self.update_state()
@@ -152,18 +151,18 @@ class EtcdTui(AppActions):
         self._change_posted = False
         if not self._update_scheduled:
             self._update_scheduled = True
-            self.set_timer(
-                max(UPDATE_DELAY_SECONDS, self._last_update_at + MIN_UPDATE_INTERVAL - self.clock()),
-                self.update_state,
-            )
+            seconds_until_allowed = self._last_update_at + MIN_UPDATE_INTERVAL - self.clock()
+            self.set_timer(max(UPDATE_DELAY_SECONDS, seconds_until_allowed), self.update_state)
 
     def _update_if_stale(self) -> None:
         """Update the screen so that ages keep counting, unless a change has just updated it."""
+        # A little less than a whole tick, so that an update made by the previous tick counts as stale.
         if self.clock() - self._last_update_at > 0.9 * self._tick_interval:
             self.update_state()
 
     def update_state(self) -> None:
-        self._update_scheduled, self._last_update_at = False, self.clock()
+        self._update_scheduled = False
+        self._last_update_at = self.clock()
         if not self.screen_stack:
             return  # the app is closing
         current_state = self.read_current_state()
@@ -171,9 +170,10 @@ class EtcdTui(AppActions):
             self.extend_timeline(current_state.view.now, current_state.findings)
         if self._paused_since is None or self.state is None:
             self.state = current_state
-        else:
+        else:  # paused: keep the old state, and only count the time
             self.state = replace(self.state, paused_seconds=self.clock() - self._paused_since)
-        view, paused_seconds = self.state.view, self.state.paused_seconds or 0.0
+        view = self.state.view
+        paused_seconds = self.state.paused_seconds or 0.0
         self.state = replace(self.state, marks=self.marks.judge_all(view, view.now + paused_seconds))
         self.diagnose_marked_members()
         self._update_visible_screens()
@@ -197,7 +197,7 @@ class EtcdTui(AppActions):
             if not self.controller.is_own_lock_finding(finding)
         ]
         findings = add_host_key_steps(visible_findings, self.cluster.unknown_host_keys())
-        return ScreenState(view, health, findings, None, self.cluster.read_only)
+        return ScreenState(view, health, findings, read_only=self.cluster.read_only)
 
     def action_pause(self) -> None:
         """Pause or resume the screen."""
@@ -225,7 +225,7 @@ class EtcdTui(AppActions):
         )
 
     def _repaint_all(self) -> None:
-        self.get_css_variables()
+        self.get_css_variables()  # as a side effect, updates theme_variables for the palette
         self.palette = self._make_palette()
         for screen in self.screen_stack:
             screen.refresh()
@@ -233,7 +233,10 @@ class EtcdTui(AppActions):
                 widget.refresh()
 
     async def on_event(self, event: events.Event) -> None:
-        """Drop input that reaches a newly opened dialog, because it was meant for the previous screen."""
+        """Drop keys that reach a newly opened dialog, record the target of others, and clean pasted text.
+
+        The dropped keys were meant for the previous screen.
+        """
         if isinstance(event, events.Key | events.Paste) and not event.is_forwarded:
             if (
                 self.screen_stack
@@ -248,6 +251,7 @@ class EtcdTui(AppActions):
         await super().on_event(event)
 
     def on_key(self, event: events.Key) -> None:
+        """Forward a key that was typed ahead to its input field, or explain why the key is disabled."""
         field = self.focused if isinstance(self.focused, Input) else getattr(self.screen, "field", None)
         if self._type_ahead.forward_to_field(event, field):
             event.prevent_default()  # Textual's own handler would search for a binding
@@ -268,6 +272,7 @@ class EtcdTui(AppActions):
     @on(FindingChosen)
     @on(LatencyChosen)
     def _open_details(self, event: DetailsRequest) -> None:
+        """Open the page for the chosen member, finding or latencies, or the prompt for a host key."""
         from etcdtui.ui.members.details import choose_document_builder
         from etcdtui.ui.members.screen import MemberScreen
 

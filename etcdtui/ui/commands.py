@@ -37,11 +37,13 @@ COMMANDS = (
         "fix", "fix", "Repair this member in place; shows the plan first", "F", changes_cluster=True,
         example_argument="masternode3", acts_on_member=True,
     ),
-    AppCommand("logs", "logs", "Show this "
-    "member's last log lines", "l", example_argument="masternode3", acts_on_member=True),
     AppCommand(
-        "details", "details", "Show all details of this "
-        "member", "d", example_argument="masternode3", acts_on_member=True,
+        "logs", "logs", "Show this member's last log lines", "l", example_argument="masternode3",
+        acts_on_member=True,
+    ),
+    AppCommand(
+        "details", "details", "Show all details of this member", "d", example_argument="masternode3",
+        acts_on_member=True,
     ),
     AppCommand(
         "mark", "mark", "Mark a member for replacement, or unmark it", "x,space", "Mark",
@@ -114,8 +116,10 @@ COMMANDS = (
         aliases=("incident",),
     ),
     AppCommand("log", "log", "Show the commands that ran on the hosts", "at", aliases=("audit",)),
-    AppCommand("ctx", "context", "List the clusters, "
-    "or switch to one", aliases=("contexts",), example_argument="prod"),
+    AppCommand(
+        "ctx", "context", "List the clusters, or switch to one", aliases=("contexts",),
+        example_argument="prod",
+    ),
     AppCommand("trust", "trust", "Review unknown SSH host keys"),
     AppCommand("pause", "pause", "Pause the screen; data is still collected", "p"),
     AppCommand("refresh", "refresh_now", "Refresh everything now", "r", aliases=("r",)),
@@ -188,8 +192,5 @@ def _find_similar_command(typed: str, commands: Sequence[AppCommand]) -> AppComm
         for command in commands
     }
     best = max(similarity, key=lambda command: similarity[command])
-    return (
-        best
-        if similarity[best] >= (MIN_WRITE_SIMILARITY if best.changes_cluster else MIN_SIMILARITY)
-        else None
-    )
+    min_similarity = MIN_WRITE_SIMILARITY if best.changes_cluster else MIN_SIMILARITY
+    return best if similarity[best] >= min_similarity else None

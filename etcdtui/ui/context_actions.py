@@ -19,7 +19,10 @@ class ContextActions(BaseApp):
     next_context: str | None = None
 
     def action_context(self, name: str | None = "") -> None:
-        """Switch to this cluster; without a name, list all."""
+        """Switch to this cluster.
+
+        An empty name lists all clusters. None means that the user closed that list without choosing.
+        """
         contexts = self.contexts
         if name is None or self._refuse_switch_if_running():
             return
@@ -41,9 +44,9 @@ class ContextActions(BaseApp):
         from etcdtui.ui.dialogs.menu import MenuScreen
 
         if not self.is_user_busy:
-            self.push_screen(
-                MenuScreen("Switch cluster", ("NAME", "SOURCE"), *entries_and_errors), self.action_context
-            )
+            entries, errors = entries_and_errors
+            menu = MenuScreen("Switch cluster", ("NAME", "SOURCE"), entries, errors)
+            self.push_screen(menu, self.action_context)
 
     def _exit_to_switch(self, name: str) -> None:
         # Meanwhile the user may have quit, or started a procedure.
@@ -56,7 +59,7 @@ class ContextActions(BaseApp):
         run = self.controller.run
         if run is None or not run.is_running:
             return False
-        key = "m" if self.cluster.read_only else "b"
+        key = "m" if self.cluster.read_only else "b"  # the key that reopens the run's screen
         self.show_error(
             NotAllowed(
                 f"Cannot switch clusters: “{run.procedure.title}” is running on {self.cluster.name}.",

@@ -24,8 +24,10 @@ def make_finding_entry(finding: Finding) -> ListEntry:
 def render_full_finding(finding: Finding) -> list[Paragraph]:
     """Render a finding with its evidence and related alert, followed by the next step."""
     summary, *next_step = make_finding_entry(finding).paragraphs
-    evidence = Paragraph((("  ", Role.PLAIN), (sanitize(finding.evidence, 2000), Role.MUTED)), 2)
-    return [summary, *([evidence] if finding.evidence else []), *render_related_alert(finding), *next_step]
+    paragraphs = [summary]
+    if finding.evidence:
+        paragraphs.append(Paragraph((("  ", Role.PLAIN), (sanitize(finding.evidence, 2000), Role.MUTED)), 2))
+    return [*paragraphs, *render_related_alert(finding), *next_step]
 
 
 def render_related_alert(finding: Finding) -> list[Paragraph]:

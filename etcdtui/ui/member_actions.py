@@ -8,7 +8,7 @@ from functools import partial
 
 from textual import on
 
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.procedures.engine.procedure import Procedure
@@ -78,16 +78,17 @@ class MemberActions(BaseApp):
     def action_details(self, member_name: str = "") -> None:
         self._open_member(member_name, "details")
 
-    def _open_member(self, member_name: str, part: str) -> None:
+    def _open_member(self, member_name: str, tab: str) -> None:
         from etcdtui.ui.members.screen import MemberScreen, MemberTab
 
-        row, current_screen = self._resolve_member(member_name), self.screen
+        row = self._resolve_member(member_name)
+        current_screen = self.screen
         if row is None or self.state is None:
             return
         if isinstance(current_screen, MemberScreen) and current_screen.member_id == row.member.id:
-            current_screen.switch_to_tab(MemberTab(part))
+            current_screen.switch_to_tab(MemberTab(tab))
         else:
-            self.push_screen(MemberScreen(row.member.id, self.state, MemberTab(part)))
+            self.push_screen(MemberScreen(row.member.id, self.state, MemberTab(tab)))
 
     @on(ReplaceRequested)
     def _mark_and_plan_replacement(self, event: ReplaceRequested) -> None:
@@ -103,36 +104,36 @@ class MemberActions(BaseApp):
     def action_mark(self, member_name: str = "") -> None:
         row = self._resolve_member(member_name)
         if row is not None and not row.member.listed:  # marks use the ID, which is unknown
-            self.show_error(
-                NotAllowed("The member list is not known yet.", "Wait a few seconds, then mark it.")
-            )
+            self.show_error(NotAllowed("The member list is not known yet.", "Try again in a few seconds."))
         elif row is not None:
             self.marks.toggle(row.member.id, row.member.label)
             self.update_state()
 
     def diagnose_marked_members(self) -> None:
-        """Probe the marked members that are due. A failed one may only need a restart, which its verdict
-        says.
+        """Probe the marked members that are due for it.
+
+        A failed member may only need a restart, and the probe lets its verdict say so.
         """
         if self.state is None:
             return
-        from etcdtui.model.cluster.probe import MemberProbeResult
-
         for member_id in self.marks.claim_due_probes(self.state.marks, self.clock()):
             run_in_background(
                 self,
                 partial(self.cluster.probe_member, member_id, lambda probe: None),
                 partial(self._record_probe, member_id),
-                # The verdict then uses only what the view shows.
-                lambda error, probed_id=member_id: self._record_probe(
-                    probed_id, MemberProbeResult(duration=0.0)
-                ),  # type: ignore[misc]
+                partial(self._record_failed_probe, member_id),
                 name="examine",
             )
 
     def _record_probe(self, member_id: int, probe: MemberProbeResult) -> None:
         self.marks.record_probe(member_id, probe)
         self.update_state()
+
+    def _record_failed_probe(self, member_id: int, error: EtcdTuiError) -> None:
+        """Record an empty result, so that the verdict uses only what the view shows."""
+        from etcdtui.model.cluster.probe import MemberProbeResult
+
+        self._record_probe(member_id, MemberProbeResult(duration=0.0))
 
     def action_marks(self) -> None:
         self.push_screen(DocumentScreen(make_marks_document))
@@ -145,20 +146,20 @@ class MemberActions(BaseApp):
                 NotAllowed("No member is marked.", "Press x on the failed member to mark it first.")
             )
             return
-        self._plan_replacement(marks[0].member_id)
+        self._plan_replacement(marks[0].member_id)  # marks are in the order of removal
 
     def _plan_replacement(self, member_id: int) -> None:
         """Plan the replacement of this marked member, and of the others after it."""
         all_marks = self.state.marks if self.state is not None else ()
-        marks = sorted(all_marks, key=lambda mark: mark.member_id != member_id)
+        marks = sorted(all_marks, key=lambda mark: mark.member_id != member_id)  # this member first
         if not marks:
             return  # the member has left the cluster, and the user was already notified
 
         def add_waiting_note(procedure: Procedure) -> Procedure:
             planned_ids = {decision.target.id for decision in procedure.decision.members}
-            hint = describe_waiting_members(
-                (marks[0], *(mark for mark in marks[1:] if mark.member_id not in planned_ids))
-            )
+            first_mark, *other_marks = marks
+            waiting_marks = [mark for mark in other_marks if mark.member_id not in planned_ids]
+            hint = describe_waiting_members((first_mark, *waiting_marks))
             return replace(procedure, reasons=(*procedure.reasons, hint)) if hint else procedure
 
         marked_ids = tuple(mark.member_id for mark in marks)
@@ -170,27 +171,23 @@ class MemberActions(BaseApp):
         """Return the member with this name or ID, or the default member. Show an error if there is none."""
         member_name = member_name.strip()
         rows = self.state.health.members if self.state is not None else ()
+        if not member_name:
+            default_member = self._find_default_member(rows)
+            if default_member is None:
+                self.show_error(NotAllowed("No member is known yet.", "Wait until the members are shown."))
+            return default_member
         matches = [
-            candidate
-            for candidate in rows
-            if member_name
-            and member_name in {candidate.member.label, candidate.member.name, candidate.member.hex_id}
+            row for row in rows if member_name in {row.member.label, row.member.name, row.member.hex_id}
         ]
         if len(matches) == 1:
-            row: MemberHealth | None = matches[0]
-        elif member_name:
-            row = None
-        else:
-            row = self._find_default_member(rows)
-        if row is None and member_name:
-            names = ", ".join(sanitize(candidate.member.label, 60) for candidate in rows)
-            hint = f"The members are {names}." if names else ""
-            self.show_error(NotAllowed(f"No member is called {member_name[:100]!r}.", hint))
-        elif row is None:
-            self.show_error(NotAllowed("No member is known yet.", "Wait until the members are shown."))
-        return row
+            return matches[0]
+        names = ", ".join(sanitize(row.member.label, 60) for row in rows)
+        hint = f"The members are {names}." if names else ""
+        self.show_error(NotAllowed(f"No member is called {member_name[:100]!r}.", hint))
+        return None
 
     def _find_default_member(self, rows: Sequence[MemberHealth]) -> MemberHealth | None:
+        """Return the member whose page is open, or else the one under the dashboard's cursor."""
         page_member_id = getattr(self.screen, "member_id", None)  # only a member's page has one
         row = next((row for row in rows if row.member.id == page_member_id), None)
         if row is None:

@@ -22,5 +22,6 @@ def make_read_only_error(cluster_name: str, action: str) -> NotAllowed:
     help_text = next(
         (command.help for command in COMMANDS if command.action == action.removeprefix("app.")), ""
     )
-    detail = f" Disabled: {help_text[:1].lower()}{help_text[1:]}." if help_text else ""
+    lowercase_help = help_text[:1].lower() + help_text[1:]
+    detail = f" Disabled: {lowercase_help}." if help_text else ""
     return NotAllowed(f"{cluster_name} is open read-only.{detail}", READ_ONLY_HINT, code=Refusal.READ_ONLY)

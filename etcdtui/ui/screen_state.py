@@ -46,11 +46,9 @@ class ScreenState:
     @property
     def paused_badge(self) -> Line:
         """The PAUSED badge for page titles. It is empty unless the screen is paused."""
-        return (
-            ()
-            if self.paused_seconds is None
-            else ((" ", Role.PLAIN), (f" PAUSED {format_duration(self.paused_seconds)} ", Role.NOTICE))
-        )
+        if self.paused_seconds is None:
+            return ()
+        return (" ", Role.PLAIN), (f" PAUSED {format_duration(self.paused_seconds)} ", Role.NOTICE)
 
 
 @runtime_checkable

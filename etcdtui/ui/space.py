@@ -48,9 +48,8 @@ class SpaceScreen(ReadingPage):
         cluster = self.app.cluster
 
         def measure(progress: ReadProgress) -> SpaceReport:
-            return add_growth_since_last_backup(
-                build_cluster_report(cluster, progress), cluster.view(), progress
-            )
+            report = build_cluster_report(cluster, progress)
+            return add_growth_since_last_backup(report, cluster.view(), progress)
 
         self._measure_task = self.start_task(measure, "space")
         self.show_results()
@@ -59,13 +58,14 @@ class SpaceScreen(ReadingPage):
         copy_text(self, self.body.text, "The whole text.")
 
     def show_results(self) -> None:
-        if self._measure_task is not None:
-            report = self._measure_task.result
-            self.body.set_paragraphs(
-                _render_report(report)
-                if report
-                else self._measure_task.render_failure() or [Paragraph(muted_line(WAITING_MESSAGE))]
-            )
+        task = self._measure_task
+        if task is None:
+            return
+        if task.result:
+            paragraphs = _render_report(task.result)
+        else:
+            paragraphs = task.render_failure() or [Paragraph(muted_line(WAITING_MESSAGE))]
+        self.body.set_paragraphs(paragraphs)
 
 
 def _render_report(report: SpaceReport) -> list[Paragraph]:

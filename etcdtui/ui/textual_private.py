@@ -33,7 +33,8 @@ def copy_as_forwarded(key: events.Key) -> events.Key:
 
 
 def refresh_scrollbars(view: ScrollView) -> None:
-    """Update the scrollbars after the virtual size has changed. Textual does so only when a widget is
-    resized.
+    """Update the scrollbars after the virtual size has changed.
+
+    Textual does so only when a widget is resized.
     """
     view._refresh_scrollbars()

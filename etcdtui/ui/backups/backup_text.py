@@ -47,7 +47,7 @@ def render_details(view: ClusterView, backup: Backup) -> list[Paragraph]:
     manifest = backup.manifest
     if manifest is not None:
         paragraphs += [*_render_identity(view, manifest), *_render_versions(view, manifest)]
-    paragraphs += [*make_heading("Copies", format_count(len(backup.location_labels), "location"))]
+    paragraphs += make_heading("Copies", format_count(len(backup.location_labels), "location"))
     for copy in backup.copies:
         paragraphs += _render_copy(copy)
     if manifest is not None:
@@ -66,16 +66,8 @@ def render_checks(results: Sequence[Check]) -> list[Paragraph]:
     for check in results:
         symbol, role = OUTCOME_SYMBOLS[check.outcome]
         name = fit_to_width(sanitize(check.name, TITLE_WIDTH - 3), TITLE_WIDTH - 2)
-        paragraphs.append(
-            Paragraph(
-                (
-                    (f"{symbol} ", role),
-                    (name, Role.MUTED),
-                    (sanitize(check.message), _choose_text_role(role)),
-                ),
-                TITLE_WIDTH,
-            )
-        )
+        line = ((f"{symbol} ", role), (name, Role.MUTED), (sanitize(check.message), _choose_text_role(role)))
+        paragraphs.append(Paragraph(line, TITLE_WIDTH))
         paragraphs += [
             Paragraph(((" " * TITLE_WIDTH, Role.PLAIN), (sanitize(detail), Role.MUTED)), TITLE_WIDTH)
             for detail in check.details
@@ -92,7 +84,7 @@ def render_reverification(verification: Reverification, cluster_version: Cluster
     else:
         verdicts.append("The resources archive is missing, so this is not a backup.")
     paragraphs = [Paragraph(((symbol, role), (sanitize(" ".join(verdicts), 1000), role)), 2)]
-    if not all_passed(verification.manifest_checks) and verification.manifest_checks:
+    if verification.manifest_checks and not all_passed(verification.manifest_checks):
         advice = "Do not restore from this copy: it differs from the backup that was verified."
         paragraphs.append(Paragraph((("→ ", Role.KEY), (advice, Role.PLAIN)), 2))
     facts = verification.snapshot.facts
@@ -134,14 +126,8 @@ def _render_tallies(title: str, tallies: Sequence[Tally]) -> Iterator[Paragraph]
         name = "  " + fit_to_width(sanitize(tally.name) or "–", NAME_COLUMN_WIDTH - 2)
         yield Paragraph(((name, Role.PLAIN), (tally.formatted_numbers, Role.PLAIN)))
     if remainder is not None:
-        yield Paragraph(
-            (
-                (
-                    f"  {fit_to_width(remainder.name, NAME_COLUMN_WIDTH - 2)}{remainder.formatted_numbers}",
-                    Role.MUTED,
-                ),
-            )
-        )
+        name = "  " + fit_to_width(remainder.name, NAME_COLUMN_WIDTH - 2)
+        yield Paragraph(((name + remainder.formatted_numbers, Role.MUTED),))
 
 
 def _format_verify_hint(view: ClusterView, backup: Backup) -> str:
@@ -153,6 +139,8 @@ def _format_verify_hint(view: ClusterView, backup: Backup) -> str:
 
 
 def _render_warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
+    """Render a warning for each reason why the backup may be unusable, outdated or at risk of loss."""
+
     def make_warning(text: str, role: Role = Role.WARN) -> Paragraph:
         return Paragraph((("✗ " if role is Role.BAD else "▲ ", role), (text, Role.PLAIN)), 2)
 
@@ -176,7 +164,7 @@ def _render_warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
     elif backup.is_pre_restore:
         yield make_warning("It was taken just before a restore, without checking the operators.", Role.PLAIN)
     elif backup.dirty:
-        yield make_warning("The script marked it as possibly dirty: pods were changing while it was taken.")
+        yield make_warning("The backup script marked it as possibly dirty: pods were changing at the time.")
     if backup.is_complete and all(copy.location.is_on_cluster for copy in backup.copies):
         yield make_warning("It is stored only on the cluster and would be lost with it.")
     elif is_verified and not backup.is_off_cluster:
@@ -192,47 +180,45 @@ def _render_warnings(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
 
 
 def _render_time_and_size(view: ClusterView, backup: Backup) -> Iterator[Paragraph]:
-    taken, manifest = backup.taken_at, backup.manifest
+    taken_at = backup.taken_at
+    manifest = backup.manifest
     age_seconds = backup.age(view.now)
-    ago = (
-        f"{format_duration(age_seconds)} ago"
-        if age_seconds is not None
-        else "in the future according to this machine's clock"
-    )
-    moment = sanitize(backup.stamp, 40) if taken is None else f"{_format_datetime(taken)}, {ago}"
+    if age_seconds is not None:
+        age_text = f"{format_duration(age_seconds)} ago"
+    else:
+        age_text = "in the future according to this machine's clock"
+    moment = sanitize(backup.stamp, 40) if taken_at is None else f"{_format_datetime(taken_at)}, {age_text}"
     guess_note = "" if backup.backup_time is None or backup.backup_time.certain else ", judging by its name"
     yield make_titled_row("Taken", moment + guess_note)
     if manifest is not None:
-        source = " as ".join(
-            dict.fromkeys(sanitize(name, 60) for name in (manifest.member, manifest.host) if name)
-        )
+        names = [sanitize(name, 60) for name in (manifest.member, manifest.host) if name]
+        source = " as ".join(dict.fromkeys(names))  # only one name if the member and its host share it
         yield make_titled_row("Taken on", source or "–")
     yield make_titled_row("Size", f"{format_size(backup.size)}  ({format_number(backup.size)} bytes)")
 
 
 def _render_identity(view: ClusterView, manifest: Manifest) -> Iterator[Paragraph]:
+    """Render the backup's revision, how far it is behind the cluster, and which cluster it is from."""
     origin = identify_origin(manifest, get_cluster_identity(view))
     yield make_titled_row(
         "Revision", f"{format_number(manifest.revision)}, {format_number(manifest.live_keys)} live keys"
     )
     if not origin.is_foreign:  # revisions of different clusters are not comparable
-        live_revisions = [
-            status.revision
-            for endpoint in view.endpoints
-            if (status := endpoint.status.value) is not None and status.revision
-        ]
+        statuses = [endpoint.status.value for endpoint in view.endpoints]
+        live_revisions = [status.revision for status in statuses if status is not None and status.revision]
         gap = (
             describe_revision_lag(manifest.revision, max(live_revisions))
             if live_revisions
             else "The live revision is not known."
         )
         yield make_titled_row("", gap, Role.MUTED)
-    yield make_titled_row(
-        "Identity", sanitize(origin.evidence, 1000), Role.PLAIN if origin.is_foreign is False else Role.WARN
-    )
+    # is_foreign is None if the origin is unknown, which also deserves a warning.
+    identity_role = Role.PLAIN if origin.is_foreign is False else Role.WARN
+    yield make_titled_row("Identity", sanitize(origin.evidence, 1000), identity_role)
     former_name = f"named {sanitize(manifest.cluster, 60)} at the time" if manifest.cluster else ""
-    ids = [f"etcd {manifest.cluster_id}" if manifest.cluster_id else "", sanitize(manifest.openshift_id, 60)]
-    yield make_titled_row("", ", ".join(part for part in (former_name, *ids) if part), Role.MUTED)
+    etcd_id = f"etcd {manifest.cluster_id}" if manifest.cluster_id else ""
+    parts = (former_name, etcd_id, sanitize(manifest.openshift_id, 60))
+    yield make_titled_row("", ", ".join(part for part in parts if part), Role.MUTED)
 
 
 def _render_versions(view: ClusterView, manifest: Manifest) -> Iterator[Paragraph]:
@@ -253,6 +239,7 @@ def _render_versions(view: ClusterView, manifest: Manifest) -> Iterator[Paragrap
 
 
 def _render_copy(copy: BackupCopy) -> Iterator[Paragraph]:
+    """Render a copy's location and status, then its directory and files."""
     text, role = format_copy_status(copy)
     location_label = (
         fit_to_width(sanitize(copy.location.label, 100), TITLE_WIDTH)
@@ -268,12 +255,8 @@ def _render_copy(copy: BackupCopy) -> Iterator[Paragraph]:
             "",
             f"{sanitize(copy.get_stored_name(file), 200)}  "
             f"{format_size(file.size)}{mode}{permissions_warning}",
-            _choose_permissions_role(permissions_warning),
+            Role.WARN if permissions_warning else Role.PLAIN,
         )
-
-
-def _choose_permissions_role(permissions_warning: str) -> Role:
-    return Role.WARN if permissions_warning else Role.PLAIN
 
 
 def _choose_text_role(role: Role) -> Role:

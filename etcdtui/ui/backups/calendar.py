@@ -9,11 +9,10 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 
 CALENDAR_DAYS = 30
-OFF_CLUSTER_SYMBOL, OTHER_BACKUP_SYMBOL, NO_BACKUP_SYMBOL = (
-    ("✓", Role.GOOD),
-    ("▲", Role.WARN),
-    ("·", Role.MUTED),
-)
+MIN_VISIBLE_DAYS = 7
+OFF_CLUSTER_SYMBOL = ("✓", Role.GOOD)
+OTHER_BACKUP_SYMBOL = ("▲", Role.WARN)
+NO_BACKUP_SYMBOL = ("·", Role.MUTED)
 LEGEND: Line = (
     ("   ✓", Role.GOOD), (" off the cluster  ", Role.MUTED),
     ("▲", Role.WARN), (" other  ", Role.MUTED),
@@ -50,5 +49,7 @@ def rate_backups_by_day(
 def render_calendar_line(days: Sequence[Span], width: int) -> Line:
     """Render as many days as fit beside the legend."""
     legend_width = sum(len(text) for text, _ in LEGEND)
-    visible_days = days[-max(7, min(CALENDAR_DAYS, width - legend_width - len("  30 days ") - 1)) :]
+    available_width = width - legend_width - len("  30 days ") - 1
+    day_count = max(MIN_VISIBLE_DAYS, min(CALENDAR_DAYS, available_width))
+    visible_days = days[-day_count:]
     return (f"  {len(visible_days)} days ", Role.MUTED), *visible_days, *LEGEND

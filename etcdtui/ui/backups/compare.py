@@ -171,11 +171,10 @@ class CompareScreen(RecoveryPage):
 
     def on_mount(self) -> None:
         self.filter_input.display = self.objects.display = False
-        after = (
-            format_backup_time(self._after)
-            if self._after
-            else f"{sanitize(self.app.cluster.name, 60)} as it is now"
-        )
+        if self._after:
+            after = format_backup_time(self._after)
+        else:
+            after = f"{sanitize(self.app.cluster.name, 60)} as it is now"
         self.title_bar.set_line(
             (("Compare  ", Role.STRONG), (f"{format_backup_time(self._before)} → {after}", Role.PLAIN))
         )
@@ -202,18 +201,15 @@ class CompareScreen(RecoveryPage):
     def _find_recoverable(self) -> Sequence[ObjectDifference]:
         """Return the selected object if the backup has it, or the removed objects of the selected group."""
         if self._open_group is None:
-            return (
-                self._removed_by_group.get(_get_group_key(self.groups.current), ())
-                if self.groups.current
-                else ()
-            )
-        return (
-            (self._selected_object,)
-            if self._selected_object is not None and self._selected_object.change.before
-            else ()
-        )
+            group = self.groups.current
+            return self._removed_by_group.get(_get_group_key(group), ()) if group else ()
+        selected = self._selected_object
+        if selected is not None and selected.change.before:
+            return (selected,)
+        return ()
 
     def action_mark(self) -> None:
+        """Mark the selected objects for recovery, or unmark them if all are marked. Then move down a row."""
         selected = {difference.change.key: difference for difference in self._find_recoverable()}
         if selected.keys() <= self._marked.keys():
             self._marked = {
@@ -250,12 +246,11 @@ class CompareScreen(RecoveryPage):
             self.app.pop_screen()
 
     def action_copy(self) -> None:
-        copy_text(
-            self,
-            sanitize(self._selected_object.change.key, 4000)
-            if self._selected_object
-            else self._visible_table.get_selected_text(),
-        )
+        if self._selected_object:
+            text = sanitize(self._selected_object.change.key, 4000)
+        else:
+            text = self._visible_table.get_selected_text()
+        copy_text(self, text)
 
     @on(Input.Changed)
     def _apply_filter(self, event: Input.Changed) -> None:
@@ -288,12 +283,14 @@ class CompareScreen(RecoveryPage):
 
     def _switch_to_group(self, group: DifferenceGroup | None) -> None:
         self._open_group = group
-        self.groups.display, self.objects.display = group is None, group is not None
+        self.groups.display = group is None
+        self.objects.display = group is not None
         self.show_results()
         if not self.filter_input.display:
             self.set_focus(self._visible_table)
 
     def show_results(self) -> None:
+        """Fill the tables and the summary with the differences that match the filter."""
         result = self._comparison_task.result if self._comparison_task else None
         differences = filter_differences(result.entries if result else (), self.filter_input.value)
         removed = [difference for difference in differences if difference.change_type is ChangeType.REMOVED]
@@ -305,21 +302,16 @@ class CompareScreen(RecoveryPage):
             namespace for namespace, kind in self._removed_by_group if kind == "namespaces"
         ]
         self.groups.empty_text = "" if result is None else self._describe_empty_result()
-        self.groups.set_rows(
-            sorted(
-                group_differences(differences),
-                key=lambda group: (group.namespace, "namespaces") not in self._removed_by_group,
-            )
+        # The groups of deleted namespaces come first.
+        groups = sorted(
+            group_differences(differences),
+            key=lambda group: (group.namespace, "namespaces") not in self._removed_by_group,
         )
+        self.groups.set_rows(groups)
         if self._open_group is not None:
             self.objects.empty_text = self._describe_empty_result()
-            self.objects.set_rows(
-                [
-                    difference
-                    for difference in differences
-                    if difference.group == _get_group_key(self._open_group)
-                ]
-            )
+            group_key = _get_group_key(self._open_group)
+            self.objects.set_rows([difference for difference in differences if difference.group == group_key])
         self.message_bar.set_builder(self._render_summary)
         self.refresh_bindings()
 
@@ -330,6 +322,7 @@ class CompareScreen(RecoveryPage):
         return "Nothing was removed." if self._only_removed else "No differences."
 
     def _render_summary(self, width: int) -> list[Line]:
+        """Render the counts of differences and the notes above the table, or why the comparison failed."""
         task = self._comparison_task
         if task is None or task.running:
             return []
@@ -341,9 +334,9 @@ class CompareScreen(RecoveryPage):
             ]
         counts = task.result.count_by_type()
         spans: list[Span] = []
-        for change_kind in ChangeType:
-            symbol, label, role = CHANGE_STYLES[change_kind]
-            spans += [(f"{symbol} {format_number(counts[change_kind])} {label}", role), (" · ", Role.MUTED)]
+        for change_type in ChangeType:
+            symbol, label, role = CHANGE_STYLES[change_type]
+            spans += [(f"{symbol} {format_number(counts[change_type])} {label}", role), (" · ", Role.MUTED)]
         lines: list[Line] = [(*spans, (f"{format_number(task.result.unchanged)} unchanged", Role.PLAIN))]
         if task.result.revision:
             revision = format_number(task.result.revision)
@@ -372,10 +365,8 @@ class CompareScreen(RecoveryPage):
                 (("✓ ", Role.KEY), (f"{format_number(len(self._marked))} marked for recovery", Role.PLAIN))
             )
         if self._open_group is not None:
-            namespace, kind = (
-                _format_namespace_cell(self._open_group)[0],
-                sanitize(self._open_group.kind, 200) or "–",
-            )
+            namespace, _ = _format_namespace_cell(self._open_group)
+            kind = sanitize(self._open_group.kind, 200) or "–"
             lines.append(
                 (
                     (f"{namespace} · {kind}", Role.STRONG),
@@ -423,4 +414,7 @@ def _format_name_cell(difference: ObjectDifference) -> Span:
 
 
 def _format_revision_cell(revision: tuple[int, int] | None) -> Span:
-    return (format_number(revision[0]), Role.PLAIN) if revision else ("–", Role.MUTED)
+    if not revision:
+        return "–", Role.MUTED
+    main_revision, _ = revision
+    return format_number(main_revision), Role.PLAIN

@@ -57,11 +57,8 @@ class BackupActions(BaseApp):
             source = choose_download_source(
                 self.cluster.view(), backup, from_hosts=not self.cluster.read_only
             )
-            self.show_error(
-                NotAllowed(
-                    message, "Press Enter, then b, to download it first." if source else READ_ONLY_HINT
-                )
-            )
+            hint = "Press Enter, then b, to download it first." if source else READ_ONLY_HINT
+            self.show_error(NotAllowed(message, hint))
             return
         if event.with_cluster:
             self._compare_with_cluster(backup, RESTORE_EFFECT_NOTE)
@@ -77,7 +74,7 @@ class BackupActions(BaseApp):
             if isinstance(other, Backup):
                 older, newer = sorted((backup, other), key=lambda item: (item.taken_at or 0.0, item.stamp))
                 self._compare_backups(older, newer)
-            elif other is not None:
+            elif other is not None:  # the user chose the live cluster
                 self._compare_with_cluster(backup)
 
         self.push_screen(CompareWithScreen(backup, other_backups, self.cluster.name), compare_with)
@@ -104,7 +101,8 @@ class BackupActions(BaseApp):
         if namespace:
             self.controller.plan(partial(requests.make_recover_request, "", namespace))
         elif backups := list_own_local_backups(self.cluster.view()):
-            self._compare_with_cluster(backups[0], OLDER_BACKUPS_NOTE, only_removed=True)
+            newest_backup = backups[0]
+            self._compare_with_cluster(newest_backup, OLDER_BACKUPS_NOTE, only_removed=True)
         else:
             self.show_error(
                 NotAllowed(

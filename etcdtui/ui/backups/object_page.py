@@ -72,19 +72,11 @@ class ObjectScreen(RecoveryPage, TextPage):
         return super().check_action(action, parameters)
 
     def find_selection(self) -> RecoverySelection | None:
-        backup = next(
-            (
-                candidate
-                for candidate in (self._before, self._after)
-                if candidate and self._stored_objects.get(candidate)
-            ),
-            None,
-        )
-        return (
-            RecoverySelection(backup, parse_object_name(self._key).namespace, (self._key,))
-            if backup
-            else None
-        )
+        """Return the object in the first of the two backups that is known to contain it."""
+        for backup in (self._before, self._after):
+            if backup and self._stored_objects.get(backup):
+                return RecoverySelection(backup, parse_object_name(self._key).namespace, (self._key,))
+        return None
 
     def action_difference(self) -> None:
         self._show_difference = not self._show_difference
@@ -100,10 +92,11 @@ class ObjectScreen(RecoveryPage, TextPage):
 
     def action_copy(self) -> None:
         text = self._object_text or ObjectText()
-        secrets = ""
+        secrets_note = ""
         if text.has_secrets:
-            secrets = ", with its secrets" if self._secrets_revealed else ", masked"
-        copy_text(self, text.full_text, f"The {'difference' if text.is_difference else 'object'}{secrets}.")
+            secrets_note = ", with its secrets" if self._secrets_revealed else ", masked"
+        subject = "difference" if text.is_difference else "object"
+        copy_text(self, text.full_text, f"The {subject}{secrets_note}.")
 
     def _start_reading(self) -> None:
         self.action_stop()
@@ -112,16 +105,15 @@ class ObjectScreen(RecoveryPage, TextPage):
         )
         self.show_results()
 
-    def _build_text(self, difference: bool, revealed: bool, progress: ReadProgress) -> ObjectText:
+    def _build_text(self, show_difference: bool, revealed: bool, progress: ReadProgress) -> ObjectText:
         """Read the object and build its text. Runs in a thread."""
         before = self._read_from_backup(self._before, progress)
-        if before.body is not None and not difference:
+        if before.body is not None and not show_difference:
             return describe_object(before, revealed=revealed)
-        after = (
-            self._read_from_backup(self._after, progress)
-            if self._after
-            else self._read_from_cluster(before, progress)
-        )
+        if self._after:
+            after = self._read_from_backup(self._after, progress)
+        else:
+            after = self._read_from_cluster(before, progress)
         if before.body is None:
             return describe_object(after, before, revealed=revealed)
         if after.body is None:
@@ -131,14 +123,14 @@ class ObjectScreen(RecoveryPage, TextPage):
     def _read_from_backup(self, backup: Backup, progress: ReadProgress) -> ObjectVersion:
         if backup not in self._stored_objects:
             self._stored_objects[backup] = read_stored_object(backup, self._key, progress)
-        location, stored = f"the backup {format_backup_time(backup)}", self._stored_objects[backup]
-        return (
-            ObjectVersion(location, stored.body, stored.unknown_fields, stored.problem)
-            if stored
-            else ObjectVersion(location)
-        )
+        location = f"the backup {format_backup_time(backup)}"
+        stored = self._stored_objects[backup]
+        if not stored:
+            return ObjectVersion(location)
+        return ObjectVersion(location, stored.body, stored.unknown_fields, stored.problem)
 
     def _read_from_cluster(self, before: ObjectVersion, progress: ReadProgress) -> ObjectVersion:
+        """Read the live object. An error is returned as the version's problem; only Cancelled is raised."""
         try:
             api = self._cluster.get_api_client()
             example = before.body or find_object_of_same_kind(self._before, self._key, progress)
@@ -153,6 +145,7 @@ class ObjectScreen(RecoveryPage, TextPage):
         text = self._object_text or ObjectText()
         self.title_bar.set_line(((str(parse_object_name(self._key)), Role.STRONG), *text.source))
         self.message_bar.set_lines(text.notes)
-        self.body.set_paragraphs(
-            text.paragraphs or (self._read_task.render_failure() if self._read_task else ())
-        )
+        paragraphs = text.paragraphs
+        if not paragraphs and self._read_task:
+            paragraphs = self._read_task.render_failure()
+        self.body.set_paragraphs(paragraphs)

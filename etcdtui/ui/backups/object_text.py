@@ -66,13 +66,13 @@ def describe_object(version: ObjectVersion, *other_versions: ObjectVersion, reve
 
 def describe_difference(before: ObjectVersion, after: ObjectVersion, *, revealed: bool) -> ObjectText:
     """Return the diff of two versions that both have a body, without metadata that changes on every write."""
-    old, new = (
-        _drop_metadata(version.body or {}, "managedFields", "resourceVersion") for version in (before, after)
-    )
+    old = _drop_metadata(before.body or {}, "managedFields", "resourceVersion")
+    new = _drop_metadata(after.body or {}, "managedFields", "resourceVersion")
     old_masked, new_masked = mask_secrets(old), mask_secrets(new)
     has_secrets = (old_masked, new_masked) != (old, new)
     if not revealed:
-        old, new = old_masked, _flag_changes(new_masked, old_masked, new, old)
+        new = _flag_changes(new_masked, old_masked, new, old)
+        old = old_masked
     diff = diff_lines(dump_yaml(old).splitlines(), dump_yaml(new).splitlines())
     lines = [(f"{sign} {text}", _DIFF_ROLES[sign]) for sign, text in diff]
     paragraphs, truncation_note = _limit_to_page_size(lines)
@@ -103,24 +103,30 @@ def _drop_metadata(body: ObjectDict, *names: str) -> ObjectDict:
     return {**body, "metadata": {name: value for name, value in metadata.items() if name not in names}}
 
 
-def _flag_changes(masked: Any, old_masked: Any, new: Any, old: Any) -> Any:
-    """Return ``masked`` with "(changed)" after each mask that hides a changed value.
+def _flag_changes(new_masked: Any, old_masked: Any, new: Any, old: Any) -> Any:
+    """Return ``new_masked`` with "(changed)" after each mask that hides a changed value.
 
-    A digest of the value is not used, because it would give away short secrets.
+    The four arguments are walked in parallel. A digest of the value is not used, because it would give away
+    short secrets.
     """
-    if new == old or masked == new:
-        return masked
-    values = (masked, old_masked, new, old)
-    if all(isinstance(value, dict) for value in values):
-        shared = masked.keys() & old_masked.keys() & new.keys() & old.keys()
-        return masked | {name: _flag_changes(*(value[name] for value in values)) for name in shared}
-    if all(isinstance(value, list) for value in values):
-        flagged = [_flag_changes(*items) for items in zip(*values, strict=False)]
-        return flagged + masked[len(flagged) :]
-    return f"{masked}{CHANGED_SUFFIX}" if masked == old_masked else masked
+    if new == old or new_masked == new:  # nothing changed, or nothing is masked
+        return new_masked
+    versions = (new_masked, old_masked, new, old)
+    if all(isinstance(version, dict) for version in versions):
+        shared_names = new_masked.keys() & old_masked.keys() & new.keys() & old.keys()
+        return new_masked | {
+            name: _flag_changes(new_masked[name], old_masked[name], new[name], old[name])
+            for name in shared_names
+        }
+    if all(isinstance(version, list) for version in versions):
+        flagged_items = [_flag_changes(*items) for items in zip(*versions, strict=False)]
+        added_items = new_masked[len(flagged_items) :]
+        return flagged_items + added_items
+    return f"{new_masked}{CHANGED_SUFFIX}" if new_masked == old_masked else new_masked
 
 
 def _explain_missing_data(*versions: ObjectVersion) -> Iterator[Line]:
+    """Yield a note for each version that is unreadable, is absent, or has fields that cannot be shown."""
     for version in versions:
         if version.problem:
             message = f"Cannot read it from {version.location}. {sanitize(version.problem, 300)}"
@@ -154,6 +160,7 @@ def _limit_to_page_size(lines: Sequence[tuple[str, Role]]) -> tuple[list[Paragra
         characters_left -= len(visible_text)
         if characters_left < 0:
             break
+        # A wrapped line continues just to the right of its diff marker and YAML indentation.
         indent = len(visible_text) - len(visible_text.lstrip("+- ")) + 2
         paragraphs.append(Paragraph(((visible_text, role),), min(indent, MAX_WRAP_INDENT)))
     if len(paragraphs) < len(lines):

@@ -34,8 +34,11 @@ class BackgroundTask(Generic[T]):
         self.progress = ReadProgress()
         self.result: T | None = None
         self.error: EtcdTuiError | None = None
-        self._on_finished, self._clock, self._activity = on_finished, app.clock, activity
-        self._started_at, self.running = app.clock(), True
+        self._on_finished = on_finished
+        self._clock = app.clock
+        self._activity = activity
+        self._started_at = app.clock()
+        self.running = True
         run_in_background(app, lambda: call(self.progress), self._store_result, self._store_error, name=name)
 
     @property
@@ -50,16 +53,15 @@ class BackgroundTask(Generic[T]):
         """Render the progress line, which is empty once the task has finished."""
         if not self.running:
             return ()
-        progress, elapsed = self.progress, format_duration(self._clock() - self._started_at)
+        progress = self.progress
+        elapsed = format_duration(self._clock() - self._started_at)
         percentage = f" {100 * progress.done // progress.total} %" if progress.total else ""
         if progress.is_stopped():
             return ("◌ ", Role.ADVICE), (f"stopping · {elapsed}", Role.PLAIN)
+        label = sanitize(progress.label, 120) or "…"
         return (
             ("◌ ", Role.ADVICE),
-            (
-                f"{self._activity} {sanitize(progress.label, 120) or '…'}{percentage} · {elapsed} · ",
-                Role.PLAIN,
-            ),
+            (f"{self._activity} {label}{percentage} · {elapsed} · ", Role.PLAIN),
             ("x", Role.KEY),
             (" to stop", Role.PLAIN),
         )
@@ -106,7 +108,8 @@ class ReadingPage(BasePage):
         self, call: Callable[[ReadProgress], T], name: str, activity: str = "reading"
     ) -> BackgroundTask[T]:
         task = BackgroundTask(self.app, call, self._handle_task_finished, name=name, activity=activity)
-        self._background_tasks = [*(other for other in self._background_tasks if other.running), task]
+        running_tasks = [other for other in self._background_tasks if other.running]
+        self._background_tasks = [*running_tasks, task]
         self.refresh_bindings()
         return task
 
@@ -134,7 +137,7 @@ class ReadingPage(BasePage):
         )
 
     def _handle_task_finished(self) -> None:
-        if self.is_running:
+        if self.is_running:  # the page is still open
             self.show_results()
             self.show_progress()
             self.refresh_bindings()

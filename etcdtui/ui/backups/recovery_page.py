@@ -38,7 +38,9 @@ class RecoveryPage(ReadingPage):
         if action not in ("recover", "recover_namespace"):
             return super().check_action(action, parameters)
         selection = self.find_selection()
-        return selection is not None and bool(selection.keys if action == "recover" else selection.namespace)
+        if selection is None:
+            return False
+        return bool(selection.keys) if action == "recover" else bool(selection.namespace)
 
     @on(SortableTable.Moved)
     def _update_recovery_keys(self) -> None:

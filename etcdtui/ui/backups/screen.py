@@ -63,9 +63,12 @@ class BackupScreen(ReadingPage, TextPage):
 
     def show_state(self, state: ScreenState) -> None:
         updated_backup = find_updated_backup(self.backup, state.view.known_backups)
-        self._state, self.backup = state, updated_backup or self.backup
-        if updated_backup is not None or self._is_listed:
-            self._is_listed = updated_backup is not None
+        self._state = state
+        if updated_backup is not None:
+            self.backup = updated_backup
+            self._is_listed = True
+        elif self._is_listed:
+            self._is_listed = False
         self._start_reading_contents()
         self.show_results()
 
@@ -135,7 +138,8 @@ class BackupScreen(ReadingPage, TextPage):
             return []
         result = backup_text.render_rehearsal(task.result) if task.result else task.render_failure()
         note = "restoring" if task.running else "the local copy, in a temporary etcd on this machine"
-        return [*make_heading("Rehearsal", note)[1:], *result, Paragraph(())]
+        _blank_line, heading = make_heading("Rehearsal", note)
+        return [heading, *result, Paragraph(())]
 
     def _render_verification(self) -> list[Paragraph]:
         """Render the result of a verification that was started on this page, if there is one."""
@@ -148,8 +152,8 @@ class BackupScreen(ReadingPage, TextPage):
             else task.render_failure()
         )
         note = "reading" if task.running else "every byte of the copy on this machine"
-        section_heading = make_heading("Verification", note)[1:]
-        return [*section_heading, *result, Paragraph(())]
+        _blank_line, heading = make_heading("Verification", note)
+        return [heading, *result, Paragraph(())]
 
     def _render_contents(self) -> list[Paragraph]:
         task = self._contents_task

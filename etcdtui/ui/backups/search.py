@@ -114,11 +114,9 @@ class SearchScreen(RecoveryPage):
 
     def find_selection(self) -> RecoverySelection | None:
         row = self.table.current
-        return (
-            RecoverySelection(row.backup, parse_object_name(row.key).namespace, (row.key,))
-            if row and row.key
-            else None
-        )
+        if not row or not row.key:
+            return None
+        return RecoverySelection(row.backup, parse_object_name(row.key).namespace, (row.key,))
 
     @on(SortableTable.Chosen)
     def _open_selected_object(self, event: SortableTable.Chosen) -> None:
@@ -136,6 +134,7 @@ class SearchScreen(RecoveryPage):
     def _submit_query(self, event: Input.Submitted) -> None:
         event.stop()
         query = " ".join(event.value.split())
+        # A query is either a full key, or a kind followed by a name.
         if not query.startswith("/") and " " not in query:
             self.message_bar.set_line((("✗ ", Role.BAD), (f"{QUERY_HELP}.", Role.PLAIN)))
             return
@@ -167,15 +166,18 @@ class SearchScreen(RecoveryPage):
             self.show_results()
 
     def show_results(self) -> None:
+        """Show the results so far, and move the cursor to the first match when it appears."""
         rows = [row for backup in self._backups for row in self._make_rows(backup)]
         self.table.set_rows(rows)
-        if not self._cursor_on_match and (first_match := next((row for row in rows if row.key), None)):
+        first_match = next((row for row in rows if row.key), None)
+        if first_match and not self._cursor_on_match:
             self._cursor_on_match = True
             match_index = self.table.keys.index(self.table.row_key(first_match))
             self.table.action_step(match_index - self.table.cursor)
         self.message_bar.set_lines(self._render_summary())
 
     def _make_rows(self, backup: Backup) -> list[SearchRow]:
+        """Return a row for each match in the backup, or one row that says why there is none."""
         result = self._results.get(make_backup_row_key(backup))
         if backup not in self._local_backups:
             locations = sanitize(" ".join(backup.location_labels), 200)
@@ -186,10 +188,12 @@ class SearchScreen(RecoveryPage):
             return [SearchRow(backup, 0, f"✗ {sanitize(result.error)}", Role.BAD)]
         if not result.entries:
             return [SearchRow(backup, 0, "– not found", Role.WARN)]
-        return [
-            SearchRow(backup, index, f"✓ {sanitize(entry.text)}", Role.PLAIN, entry.revision[0], entry.text)
-            for index, entry in enumerate(result.entries)
-        ]
+        rows: list[SearchRow] = []
+        for index, entry in enumerate(result.entries):
+            main_revision = entry.revision[0]
+            text = f"✓ {sanitize(entry.text)}"
+            rows.append(SearchRow(backup, index, text, Role.PLAIN, revision=main_revision, key=entry.text))
+        return rows
 
     def _render_summary(self) -> list[Line]:
         results = list(self._results.values())
@@ -199,11 +203,9 @@ class SearchScreen(RecoveryPage):
             f"{sanitize(self._query_text, 200)}: found in {matching_count} of "
             f"{format_count(len(results), 'backup')} searched"
         )
-        lines: list[Line] = [
-            plain_line(
-                summary + (f"; {remote_count} not on this machine, not searched." if remote_count else ".")
-            )
-        ]
+        if remote_count:
+            summary += f"; {remote_count} not on this machine, not searched"
+        lines: list[Line] = [plain_line(f"{summary}.")]
         if self._search_task is not None and not self._search_task.running:
             lines += [paragraph.line for paragraph in self._search_task.render_failure()]
         return lines

@@ -32,8 +32,9 @@ def make_backup_row_key(backup: Backup) -> str:
 
 
 def is_same_backup(backup: Backup, other: Backup) -> bool:
-    """Return whether ``other`` is a later state of ``backup``. Copies come and go, so one shared copy is
-    enough.
+    """Return whether ``other`` is a later state of ``backup``.
+
+    Copies come and go, so one shared copy is enough.
     """
     if (backup.stamp, backup.dirty) != (other.stamp, other.dirty):
         return False
@@ -77,8 +78,9 @@ def format_unverified_status(backup: Backup) -> Span:
     """Return a label that says why a complete backup does not count as verified."""
     manifest = backup.manifest
     if manifest is not None and not manifest.is_good:
-        failed = [check.name for check in manifest.checks if check.outcome is CheckOutcome.FAILED]
-        return f"✗ {sanitize(failed[0], 18)}" if failed else "✗ checks failed", Role.BAD
+        failed_checks = [check.name for check in manifest.checks if check.outcome is CheckOutcome.FAILED]
+        reason = sanitize(failed_checks[0], 18) if failed_checks else "checks failed"
+        return f"✗ {reason}", Role.BAD
     if any(copy.manifest_error for copy in backup.copies):
         return "✗ manifest", Role.BAD
     if any(copy.manifest is not None and not copy.matches_manifest for copy in backup.copies):
@@ -94,14 +96,9 @@ def format_copy_status(copy: BackupCopy) -> Span:
         return _format_incomplete_status(copy)
     if copy.is_verified:
         return ("✓ verified, encrypted" if copy.encrypted else "✓ verified"), Role.GOOD
-    return format_unverified_status(
-        Backup(
-            copy.file_set.stamp,
-            copy.file_set.dirty,
-            (copy,),
-            copy.manifest if copy.matches_manifest else None,
-        )
-    )
+    manifest = copy.manifest if copy.matches_manifest else None
+    single_copy_backup = Backup(copy.file_set.stamp, copy.file_set.dirty, (copy,), manifest)
+    return format_unverified_status(single_copy_backup)
 
 
 def format_backup_locations(backup: Backup, format_location: Callable[[BackupCopy], str]) -> Span:

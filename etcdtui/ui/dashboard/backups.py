@@ -65,29 +65,29 @@ class BackupsPane(SortableTable[BackupRow]):
                 "AGE",
                 _cell_for_backups(self._format_age_cell),
                 _sort_key_for_backups(lambda backup: -(backup.taken_at or 0.0)),
-                True,
+                align_right=True,
                 drop_rank=OPTIONAL_DROP_RANK,
             ),
             Column(
                 "SIZE",
                 _cell_for_backups(lambda backup: (format_size(backup.size), Role.PLAIN)),
                 _sort_key_for_backups(lambda backup: backup.size),
-                True,
-                5,
+                align_right=True,
+                min_width=5,
                 drop_rank=1,
             ),
             Column(
                 "REVISION",
                 _cell_for_backups(_format_revision_cell),
                 _sort_key_for_backups(lambda backup: backup.revision or 0),
-                True,
-                8,
+                align_right=True,
+                min_width=8,
                 drop_rank=2,
             ),
             Column(
                 "VERIFIED",
                 _cell_for_backups(self._format_status_cell),
-                _sort_key_for_backups(lambda backup: self._format_status_cell(backup)[0], ""),
+                _sort_key_for_backups(self._format_status_label, default=""),
                 min_width=9,
                 max_width=18,
             ),
@@ -117,7 +117,8 @@ class BackupsPane(SortableTable[BackupRow]):
 
     def show_view(self, view: ClusterView) -> None:
         """Update the table. It may have thousands of rows, so reformat only if backups or ages changed."""
-        backups, unavailable = view.known_backups, tuple(_find_unavailable_locations(view))
+        backups = view.known_backups
+        unavailable = tuple(_find_unavailable_locations(view))
         self._update_cell_inputs(view, backups)
         if backups is self._backups and unavailable == self._unavailable and self._all_rows:
             return
@@ -133,28 +134,29 @@ class BackupsPane(SortableTable[BackupRow]):
         self.set_rows((*unavailable, *backups))
 
     def _render_calendar(self, width: int, max_lines: int) -> list[Line]:
-        return (
-            [render_calendar_line(self._calendar_days, width)]
-            if self._calendar_days and max_lines >= MIN_LINES_FOR_CALENDAR
-            else []
-        )
+        if not self._calendar_days or max_lines < MIN_LINES_FOR_CALENDAR:
+            return []
+        return [render_calendar_line(self._calendar_days, width)]
 
     def _update_cell_inputs(self, view: ClusterView, backups: tuple[Backup, ...]) -> None:
-        self._now, self._too_old_before = view.now, view.now - view.max_backup_age
+        """Store what the cells depend on, and redraw the calendar and the cells if any of it changed."""
+        self._now = view.now
+        self._too_old_before = view.now - view.max_backup_age
         self._listing_ages = {
             host.name: format_age_if_stale(host.facts, view.now, HOST_MAX_AGE_SECONDS) for host in view.hosts
         }
         self._short_names = shorten_host_names([sanitize(host.name, 100) for host in view.hosts])
         self._cluster = get_cluster_identity(view)
-        # Backups are sorted newest first, so the number of recent ones identifies them.
+        # Backups are sorted newest first, so this count changes whenever one of them becomes too old.
         recent_count = bisect_left(
             backups, -self._too_old_before, key=lambda backup: -(backup.taken_at or 0.0)
         )
         ages = [self._format_age_cell(backup) for backup in backups[:RECENT_BACKUP_COUNT]]
+        current_hour = int(view.now) // 3600  # the ages of the other backups are refreshed hourly
         cell_inputs = (
             recent_count,
             ages,
-            int(view.now) // 3600,
+            current_hour,
             self._listing_ages,
             self._short_names,
             self._cluster,
@@ -193,14 +195,16 @@ class BackupsPane(SortableTable[BackupRow]):
     def _format_status_cell(self, backup: Backup) -> Span:
         return format_backup_status(backup, backup.is_foreign_to(self._cluster))
 
+    def _format_status_label(self, backup: Backup) -> str:
+        label, _ = self._format_status_cell(backup)
+        return label
+
     def _format_location(self, copy: BackupCopy) -> str:
         name = sanitize(copy.location.label, 100)
         if copy.location.kind is not LocationKind.HOST:
             return name
-        listing_age, short_name = (
-            self._listing_ages.get(copy.location.name),
-            self._short_names.get(name, name),
-        )
+        listing_age = self._listing_ages.get(copy.location.name)
+        short_name = self._short_names.get(name, name)
         return f"{short_name}, seen {listing_age}" if listing_age else short_name
 
     def row_key(self, row: BackupRow) -> str:
@@ -272,11 +276,9 @@ def _find_unavailable_locations(view: ClusterView) -> Iterator[UnavailableLocati
 
 
 def _make_unavailable_row(location: str, reading: Reading[Any], problem: Problem) -> UnavailableLocation:
-    since = (
-        f" since {time.strftime('%H:%M', time.localtime(reading.failing_since))}"
-        if reading.failing_since
-        else ""
-    )
+    since = ""
+    if reading.failing_since:
+        since = time.strftime(" since %H:%M", time.localtime(reading.failing_since))
     return UnavailableLocation(
         location, f"Backups on {location} unavailable{since} · Enter for details", problem
     )

@@ -57,10 +57,11 @@ def format_severity_counts(findings: Sequence[Finding]) -> str:
 
 
 def render_worst_finding(findings: Sequence[Finding]) -> Line:
-    """Render the most severe finding, for when only one line is available."""
+    """Render the most severe finding on one line. ``findings`` must be sorted by severity, worst first."""
     if not findings:
         return ()
-    symbol, role = SEVERITY_SYMBOLS[findings[0].severity]
-    more_count = sum(1 for finding in findings[1:] if finding.severity is findings[0].severity)
+    worst, *other_findings = findings
+    symbol, role = SEVERITY_SYMBOLS[worst.severity]
+    more_count = sum(1 for finding in other_findings if finding.severity is worst.severity)
     more_hint = f"  +{more_count} more (press 4)" if more_count else ""
-    return (f"{symbol} ", role), (sanitize(findings[0].summary, 200), Role.PLAIN), (more_hint, Role.MUTED)
+    return (f"{symbol} ", role), (sanitize(worst.summary, 200), Role.PLAIN), (more_hint, Role.MUTED)

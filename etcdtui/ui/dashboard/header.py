@@ -17,6 +17,7 @@ from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
 
 LIVE_DATA_SECONDS = 2.5  # younger data is labelled "live", so that the header does not flicker
+OLD_DATA_SECONDS = 10  # from this age on, the age is shown as a warning
 STARTUP_GRACE_SECONDS = 6.0  # missing responses count as a problem only after this time
 
 
@@ -55,9 +56,8 @@ def render_identity(state: ScreenState) -> Line:
         {sanitize(row.status.version, 20) for row in state.health.members if row.is_current and row.status}
     )
     if versions:
-        spans.append(
-            (f" · etcd {' and '.join(versions[:3])}", Role.PLAIN if len(versions) == 1 else Role.WARN)
-        )
+        role = Role.PLAIN if len(versions) == 1 else Role.WARN
+        spans.append((f" · etcd {' and '.join(versions[:3])}", role))
     return tuple(spans)
 
 
@@ -115,7 +115,8 @@ def _format_data_age(state: ScreenState) -> Span:
     seconds += state.paused_seconds or 0.0
     if seconds < LIVE_DATA_SECONDS and state.paused_seconds is None:
         return "live", Role.MUTED
-    return f"{format_duration(seconds)} old", Role.MUTED if seconds < 10 else Role.WARN
+    role = Role.MUTED if seconds < OLD_DATA_SECONDS else Role.WARN
+    return f"{format_duration(seconds)} old", role
 
 
 def is_connecting(view: ClusterView, health: ClusterHealth) -> bool:
@@ -127,11 +128,12 @@ def is_connecting(view: ClusterView, health: ClusterHealth) -> bool:
 
 def needs_banner(state: ScreenState) -> bool:
     """Return whether there is a critical problem that belongs in the banner."""
-    worst = state.findings[0] if state.findings else None
+    worst = state.findings[0] if state.findings else None  # findings are sorted by severity
     if worst is None or worst.severity is not Severity.CRITICAL:
         return False
     view, health = state.view, state.health
     if health.level is HealthLevel.UNKNOWN:
+        # Just after startup, the first responses may still be on their way.
         waited = view.now - view.started if view.started else STARTUP_GRACE_SECONDS
         return health.age is not None or waited >= STARTUP_GRACE_SECONDS
     return health.level is HealthLevel.NO_QUORUM or any(
@@ -145,7 +147,7 @@ def list_findings_outside_banner(state: ScreenState) -> tuple[Finding, ...]:
     While the first responses are still missing, critical findings are left out.
     """
     if needs_banner(state):
-        return state.findings[1:]
+        return state.findings[1:]  # the banner shows the first
     if state.health.level is HealthLevel.UNKNOWN:
         return tuple(finding for finding in state.findings if finding.severity is not Severity.CRITICAL)
     return state.findings

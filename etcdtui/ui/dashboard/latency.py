@@ -32,6 +32,7 @@ from etcdtui.ui.rendering.symbols import shorten_host_names
 from etcdtui.ui.widgets.text_view import TextView
 
 NUMBER_WIDTH = 6
+MIN_WIDTH_FOR_LOCAL_COLUMN = 48
 ETCDCTL_LABEL = "via etcdctl"
 
 
@@ -49,7 +50,8 @@ class LatencyPane(TextView):
         self._lines_by_width: dict[int, list[Line]] = {}
 
     def show_latencies(self, view: ClusterView, health: ClusterHealth) -> None:
-        self._latest, self._lines_by_width = (view, health), {}
+        self._latest = (view, health)
+        self._lines_by_width = {}
         if self.display:
             self._rewrap()
 
@@ -61,7 +63,8 @@ class LatencyPane(TextView):
         """Return the number of lines that the pane needs at this width."""
         if self._latest is None:
             return 1
-        return sum(len(wrap_line(line, width)) for line in self._get_cached_lines(self._latest[1], width))
+        _, health = self._latest
+        return sum(len(wrap_line(line, width)) for line in self._get_cached_lines(health, width))
 
     def _get_cached_lines(self, health: ClusterHealth, width: int) -> list[Line]:
         if width not in self._lines_by_width:
@@ -70,7 +73,10 @@ class LatencyPane(TextView):
 
     def _wrap_paragraphs(self, width: int) -> list[tuple[int, Line]]:
         """Render the lines for this width instead of wrapping them, so that the bars fill the free space."""
-        lines = self._get_cached_lines(self._latest[1], width) if self._latest else []
+        lines: list[Line] = []
+        if self._latest:
+            _, health = self._latest
+            lines = self._get_cached_lines(health, width)
         self._paragraphs = tuple(Paragraph(line) for line in lines)
         return super()._wrap_paragraphs(width)
 
@@ -84,53 +90,45 @@ def render_latency_table(health: ClusterHealth, width: int) -> list[Line]:
     if not rows:
         return [muted_line("No member has responded yet.")]
     short_labels = shorten_host_names([sanitize(row.member.label, 200) for row in rows])
-    titles = ["last", "p50", "p99"] + (["local"] if width >= 48 else [])
+    titles = ["last", "p50", "p99"]
+    if width >= MIN_WIDTH_FOR_LOCAL_COLUMN:
+        titles.append("local")
     numbers_width = len(titles) * (NUMBER_WIDTH + 1)
-    name_width = min(
-        max(len(short_label) for short_label in short_labels.values()), max(8, width - numbers_width - 10)
-    )
+    longest_label = max(len(short_label) for short_label in short_labels.values())
+    name_width = min(longest_label, max(8, width - numbers_width - 10))  # leave some space for the bars
     bars_width = max(0, width - name_width - numbers_width - 2)
-    header = " " * (name_width + 1 + bars_width + 1) + "".join(
-        " " + fit_to_width(title, NUMBER_WIDTH, align_right=True) for title in titles
-    )
-    lines = [muted_line(header)]
+    number_titles = "".join(" " + fit_to_width(title, NUMBER_WIDTH, align_right=True) for title in titles)
+    lines = [muted_line(" " * (name_width + 1 + bars_width + 1) + number_titles)]
     for row in rows:
         assert row.endpoint is not None
-        series, local_series = row.endpoint.linearizable, row.endpoint.serializable
-        values = [series.last, series.percentile(0.5), series.percentile(0.99), local_series.last]
-        label = short_labels[sanitize(row.member.label, 200)]
-        # If there are no samples, show the reason in place of the bars.
-        placeholder = (
-            muted_line(fit_to_width(ETCDCTL_LABEL, bars_width))
-            if row.endpoint.transport is EndpointTransport.ETCDCTL and not series.samples
-            else ()
-        )
-        lines.append(
-            (
-                (
-                    fit_to_width(label, name_width) + " ",
-                    Role.WARN if is_latency_slow(local_series) else Role.PLAIN,
-                ),
-                *(placeholder or render_sparkline(series, bars_width)),
-                (" ", Role.PLAIN),
-                *(
-                    _format_latency_cell(value, is_latest=i == 0)
-                    for i, value in enumerate(values[: len(titles)])
-                ),
-            )
-        )
+        quorum_reads = row.endpoint.linearizable
+        local_reads = row.endpoint.serializable
+        latencies = {
+            "last": quorum_reads.last,
+            "p50": quorum_reads.percentile(0.5),
+            "p99": quorum_reads.percentile(0.99),
+            "local": local_reads.last,
+        }
+        label = fit_to_width(short_labels[sanitize(row.member.label, 200)], name_width)
+        label_role = Role.WARN if is_latency_slow(local_reads) else Role.PLAIN
+        if row.endpoint.transport is EndpointTransport.ETCDCTL and not quorum_reads.samples:
+            bars = muted_line(fit_to_width(ETCDCTL_LABEL, bars_width))  # the reason why there are none
+        else:
+            bars = render_sparkline(quorum_reads, bars_width)
+        cells = [_format_latency_cell(latencies[title], is_latest=title == "last") for title in titles]
+        lines.append(((f"{label} ", label_role), *bars, (" ", Role.PLAIN), *cells))
     if any(row.endpoint and row.endpoint.transport is EndpointTransport.ETCDCTL for row in rows):
         lines.append(muted_line(ETCDCTL_LATENCY_NOTE))
     return [*lines, *_render_disk_latencies(rows, width)]
 
 
 def _format_latency_cell(value: float | None, *, is_latest: bool) -> Span:
-    role = Role.STRONG if is_latest else Role.PLAIN
-    if value is not None and value > SLOW_READ_SECONDS:
-        role = Role.WARN
-    return " " + fit_to_width(
-        format_milliseconds(value), NUMBER_WIDTH, align_right=True
-    ), role if value is not None else Role.MUTED
+    text = " " + fit_to_width(format_milliseconds(value), NUMBER_WIDTH, align_right=True)
+    if value is None:
+        return text, Role.MUTED
+    if value > SLOW_READ_SECONDS:
+        return text, Role.WARN
+    return text, Role.STRONG if is_latest else Role.PLAIN
 
 
 def _render_disk_latencies(rows: list[MemberHealth], width: int) -> list[Line]:

@@ -85,11 +85,13 @@ class MembersPane(SortableTable[MemberHealth]):
         self.border_title = "1 Members"
 
     def show_members(self, view: ClusterView, health: ClusterHealth, marks: tuple[Mark, ...] = ()) -> None:
-        self._now, self._api_age = view.now, format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
+        """Update the table. Until the user chooses a row, the cursor follows the most urgent member."""
+        self._now = view.now
+        self._api_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
         names = [sanitize(row.member.label, 200) for row in health.members]
         self._short_names = shorten_host_names(names)
-        # Addresses that distinguish members of the same name are not
-        # shortened: other columns are dropped first.
+        # Widen the name column for addresses that distinguish members of the same name.
+        # Other columns are dropped before such an address is shortened.
         disambiguated_widths = [
             len(self._short_names[name])
             for name, row in zip(names, health.members, strict=True)
@@ -121,7 +123,9 @@ class MembersPane(SortableTable[MemberHealth]):
 
     def count_lines(self, width: int) -> int:
         """Return the number of lines that the rows and verdicts need at this width."""
-        return max(self.row_counts[1], 1) + len(self._render_mark_verdicts(width, 99))
+        _, total_rows = self.row_counts
+        verdict_lines = self._render_mark_verdicts(width, max_lines=99)  # in effect unlimited
+        return max(total_rows, 1) + len(verdict_lines)
 
     def get_row_symbol(self, row: MemberHealth) -> Span:
         marked = any(mark.member_id == row.member.id for mark in self._marks)

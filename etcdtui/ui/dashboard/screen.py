@@ -50,10 +50,14 @@ class DashboardScreen(BaseScreen):
 
     def __init__(self, colour: str = "") -> None:
         super().__init__()
-        self.header, self.banner = HeaderBar(id="header", max_lines=4), Banner(id="banner", max_lines=9)
-        self.members, self.latency = MembersPane(), LatencyPane()
-        self.backups, self.findings = BackupsPane(), FindingsPane()
-        self.run_bar, self.worst_finding_bar = Bar(id="running", max_lines=1), Bar(id="worst", max_lines=2)
+        self.header = HeaderBar(id="header", max_lines=4)
+        self.banner = Banner(id="banner", max_lines=9)
+        self.members = MembersPane()
+        self.latency = LatencyPane()
+        self.backups = BackupsPane()
+        self.findings = FindingsPane()
+        self.run_bar = Bar(id="running", max_lines=1)
+        self.worst_finding_bar = Bar(id="worst", max_lines=2)
         self.filter_input = Input(
             id="filter", compact=True, placeholder="filter (Enter to keep, Esc to clear)"
         )
@@ -62,7 +66,8 @@ class DashboardScreen(BaseScreen):
             enumerate((self.members, self.latency, self.backups, self.findings, self.graphs), 1)
         )
         self._pane_container = Container(*self.panes.values(), id="panes")
-        self._selected_pane, self._maximised_pane = FINDINGS, 0
+        self._selected_pane = FINDINGS
+        self._maximised_pane = 0  # 0 if no pane is maximised
         self._pane_layout: PaneLayout | None = None
         self._state: ScreenState | None = None
         self._upload_pending = False  # a store lacks a verified backup
@@ -97,8 +102,9 @@ class DashboardScreen(BaseScreen):
             self._rearrange_panes()
             self.graphs.show_graphs(state)
             self._update_subtitles()
-        if self._upload_pending != bool(find_all_pending_uploads(state.view)):
-            self._upload_pending = not self._upload_pending
+        upload_pending = bool(find_all_pending_uploads(state.view))
+        if upload_pending != self._upload_pending:
+            self._upload_pending = upload_pending
             self.refresh_bindings()
 
     def show_run_progress(self, build: LineBuilder) -> None:
@@ -137,7 +143,8 @@ class DashboardScreen(BaseScreen):
 
     def action_pane(self, number: int) -> None:
         """Focus a pane. The graphs open at full size, and the next number key restores the other panes."""
-        self._maximised_pane = number if number == GRAPHS or self._maximised_pane not in (0, GRAPHS) else 0
+        stays_maximised = self._maximised_pane not in (0, GRAPHS)  # the user had maximised a pane
+        self._maximised_pane = number if number == GRAPHS or stays_maximised else 0
         if number not in (MEMBERS, GRAPHS):
             self._selected_pane = number
         self._focus_pane(number)
@@ -163,6 +170,7 @@ class DashboardScreen(BaseScreen):
         self.set_focus(self.filter_input)
 
     def action_back(self) -> None:
+        """Close the filter field, or else show all panes again, or else clear the focused pane's filter."""
         if self.filter_input.display:
             self._close_filter(keep=False)
             return
@@ -204,7 +212,7 @@ class DashboardScreen(BaseScreen):
         for number, pane in self.panes.items():
             if pane.has_focus or pane is self._filtered_table:
                 return number
-        return 1
+        return MEMBERS
 
     def _render_worst_finding(self, width: int) -> list[Line]:
         """Render the most severe finding on one line if the findings pane is hidden."""
@@ -215,6 +223,7 @@ class DashboardScreen(BaseScreen):
         return wrap_line(line, width, 2) if line else []
 
     def _update_subtitles(self) -> None:
+        """Show the filter, the query host and the number of backups in the borders of the two tables."""
         for pane in (self.members, self.backups):
             visible_count, total_count = pane.row_counts
             parts = [f"/{pane.filter}  {visible_count} of {total_count}"] if pane.filter else []
@@ -222,26 +231,29 @@ class DashboardScreen(BaseScreen):
                 parts.append(describe_query_host(self._state.view))
             if pane is self.backups and total_count and not pane.filter:
                 parts.append(str(total_count))
-            title = "  ".join(part for part in parts if part)
-            if pane.border_subtitle != title.replace("[", r"\["):
-                pane.border_subtitle = title.replace("[", r"\[")
+            subtitle = "  ".join(part for part in parts if part)
+            subtitle = subtitle.replace("[", r"\[")  # Textual would read a bracket as markup
+            if pane.border_subtitle != subtitle:
+                pane.border_subtitle = subtitle
 
     def _rearrange_panes(self) -> None:
+        """Choose the layout for the current size and content, and apply it if it has changed."""
         screen_size = self.size
-        member_lines = (
-            self.members.count_lines(calculate_members_width(screen_size.width) - 3) if self._state else 3
-        )
+        # The content widths exclude the borders, and the scrollbar or padding.
+        members_width = calculate_members_width(screen_size.width) - 3
+        latency_width = calculate_latency_width(screen_size.width) - 4  # the findings are just as wide
+        member_lines = self.members.count_lines(members_width) if self._state else 3
         bars = [self.header, self.banner, self.run_bar, self.worst_finding_bar]
-        reserved_lines = 1 + sum(len(bar.lines) for bar in bars)
+        reserved_lines = 1 + sum(len(bar.lines) for bar in bars)  # the footer and the bars
         layout = arrange_panes(
             screen_size.width,
             screen_size.height - reserved_lines,
             member_lines=member_lines,
-            latency_lines=self.latency.count_lines(calculate_latency_width(screen_size.width) - 4),
+            latency_lines=self.latency.count_lines(latency_width),
             selected=self._selected_pane,
             maximised=self._maximised_pane,
             member_count=len(self._state.health.members) if self._state else 0,
-            urgent_lines=self.findings.count_urgent_lines(calculate_latency_width(screen_size.width) - 4),
+            urgent_lines=self.findings.count_urgent_lines(latency_width),
         )
         if layout == self._pane_layout:
             return
@@ -249,9 +261,8 @@ class DashboardScreen(BaseScreen):
         self._pane_container.set_class(layout.is_grid, "-square")
         for number, pane in self.panes.items():
             pane.display = number in layout.visible_panes
-            pane.styles.height = (
-                "1fr" if layout.is_grid or layout.get_height(number) is None else layout.get_height(number)
-            )
+            fixed_height = None if layout.is_grid else layout.get_height(number)
+            pane.styles.height = "1fr" if fixed_height is None else fixed_height
         if layout.is_grid:
             self._pane_container.styles.grid_rows = (
                 f"{layout.get_height(MEMBERS)} 1fr {layout.get_height(GRAPHS) or 0}"

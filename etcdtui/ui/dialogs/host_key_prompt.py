@@ -55,8 +55,12 @@ class HostKeyPrompts:
     def prompt_for_key(self, key: HostKeyUnknown) -> None:
         from etcdtui.ui.dialogs.host_key import HostKeyScreen
 
+        def handle_answer(is_trusted: bool | None) -> None:
+            if is_trusted:
+                self._trust_key(key)
+
         self._prompted_fingerprints.add(key.fingerprint)
-        self.app.push_screen(HostKeyScreen(key), lambda trusted: self._trust_key(key) if trusted else None)
+        self.app.push_screen(HostKeyScreen(key), handle_answer)
 
     def _trust_key(self, key: HostKeyUnknown) -> None:
         cluster = self.app.cluster

@@ -36,11 +36,12 @@ class MenuScreen(DialogScreen[str | None]):
     ) -> None:
         super().__init__()
         self._title, self._entries, self._notes = title, entries, notes
+        name_title, description_title = column_titles
         self.table = MenuTable(
             [
-                Column(column_titles[0], _format_name_cell, min_width=20, max_width=66),
+                Column(name_title, _format_name_cell, min_width=20, max_width=66),
                 Column(
-                    column_titles[1],
+                    description_title,
                     lambda entry: (sanitize(entry.description), Role.MUTED),
                     max_width=66,
                     drop_rank=1,
@@ -50,11 +51,9 @@ class MenuScreen(DialogScreen[str | None]):
         )
 
     def compose(self) -> ComposeResult:
-        notes = (
-            [DialogBody(Paragraph(muted_line(sanitize(note, 600))) for note in self._notes)]
-            if self._notes
-            else []
-        )
+        notes: list[DialogBody] = []
+        if self._notes:
+            notes.append(DialogBody(Paragraph(muted_line(sanitize(note, 600))) for note in self._notes))
         yield Dialog(self.table, *notes, title=f"{self._title} (enter, esc)")
 
     def on_mount(self) -> None:

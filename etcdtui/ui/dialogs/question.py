@@ -55,9 +55,9 @@ class QuestionScreen(DebouncedDialog[str | None]):
 
     @property
     def reserved_lines(self) -> int:
-        return super().reserved_lines + (
-            len(self.options) - 1 if self.app.size.width < SIDE_BY_SIDE_MIN_COLUMNS else 0
-        )
+        if self.app.size.width >= SIDE_BY_SIDE_MIN_COLUMNS:
+            return super().reserved_lines
+        return super().reserved_lines + len(self.options) - 1  # stacked buttons take one line each
 
     def compose(self) -> ComposeResult:
         lines: list[Line] = [((sanitize(self.question), Role.STRONG),)]

@@ -10,7 +10,7 @@ from textual.binding import Binding, BindingType
 from textual.widgets import Input
 
 from etcdtui.text import sanitize
-from etcdtui.ui.rendering.styled_text import Paragraph, muted_line, plain_line
+from etcdtui.ui.rendering.styled_text import Line, Paragraph, muted_line, plain_line
 from etcdtui.ui.widgets.dialog import Dialog, DialogBody
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 
@@ -26,7 +26,7 @@ class ReasonScreen(DebouncedDialog[str | None]):
         self.question, self.subject = question, subject
 
     def compose(self) -> ComposeResult:
-        lines = plain_line(sanitize(self.subject)), (), muted_line("The reason is recorded.")
+        lines: list[Line] = [plain_line(sanitize(self.subject)), (), muted_line("The reason is recorded.")]
         yield Dialog(
             DialogBody(map(Paragraph, lines)),
             Input(compact=True, placeholder="in a few words"),

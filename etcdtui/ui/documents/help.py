@@ -63,11 +63,8 @@ def render_help(page_keys: HelpRows = (), *, read_only: bool = False) -> list[Pa
     def add_section(title: str, rows: HelpRows) -> None:
         paragraphs.append(Paragraph(((title, Role.STRONG),)))
         for key, description in rows:
-            paragraphs.append(
-                Paragraph(
-                    (("  ", Role.PLAIN), (fit_to_width(key, 16), Role.KEY), (description, Role.PLAIN)), 18
-                )
-            )
+            line = (("  ", Role.PLAIN), (fit_to_width(key, 16), Role.KEY), (description, Role.PLAIN))
+            paragraphs.append(Paragraph(line, indent=18))
         paragraphs.append(Paragraph(()))
 
     if page_keys:

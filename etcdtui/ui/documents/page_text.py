@@ -89,7 +89,8 @@ class PageLayout(Visual):
                 if block.type == "heading":
                     self.sections.setdefault(_make_anchor(block), len(lines))
                 lines += [*_render_block(block, max(width, MIN_PAGE_WIDTH), self._highlight), Content()]
-            self._width, self._text = width, Content("\n").join(lines[:-1])
+            self._width = width
+            self._text = Content("\n").join(lines[:-1])  # without the blank line after the last block
         return self._text
 
     def get_optimal_width(self, rules: RulesMap, container_width: int) -> int:
@@ -107,7 +108,8 @@ class PageLayout(Visual):
 def _render_block(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
     match block.type:
         case "heading":
-            return _render_inline(block).stylize(f".page--heading-{min(len(block.markup), 3)}").wrap(width)
+            level = min(len(block.markup), 3)  # the markup is "#", "##" and so on
+            return _render_inline(block).stylize(f".page--heading-{level}").wrap(width)
         case "bullet_list" | "ordered_list":
             return _render_list(block, width, highlight)
         case "table":

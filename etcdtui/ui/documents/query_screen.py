@@ -57,7 +57,9 @@ class QueryScreen(TextPage, Generic[T]):
             self._start_query()
 
     def _start_query(self) -> None:
-        self.started_at, self.finished_at, self.error = self.app.clock(), None, None
+        self.started_at = self.app.clock()
+        self.finished_at = None
+        self.error = None
         run_in_background(
             self.app,
             self.get_blocking_query(),
@@ -68,15 +70,18 @@ class QueryScreen(TextPage, Generic[T]):
         self._update_page()
 
     def _handle_result(self, result: T) -> None:
-        self.finished_at, self.result = self.app.clock(), result
+        self.finished_at = self.app.clock()
+        self.result = result
         self._update_page()
 
     def _handle_error(self, error: EtcdTuiError) -> None:
-        self.finished_at, self.result, self.error = self.app.clock(), None, error
+        self.finished_at = self.app.clock()
+        self.result = None
+        self.error = error
         self._update_page()
 
     def _update_page(self) -> None:
-        if self.is_running:
+        if self.is_running:  # the page is still open
             self.title_bar.set_line(self.render_title())
             self.body.set_paragraphs(self.render_paragraphs())
 

@@ -63,16 +63,19 @@ class GraphOptions:
 
 def choose_grid_size(width: int, height: int) -> tuple[int, int]:
     """Return the columns and rows of graphs that fit. Their product divides the number of metrics."""
-    rows = max(1, min(3, (height - 2) // PREFERRED_GRAPH_HEIGHT))
+    available_height = height - 2  # without the two legends
     if width < 2 * PREFERRED_GRAPH_WIDTH + GRAPH_GAP:
-        return 1, rows
-    return 2, 3 if height - 2 >= 3 * (PREFERRED_GRAPH_HEIGHT - 1) else 1
+        return 1, max(1, min(3, available_height // PREFERRED_GRAPH_HEIGHT))
+    fits_three_rows = available_height >= 3 * (PREFERRED_GRAPH_HEIGHT - 1)
+    return (2, 3) if fits_three_rows else (2, 1)
 
 
 def list_page_metrics(metric: GraphMetric, width: int, height: int) -> tuple[GraphMetric, ...]:
+    """Return the metrics on the page of graphs that includes ``metric``."""
     columns, rows = choose_grid_size(width, height)
-    first = METRICS.index(metric) // (columns * rows) * columns * rows
-    return METRICS[first : first + columns * rows]
+    page_size = columns * rows
+    page_start = METRICS.index(metric) // page_size * page_size
+    return METRICS[page_start : page_start + page_size]
 
 
 def choose_first_metric(state: ScreenState) -> GraphMetric:
@@ -82,9 +85,10 @@ def choose_first_metric(state: ScreenState) -> GraphMetric:
 
 def list_spans(state: ScreenState) -> list[float]:
     """Return the time spans on offer, shortest first. The long ones appear once Prometheus has responded."""
-    return sorted(
-        {*SPAN_SECONDS, *(STEP_SECONDS_BY_SPAN if state.view.prometheus.alerts.read_at is not None else ())}
-    )
+    spans = set(SPAN_SECONDS)
+    if state.view.prometheus.alerts.read_at is not None:
+        spans.update(STEP_SECONDS_BY_SPAN)
+    return sorted(spans)
 
 
 def choose_span(state: ScreenState, opened: bool) -> float:
@@ -93,8 +97,8 @@ def choose_span(state: ScreenState, opened: bool) -> float:
     This is one hour of Prometheus data if the user opened the graphs or an alert is firing. Otherwise it is
     the shortest span that covers all of etcdtui's own samples.
     """
-    recorded = state.view.prometheus
-    if recorded.get_history(HOUR).value and (opened or recorded.list_firing_alerts(state.view.now)):
+    prometheus = state.view.prometheus
+    if prometheus.get_history(HOUR).value and (opened or prometheus.list_firing_alerts(state.view.now)):
         return HOUR
     history_seconds = state.view.now - (state.view.history.start_time or state.view.now)
     return next(
@@ -104,6 +108,7 @@ def choose_span(state: ScreenState, opened: bool) -> float:
 
 
 def render_graphs(state: ScreenState, options: GraphOptions, width: int, height: int) -> list[Line]:
+    """Render one page of graphs, with the member legend above, and the events and alerts below."""
     view, history = state.view, state.view.history
     prometheus_history = (
         view.prometheus.get_history(options.span).value
@@ -115,11 +120,7 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
         return [muted_line("No metrics yet."), *notes]
     end = ceil(view.now / AXIS_STEP_SECONDS) * AXIS_STEP_SECONDS
     start = end - options.span
-    # Former members come last, so that the current members keep their symbols.
-    all_series = (*history.series.items(), *prometheus_history.series.items())
-    recent_names = sorted({name for (_, name), series in all_series if series.points[-1][0] >= start})
-    names = [row.member.label for row in state.health.members]
-    names += [name for name in recent_names if name not in names]
+    names = _list_member_names(state, prometheus_history, start)
     events = tuple(event for event in history.merge_events(prometheus_history) if start <= event.at <= end)
     firing_alerts = view.prometheus.list_firing_alerts(view.now)
     alerts = tuple(alert.since for alert in firing_alerts if start <= alert.since <= end)
@@ -143,14 +144,32 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
         graph = Graph(metric, own_lines, limits, events, start, end, use_braille, prometheus_lines, alerts)
         blocks.append(_render_graph(state, graph, graph_width, graph_height))
     for first in range(0, len(blocks), columns):
-        for parts in zip(*blocks[first : first + columns], strict=True):
+        side_by_side = blocks[first : first + columns]
+        for parts in zip(*side_by_side, strict=True):
             lines.append(tuple(span for part in parts for span in _pad_line(part, graph_width + GRAPH_GAP)))
-    return [*lines, *truncate_lines(wrap_line(_render_event_legend(events), width), 1, width), *notes]
+    event_legend = truncate_lines(wrap_line(_render_event_legend(events), width), 1, width)
+    return [*lines, *event_legend, *notes]
+
+
+def _list_member_names(state: ScreenState, prometheus_history: MetricHistory, start: float) -> list[str]:
+    """Return the current members, then the former ones that have data since ``start``.
+
+    Former members come last, so that the current members keep their symbols.
+    """
+    recent_names: set[str] = set()
+    for history in (state.view.history, prometheus_history):
+        for (_, name), series in history.series.items():
+            last_timestamp, _value = series.points[-1]
+            if last_timestamp >= start:
+                recent_names.add(name)
+    current_names = [row.member.label for row in state.health.members]
+    return current_names + sorted(recent_names.difference(current_names))
 
 
 def _render_prometheus_notes(view: ClusterView, span: float, width: int) -> list[Line]:
     """Render the firing alerts, oldest first, and the reason if Prometheus data is missing."""
-    alerts, history = view.prometheus.alerts, view.prometheus.get_history(span)
+    alerts = view.prometheus.alerts
+    history = view.prometheus.get_history(span)
     spans: list[Span] = []
     for alert in view.prometheus.list_firing_alerts(view.now):
         duration = view.now - alert.since
@@ -170,23 +189,25 @@ def _render_prometheus_notes(view: ClusterView, span: float, width: int) -> list
         note = f"Querying Prometheus for the last {format_duration(max(span, HOUR))}."
     else:
         note = "No etcd alerts are firing in Prometheus." if not spans else ""
-    return [*lines, *truncate_lines(wrap_line(muted_line(note), width), 1, width)] if note else lines
+    if note:
+        lines += truncate_lines(wrap_line(muted_line(note), width), 1, width)
+    return lines
 
 
 def _render_graph(state: ScreenState, graph: Graph, width: int, height: int) -> list[Line]:
+    """Render one graph below its title and each member's latest value, in exactly ``height`` lines."""
     title: list[Span] = [(METRIC_TITLES[graph.metric], Role.STRONG)]
     rows = state.health.members
     for member_index, series in sorted(graph.lines, key=lambda line: line[0]):
         symbol, role = get_member_style(member_index)
         is_responding = member_index < len(rows) and rows[member_index].is_current
-        value = (
-            series.get_current_value(state.view.now)
-            if is_responding or graph.metric is GraphMetric.READ
-            else None
-        )
-        is_over_limit = value is not None and graph.limits and value > graph.limits[0][1]
+        value = None
+        if is_responding or graph.metric is GraphMetric.READ:
+            value = series.get_current_value(state.view.now)
+        is_over_limit = value is not None and graph.lowest_limit is not None and value > graph.lowest_limit
         text = format_metric_value(graph.metric, value)
-        title += [(f"  {symbol}:", role), (f"▲{text}", Role.WARN) if is_over_limit else (text, Role.PLAIN)]
+        value_span = (f"▲{text}", Role.WARN) if is_over_limit else (text, Role.PLAIN)
+        title += [(f"  {symbol}:", role), value_span]
     if graph.metric is GraphMetric.READ and state.view.prometheus.get_history(HOUR).value:
         title.append(("  not in Prometheus", Role.MUTED))
     lines = wrap_line(tuple(title), width)
@@ -208,10 +229,12 @@ def _drop_newest_points(graph: Graph, now: float) -> Graph:
 
     They are still changing, and redrawing for each change would triple the CPU use.
     """
+    is_shortest_span = graph.end - graph.start == min(SPAN_SECONDS)
     lines = []
     for member_index, series in graph.lines:
-        interval = series.step if graph.end - graph.start == SPAN_SECONDS[0] else AXIS_STEP_SECONDS
-        if (stable_series := series.slice_until(now // interval * interval)).points:
+        interval = series.step if is_shortest_span else AXIS_STEP_SECONDS
+        stable_series = series.slice_until(now // interval * interval)
+        if stable_series.points:
             lines.append((member_index, stable_series))
     return replace(graph, lines=tuple(lines))
 

@@ -68,9 +68,9 @@ class GraphsPane(Widget, can_focus=True):
     def action_turn_page(self, pages: int) -> None:
         if self._state is not None:
             visible_metrics = list_page_metrics(self._metric or choose_first_metric(self._state), *self.size)
-            self._metric = METRICS[
-                (METRICS.index(visible_metrics[0]) + pages * len(visible_metrics)) % len(METRICS)
-            ]
+            page_start = METRICS.index(visible_metrics[0])
+            new_page_start = (page_start + pages * len(visible_metrics)) % len(METRICS)
+            self._metric = METRICS[new_page_start]
             self._draw_graphs()
 
     def action_cycle_span(self) -> None:
@@ -85,21 +85,25 @@ class GraphsPane(Widget, can_focus=True):
         self.post_message(LatencyChosen())
 
     def _draw_graphs(self) -> None:
+        """Render the graphs, repaint the lines that changed, and update the titles in the border."""
         width, height = self.size
         if self._state is None or not self.display or not width:
             return
         span = self._span or choose_span(self._state, self.has_focus)
         metric = self._metric or choose_first_metric(self._state)
         options = GraphOptions(metric, span, colour=not (self.app.no_color or needs_ascii()))
-        old_lines, self._lines = self._lines, render_graphs(self._state, options, width, height)
+        old_lines = self._lines
+        self._lines = render_graphs(self._state, options, width, height)
         for row in range(height):
-            if old_lines[row : row + 1] != self._lines[row : row + 1]:
+            if old_lines[row : row + 1] != self._lines[row : row + 1]:  # slices, as either may be shorter
                 self.refresh(Region(0, row, width, 1))
         visible_metrics = list_page_metrics(metric, width, height)
         pages = " ".join(f"({name})" if name in visible_metrics else name for name in METRICS)
-        titles = f"5 Graphs (last {format_duration(span)})", "" if visible_metrics == METRICS else pages
-        if titles != (self.border_title, self.border_subtitle):  # setting them repaints everything
-            self.border_title, self.border_subtitle = titles
+        title = f"5 Graphs (last {format_duration(span)})"
+        subtitle = "" if visible_metrics == METRICS else pages
+        if (title, subtitle) != (self.border_title, self.border_subtitle):  # setting them repaints everything
+            self.border_title = title
+            self.border_subtitle = subtitle
 
     def render_line(self, y: int) -> Strip:
         line = self._lines[y] if y < len(self._lines) else ()

@@ -29,6 +29,7 @@ MEMBER_COLOURS = (Role.FIRST_LINE, Role.SECOND_LINE, Role.THIRD_LINE, Role.PLAIN
 MEMBER_SYMBOLS = "123456789abcdefghijklmnopqrstuvwyz"
 AXIS_LABEL_WIDTH = 5  # cells; the same in all graphs, so that their time axes line up
 TICK_INTERVALS = (30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200)  # seconds
+MIN_TICK_DISTANCE = 12  # cells between two labels of the time axis
 ALERT_MARKER = ("A", Role.WARN)
 
 # plotext is given a role's number as its colour, which is read back from its output.
@@ -55,11 +56,18 @@ class Graph:
     prometheus_lines: tuple[tuple[int, Series], ...] = ()
     alerts: tuple[float, ...] = ()
 
+    @property
+    def lowest_limit(self) -> float | None:
+        if not self.limits:
+            return None
+        _, value = self.limits[0]  # sorted lowest first
+        return value
+
 
 def get_member_style(member_index: int) -> tuple[str, Role]:
-    return MEMBER_SYMBOLS[member_index % len(MEMBER_SYMBOLS)], MEMBER_COLOURS[
-        member_index % len(MEMBER_COLOURS)
-    ]
+    symbol = MEMBER_SYMBOLS[member_index % len(MEMBER_SYMBOLS)]
+    colour = MEMBER_COLOURS[member_index % len(MEMBER_COLOURS)]
+    return symbol, colour
 
 
 def get_event_style(event: TimelineEvent) -> tuple[str, Role]:
@@ -68,6 +76,7 @@ def get_event_style(event: TimelineEvent) -> tuple[str, Role]:
 
 @lru_cache(maxsize=2 * len(GraphMetric))  # most graphs change only every ten seconds
 def draw_graph(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
+    """Draw the axes, limits, events and member lines with plotext, and return them as styled lines."""
     import plotext  # not needed for the first frame
 
     ticks = _choose_value_ticks(graph)
@@ -80,7 +89,16 @@ def draw_graph(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
     def write_label(text: str, timestamp: float, value: float, role: Role) -> None:
         plotext.text(text, timestamp - graph.start, scale(value), color=_ROLES.index(role), alignment="left")
 
-    span, columns = graph.end - graph.start, width - AXIS_LABEL_WIDTH - 2
+    def plot_points(points: list[Point], step: float, marker: str, role: Role) -> None:
+        peaks = find_peaks(points, span / columns)
+        max_gap = max(MAX_MISSED_STEPS * step, 2 * span / columns)
+        for segment in _split_at_gaps(peaks, max_gap):
+            times = [timestamp - graph.start for timestamp, _ in segment]
+            values = [scale(value) for _, value in segment]
+            plotext.plot(times, values, marker=marker, color=_ROLES.index(role))
+
+    span = graph.end - graph.start
+    columns = width - AXIS_LABEL_WIDTH - 2  # without the frame
     plotext.clear_figure()
     plotext.limit_size(False, False)
     plotext.plot_size(width, height)
@@ -92,7 +110,8 @@ def draw_graph(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
         [scale(tick) for tick in ticks],
         [format_metric_value(graph.metric, tick).rjust(AXIS_LABEL_WIDTH) for tick in ticks],
     )
-    plotext.xticks(*zip(*_choose_time_ticks(graph, columns), strict=True))
+    tick_positions, tick_labels = zip(*_choose_time_ticks(graph, columns), strict=True)
+    plotext.xticks(tick_positions, tick_labels)
     for name, value in graph.limits:
         if value <= high:
             plotext.horizontal_line(scale(value), _ROLES.index(Role.MUTED))
@@ -106,16 +125,10 @@ def draw_graph(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
     # The highest line is drawn last: where lines meet, it is the one that matters.
     for member_index, series in sorted(lines, key=lambda line: max(value for _, value in line[1].points)):
         symbol, role = get_member_style(member_index)
-        for failed, marker in ((False, "braille" if graph.use_braille else symbol), (True, "×")):
-            peaks = find_peaks(
-                (point for point in series.points if (point[1] == FAILED_READ) is failed), span / columns
-            )
-            for segment in _split_at_gaps(peaks, max(MAX_MISSED_STEPS * series.step, 2 * span / columns)):
-                times, values = (
-                    [timestamp - graph.start for timestamp, _ in segment],
-                    [scale(value) for _, value in segment],
-                )
-                plotext.plot(times, values, marker=marker, color=_ROLES.index(role))
+        measured_points = [(timestamp, value) for timestamp, value in series.points if value != FAILED_READ]
+        failed_points = [(timestamp, value) for timestamp, value in series.points if value == FAILED_READ]
+        plot_points(measured_points, series.step, "braille" if graph.use_braille else symbol, role)
+        plot_points(failed_points, series.step, "×", role)
         write_label(symbol, *last_points[member_index], role)
     for timestamp, symbol, role in markers:
         write_label(symbol, timestamp, low, role)
@@ -129,11 +142,11 @@ def _choose_value_ticks(graph: Graph) -> list[float]:
     """
     lines = (*graph.prometheus_lines, *graph.lines)
     values = [value for _, series in lines for _, value in series.points if value != FAILED_READ]
-    limit = graph.limits[0][1] if graph.limits else 0.0
+    limit = graph.lowest_limit or 0.0
     highest = max([*values, limit])
     if graph.metric in LATENCY_THRESHOLDS:
         return [10.0**power for power in range(-3, ceil(log10(max(highest, limit * 2))) + 1)]
-    if not limit:
+    if not limit:  # round the top of the axis up to a number that halves neatly
         unit = 10 ** floor(log10(max(highest, 1)))
         highest = next(unit * factor for factor in (1, 2, 4, 6, 10) if unit * factor >= highest)
     return [0, highest / 2, highest]
@@ -141,30 +154,30 @@ def _choose_value_ticks(graph: Graph) -> list[float]:
 
 def _choose_time_ticks(graph: Graph, columns: int) -> Iterator[tuple[float, str]]:
     """Yield round clock times that are far enough apart for their labels."""
+    span = graph.end - graph.start
     interval = next(
-        (tick for tick in TICK_INTERVALS if tick * columns >= 12 * (graph.end - graph.start)),
-        TICK_INTERVALS[-1],
+        (tick for tick in TICK_INTERVALS if tick * columns >= MIN_TICK_DISTANCE * span), TICK_INTERVALS[-1]
     )
     utc_offset = time.localtime(graph.end).tm_gmtoff
-    for timestamp in range(
-        ceil((graph.start + utc_offset) / interval) * interval - utc_offset, int(graph.end) + 1, interval
-    ):
-        yield (
-            timestamp - graph.start,
-            time.strftime("%H:%M:%S" if interval < 60 else "%H:%M", time.localtime(timestamp)),
-        )
+    first_tick = ceil((graph.start + utc_offset) / interval) * interval - utc_offset  # round in local time
+    time_format = "%H:%M:%S" if interval < 60 else "%H:%M"
+    for timestamp in range(first_tick, int(graph.end) + 1, interval):
+        yield timestamp - graph.start, time.strftime(time_format, time.localtime(timestamp))
 
 
 def _split_at_gaps(points: list[Point], max_gap: float) -> list[list[Point]]:
     """Split the points into segments, so that no line is drawn through a period without data."""
     segments: list[list[Point]] = []
-    for point in points:
-        if not segments or point[0] - segments[-1][-1][0] > max_gap:
+    previous_timestamp = 0.0
+    for timestamp, value in points:
+        if not segments or timestamp - previous_timestamp > max_gap:
             segments.append([])
-        segments[-1].append(point)
+        segments[-1].append((timestamp, value))
+        previous_timestamp = timestamp
     return segments
 
 
 def _parse_line(line: str) -> Line:
+    """Convert a line of plotext's output to spans. Its colour numbers are indexes into _ROLES."""
     matches = _COLOURED_TEXT_PATTERN.findall(line)
     return tuple((text, _ROLES[int(number)] if number else Role.PLAIN) for number, text in matches if text)

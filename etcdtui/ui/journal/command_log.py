@@ -83,6 +83,7 @@ class CommandLogScreen(BasePage):
         self._reload_records()
 
     def _reload_records(self) -> None:
+        """Show the command log, newest first, if it has changed. A cursor on the top row stays there."""
         all_records = self.app.cluster.command_log()
         records = tuple(record for record in all_records if self._include_reads or not record.is_read_only)
         if records == self._visible_records:
@@ -117,7 +118,8 @@ class CommandLogScreen(BasePage):
     @on(SortableTable.Chosen)
     def _open_selected_record(self, event: SortableTable.Chosen) -> None:
         event.stop()
-        number, selected_record = int(event.key), self.table.current
+        number = int(event.key)
+        selected_record = self.table.current  # shown if the record later drops out of the log
 
         def build_document(_: ScreenState) -> Document | None:
             current_record = next(
@@ -131,19 +133,11 @@ class CommandLogScreen(BasePage):
 
 def _make_record_document(record: CommandRecord) -> Document:
     facts = f" on {sanitize(record.host, 60)} at {_format_time(record.at)}, {_describe_outcome(record)}"
-    paragraphs = (
-        [Paragraph((("✗ ", Role.BAD), (sanitize(record.error), Role.BAD)), 2)] if record.error else []
-    )
+    paragraphs: list[Paragraph] = []
+    if record.error:
+        paragraphs.append(Paragraph((("✗ ", Role.BAD), (sanitize(record.error), Role.BAD)), 2))
     if record.title != record.command:
-        paragraphs.append(
-            Paragraph(
-                (
-                    ("$ ", Role.KEY),
-                    (sanitize(record.title, 2000), Role.STRONG),
-                ),
-                2,
-            )
-        )
+        paragraphs.append(Paragraph((("$ ", Role.KEY), (sanitize(record.title, 2000), Role.STRONG)), 2))
         paragraphs += [Paragraph(()), Paragraph((("The full command, including its script:", Role.MUTED),))]
     if paragraphs:
         paragraphs.append(Paragraph(()))

@@ -45,10 +45,12 @@ class JournalActions(BaseApp):
         """Write an incident report, then show it with its path."""
         from etcdtui.procedures.reports.incident import Incident
 
-        procedures, timeline = self.procedures, self._timeline
+        procedures = self.procedures
+        timeline = self._timeline
         if timeline is None:
             self.notify("Nothing to export yet: waiting for the first responses.", timeout=4, markup=False)
-        if timeline is None or self._exporting:
+            return
+        if self._exporting:
             return
         state = self.read_current_state()
         incident = Incident(

@@ -139,14 +139,17 @@ class JournalScreen(BasePage):
 
     def action_copy(self) -> None:
         row = self.table.current
-        copy_text(self, "\n".join(self._format_run(row.run)) if row else "", row.run.title if row else "")
+        if row:
+            copy_text(self, "\n".join(self._format_run(row.run)), row.run.title)
+        else:
+            copy_text(self, "")  # reports that there is nothing to copy
 
     def _format_run(self, run: RunRecord) -> list[str]:
         return format_run_details(run, read_only=self.app.cluster.read_only)
 
     def _show_rows(self, rows: list[JournalRow]) -> None:
         self._is_reading = False
-        if self.is_running:
+        if self.is_running:  # the page is still open
             self.table.set_rows(rows)
             self.title_bar.set_line(
                 (("Journal", Role.STRONG), (f" · {format_count(len(rows), 'run')}", Role.PLAIN))

@@ -40,16 +40,17 @@ def render_size_history(growth: DatabaseGrowth) -> Line:
     The line is empty if there is no backup.
     """
     times = [timestamp for timestamp, _ in growth.points]
+    sizes = [size for _, size in growth.points]
     first, last = times[0], times[-1]
     if last <= first:
         return ()
-    largest = max(bytes_ for _, bytes_ in growth.points) or 1
+    largest = max(sizes) or 1
     bars = ""
     for cell in range(CHART_WIDTH):
         timestamp = first + (last - first) * (cell + 1) / CHART_WIDTH
-        size_then = growth.points[max(0, bisect_right(times, timestamp) - 1)][1]
-        bars += BARS[min(7, size_then * 8 // (largest + 1))]
+        size_then = sizes[max(0, bisect_right(times, timestamp) - 1)]  # the last size known at that time
+        bars += BARS[min(len(BARS) - 1, size_then * len(BARS) // (largest + 1))]
     days = max(1, round((last - first) / SECONDS_PER_DAY))
-    first_size, last_size = format_size(growth.points[0][1]), format_size(growth.points[-1][1])
+    first_size, last_size = format_size(sizes[0]), format_size(sizes[-1])
     rate = f", {format_size(growth.bytes_per_day)} a day" if growth.bytes_per_day else ""
     return (bars, Role.ADVICE), (f" {days} d: {first_size} → {last_size}{rate}", Role.PLAIN)

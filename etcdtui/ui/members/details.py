@@ -48,6 +48,8 @@ from etcdtui.ui.rendering.symbols import (
 )
 from etcdtui.ui.screen_state import ScreenState
 
+DISK_WARNING_FRACTION = 0.9  # a disk that is fuller than this is highlighted
+
 LATENCY_EXPLANATIONS = (
     ("quorum read", "confirmed by a quorum, like the API server's reads"),
     ("local", "answered by the member alone"),
@@ -69,9 +71,10 @@ def make_member_document(state: ScreenState, member_id: int) -> Document | None:
     if row is None:
         return None
     symbol, role = MEMBER_STATE_SYMBOLS[row.state]
-    min_duration = (
-        f" {row.format_problem_duration(state.view.now)}".rstrip() if row.predates_monitoring else ""
-    )
+    # If the problem started before monitoring did, only a minimum duration is known.
+    min_duration = ""
+    if row.predates_monitoring:
+        min_duration = f" {row.format_problem_duration(state.view.now)}".rstrip()
     title: Line = (
         (sanitize(row.member.label, 200), Role.STRONG),
         (f"  {symbol} {describe_member_state(row, state.view.now)}{min_duration}", role),
@@ -87,7 +90,8 @@ def make_member_document(state: ScreenState, member_id: int) -> Document | None:
         *_render_status(row, state),
         *make_heading("Latency"),
         *_render_latency(row),
-        *_render_pod_and_host(row, state),
+        *_render_pod(row, state),
+        *_render_host(row, state),
     ]
     return Document(title, tuple(paragraphs))
 
@@ -147,24 +151,17 @@ _FAULT_LABELS = {
 def _format_reading_status(reading: Reading[Any], now: float) -> Span:
     """Describe how old a reading is, and its current problem if it has one."""
     if reading.problem is not None:
-        since = (
-            f" for {text.format_duration(now - reading.failing_since)}"
-            if reading.failing_since is not None
-            else ""
-        )
-        last_known = (
-            f"; last known {text.format_duration(reading.age(now))} ago"
-            if reading.read_at is not None
-            else ""
-        )
-        return (
-            f"{_FAULT_LABELS.get(reading.problem.fault, reading.problem.fault.value)}{since}{last_known}",
-            Role.WARN,
-        )
+        description = _FAULT_LABELS.get(reading.problem.fault, reading.problem.fault.value)
+        if reading.failing_since is not None:
+            description += f" for {text.format_duration(now - reading.failing_since)}"
+        if reading.read_at is not None:
+            description += f"; last known {text.format_duration(reading.age(now))} ago"
+        return description, Role.WARN
     if reading.read_at is None:
         return "not known yet", Role.MUTED
     seconds = reading.age(now) or 0.0
-    return "live" if seconds < 1 else f"{text.format_duration(seconds)} ago", Role.MUTED
+    age_text = "live" if seconds < 1 else f"{text.format_duration(seconds)} ago"
+    return age_text, Role.MUTED
 
 
 def _mute_if_stale(paragraphs: Iterable[Paragraph], is_stale: bool) -> list[Paragraph]:
@@ -214,8 +211,9 @@ def _render_status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
         ),
         make_titled_row("Revision", text.format_number(status.revision)),
         make_titled_row("Alarms", ", ".join(status.alarms) or "none"),
-        *(make_titled_rows("Errors", status.errors) if status.errors else []),
     ]
+    if status.errors:
+        rows += make_titled_rows("Errors", status.errors)
     transport_row = make_titled_row("Queried via", _describe_transport(row.endpoint, state.view))
     return [*make_heading("Status", note, role), *_mute_if_stale(rows, not row.is_current), transport_row]
 
@@ -243,6 +241,7 @@ def _describe_transport(endpoint: EndpointView, view: ClusterView) -> str:
 
 
 def _render_latency(row: MemberHealth) -> list[Paragraph]:
+    """Render a member's quorum and local read latencies with their bars, then its disk metrics."""
     if row.endpoint is None:
         return []
     if row.endpoint.transport is EndpointTransport.ETCDCTL and not row.endpoint.linearizable.samples:
@@ -254,15 +253,13 @@ def _render_latency(row: MemberHealth) -> list[Paragraph]:
         ]
     paragraphs: list[Paragraph] = []
     for title, series in (("quorum read", row.endpoint.linearizable), ("local", row.endpoint.serializable)):
-        numbers = "  ".join(
-            f"{name} {text.format_milliseconds(value)}"
-            for name, value in (
-                ("last", series.last),
-                ("p50", series.percentile(0.5)),
-                ("p99", series.percentile(0.99)),
-                ("max", series.percentile(1.0)),
-            )
-        )
+        statistics = {
+            "last": series.last,
+            "p50": series.percentile(0.5),
+            "p99": series.percentile(0.99),
+            "max": series.percentile(1.0),
+        }
+        numbers = "  ".join(f"{name} {text.format_milliseconds(value)}" for name, value in statistics.items())
         failed_count = sum(1 for sample in series.samples if sample is None)
         failure_note = f"  {failed_count} of {len(series.samples)} failed" if failed_count else ""
         paragraphs.append(
@@ -288,7 +285,8 @@ def _render_disk_metrics(metrics: DiskMetrics | None) -> list[Paragraph]:
     window = (
         f" over {text.format_duration(metrics.window)}" if metrics.window is not None else " since it started"
     )
-    fsync, commit = text.format_milliseconds(metrics.fsync_p99), text.format_milliseconds(metrics.commit_p99)
+    fsync = text.format_milliseconds(metrics.fsync_p99)
+    commit = text.format_milliseconds(metrics.commit_p99)
     peers = f"round trip p99 {text.format_milliseconds(metrics.peer_rtt_p99)} ms"
     if metrics.leader_changes is not None:
         peers += f", {text.format_count(metrics.leader_changes, 'leader change')} since it started"
@@ -298,28 +296,26 @@ def _render_disk_metrics(metrics: DiskMetrics | None) -> list[Paragraph]:
     ]
 
 
-def _render_pod_and_host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
+def _render_pod(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
+    pod = row.pod
+    if pod is None:
+        return []
+    note, role = _format_reading_status(state.view.api, state.view.now)
+    waiting = f", {sanitize(pod.waiting)}" if pod.waiting else ""
+    ready = f"{pod.ready}/{pod.containers}, {sanitize(pod.phase)}, {pod.restarts} restarts{waiting}"
+    rows = [make_titled_row("Name", sanitize(pod.name)), make_titled_row("Ready", ready)]
+    is_stale = bool(format_age_if_stale(state.view.api, state.view.now, API_MAX_AGE_SECONDS))
+    return [*make_heading("Pod", note, role), *_mute_if_stale(rows, is_stale)]
+
+
+def _render_host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
+    """Render the connection to the member's host, then its disks, clock, manifests and certificates."""
     now = state.view.now
-    paragraphs: list[Paragraph] = []
-    if row.pod is not None:
-        pod = row.pod
-        note, role = _format_reading_status(state.view.api, now)
-        waiting = f", {sanitize(pod.waiting)}" if pod.waiting else ""
-        paragraphs += make_heading("Pod", note, role)
-        ready = f"{pod.ready}/{pod.containers}, {sanitize(pod.phase)}, {pod.restarts} restarts{waiting}"
-        rows = [make_titled_row("Name", sanitize(pod.name)), make_titled_row("Ready", ready)]
-        paragraphs += _mute_if_stale(
-            rows, format_age_if_stale(state.view.api, now, API_MAX_AGE_SECONDS) != ""
-        )
-    if row.host is None:
-        return [
-            *paragraphs,
-            *make_heading("Host"),
-            make_titled_row("", "No host of this name is known.", Role.MUTED),
-        ]
+    paragraphs = make_heading("Host")
     host = row.host
+    if host is None:
+        return [*paragraphs, make_titled_row("", "No host of this name is known.", Role.MUTED)]
     link, link_role = _format_reading_status(host.link, now)
-    paragraphs += make_heading("Host")
     role = link_role if host.link.problem else Role.PLAIN
     round_trip = f"{text.format_milliseconds(host.link.value)} ms, " if host.link.value is not None else ""
     paragraphs.append(
@@ -343,14 +339,11 @@ def _render_pod_and_host(row: MemberHealth, state: ScreenState) -> list[Paragrap
         make_titled_row("Clock", "–" if offset is None else f"{offset:+.2f} s relative to this machine"),
         *make_titled_rows("Manifests", facts.manifests),
     ]
-    for i, certificate in enumerate(
-        sorted(facts.certificates, key=lambda certificate: certificate.not_after)
-    ):
+    certificates = sorted(facts.certificates, key=lambda certificate: certificate.not_after)
+    for i, certificate in enumerate(certificates):
         rows.append(_render_certificate("Certificates" if i == 0 else "", certificate, now))
-    return [
-        *paragraphs,
-        *_mute_if_stale(rows, format_age_if_stale(host.facts, now, HOST_MAX_AGE_SECONDS) != ""),
-    ]
+    is_stale = bool(format_age_if_stale(host.facts, now, HOST_MAX_AGE_SECONDS))
+    return [*paragraphs, *_mute_if_stale(rows, is_stale)]
 
 
 def _render_disk_space(title: str, disk: DiskSpace | None) -> Paragraph:
@@ -358,25 +351,18 @@ def _render_disk_space(title: str, disk: DiskSpace | None) -> Paragraph:
         return make_titled_row(title, "–", Role.MUTED)
     inodes = f", {text.format_number(disk.inodes_free)} inodes" if disk.inodes_free is not None else ""
     free = f"{text.format_size(disk.free)} of {text.format_size(disk.total)} free{inodes}"
-    return make_titled_row(
-        title, f"{free}  {sanitize(disk.path)}", Role.WARN if disk.used_fraction > 0.9 else Role.PLAIN
-    )
+    role = Role.WARN if disk.used_fraction > DISK_WARNING_FRACTION else Role.PLAIN
+    return make_titled_row(title, f"{free}  {sanitize(disk.path)}", role)
 
 
 def _render_certificate(title: str, certificate: Certificate, now: float) -> Paragraph:
     seconds_left = certificate.not_after - now
     expiry_date = time.strftime("%Y-%m-%d", time.gmtime(certificate.not_after))
-    description = (
-        f"expired {text.format_duration(-seconds_left)} ago"
-        if seconds_left <= 0
-        else f"{text.format_duration(seconds_left)} left"
-    )
     if seconds_left <= 0:
+        description = f"expired {text.format_duration(-seconds_left)} ago"
         role = Role.BAD
-    elif is_due_for_renewal(certificate, now):
-        role = Role.WARN
     else:
-        role = Role.PLAIN
-    return make_titled_row(
-        title, f"{expiry_date}  {description}  {sanitize(certificate.path.rsplit('/', 1)[-1])}", role
-    )
+        description = f"{text.format_duration(seconds_left)} left"
+        role = Role.WARN if is_due_for_renewal(certificate, now) else Role.PLAIN
+    file_name = certificate.path.rsplit("/", 1)[-1]
+    return make_titled_row(title, f"{expiry_date}  {description}  {sanitize(file_name)}", role)

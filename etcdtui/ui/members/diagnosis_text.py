@@ -69,20 +69,18 @@ def render_conclusion(
     diagnosis: DiagnosisReport, next_step: NextStep | None, read_only: bool
 ) -> list[Paragraph]:
     """Render the cause, the next step, its command on a line of its own, and the confidence."""
-    key = (
-        _NEXT_STEP_KEYS.get(next_step.kind)
-        if next_step is not None and next_step.member_id == diagnosis.member_id
-        else None
-    )
+    plan_key = None  # the key that plans the next step, if that step is for this member
+    if next_step is not None and next_step.member_id == diagnosis.member_id:
+        plan_key = _NEXT_STEP_KEYS.get(next_step.kind)
     symbol, role = _CAUSE_SYMBOLS.get(diagnosis.cause, ("✗", _ADVICE_ROLES[diagnosis.advice]))
     paragraphs = [Paragraph(((f"{symbol} ", role), (sanitize(diagnosis.headline, 1000), Role.STRONG)), 2)]
     if diagnosis.cause is Cause.STILL_PROBING:
         return paragraphs
     step_line: Line = (("  → ", Role.KEY), (sanitize(diagnosis.step, 1000), Role.PLAIN))
-    if key is not None and not read_only:
-        step_line += (("  Press ", Role.MUTED), (key.key, Role.KEY), (" for the plan.", Role.MUTED))
-    elif key is not None and not diagnosis.command:
-        step_line += (("  See ", Role.MUTED), (f":help {key.page}", Role.KEY))
+    if plan_key is not None and not read_only:
+        step_line += (("  Press ", Role.MUTED), (plan_key.key, Role.KEY), (" for the plan.", Role.MUTED))
+    elif plan_key is not None and not diagnosis.command:
+        step_line += (("  See ", Role.MUTED), (f":help {plan_key.page}", Role.KEY))
     paragraphs.append(Paragraph(step_line, 4))
     if diagnosis.command:
         host_note = f"    on {sanitize(diagnosis.host, 100)}" if diagnosis.host else ""
@@ -120,7 +118,9 @@ def render_audit_accounts(audit: AuditSample | None, now: float) -> list[Paragra
         f"Lists and writes in {format_duration(audit.span)} of the audit logs, "
         f"read {format_duration(now - audit.at)} ago"
     )
-    paragraphs = [Paragraph(((title if audit.requests else "The audit logs show no requests", Role.STRONG),))]
+    if not audit.requests:
+        title = "The audit logs show no requests"
+    paragraphs = [Paragraph(((title, Role.STRONG),))]
     paragraphs += [
         Paragraph((("? ", Role.WARN), (sanitize(reason, 300), Role.PLAIN)), 2) for reason in audit.read_errors
     ]
@@ -153,7 +153,7 @@ def _render_layers(layers: tuple[Layer, ...]) -> list[Paragraph]:
 def _render_evidence(diagnosis: DiagnosisReport) -> list[Paragraph]:
     """Render the further reasons, then the evidence of each layer, failed layers first."""
     paragraphs: list[Paragraph] = []
-    reasons = list(diagnosis.reasons[1:])
+    reasons = list(diagnosis.reasons[1:])  # the first is shown with the conclusion
     if diagnosis.case is not ReplacementScenario.NONE:
         reasons.append(f"OpenShift's documentation calls this case: {diagnosis.case.value}")
     if reasons:

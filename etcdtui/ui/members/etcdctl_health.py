@@ -20,16 +20,23 @@ class HealthScreen(QueryScreen[tuple[str, str, str]]):
         return self.app.cluster.run_etcdctl_health
 
     def action_copy(self) -> None:
-        text = "\n".join(self.result[1:]) if self.result else self.body.text
+        if self.result:
+            _, command_lines, output = self.result
+            text = f"{command_lines}\n{output}"
+        else:
+            text = self.body.text
         copy_text(self, text, "The command and its output.")
 
     def render_title(self) -> Line:
         if self.finished_at is None:
-            state = f"running for {format_duration(self.app.clock() - self.started_at)}"
+            progress = f"running for {format_duration(self.app.clock() - self.started_at)}"
         else:
-            state = f"took {self.finished_at - self.started_at:.1f} s in total"
-        host_note = f" on {sanitize(self.result[0], 100)}" if self.result else ""
-        return ("etcdctl endpoint health", Role.STRONG), (f"{host_note} · {state}", Role.PLAIN)
+            progress = f"took {self.finished_at - self.started_at:.1f} s in total"
+        host_note = ""
+        if self.result:
+            host, _, _ = self.result
+            host_note = f" on {sanitize(host, 100)}"
+        return ("etcdctl endpoint health", Role.STRONG), (f"{host_note} · {progress}", Role.PLAIN)
 
     def render_paragraphs(self) -> list[Paragraph]:
         paragraphs: list[Paragraph] = []

@@ -30,11 +30,11 @@ class HashesScreen(QueryScreen[HashComparison]):
 
     def render_title(self) -> Line:
         if self.finished_at is None:
-            state = f"querying all members for {format_duration(self.app.clock() - self.started_at)}"
+            progress = f"querying all members for {format_duration(self.app.clock() - self.started_at)}"
         else:
             seconds_ago = self.app.clock() - self.finished_at
-            state = "live" if seconds_ago < 1 else f"{format_duration(seconds_ago)} ago"
-        return ("Key hashes", Role.STRONG), (f" · {state}", Role.PLAIN)
+            progress = "live" if seconds_ago < 1 else f"{format_duration(seconds_ago)} ago"
+        return ("Key hashes", Role.STRONG), (f" · {progress}", Role.PLAIN)
 
     def render_paragraphs(self) -> list[Paragraph]:
         if self.result is not None:

@@ -31,7 +31,9 @@ class MarkedMembers:
 
     def toggle(self, member_id: int, name: str) -> None:
         """Mark or unmark a member."""
-        if self._names.pop(member_id, None) is None:
+        if member_id in self._names:
+            del self._names[member_id]
+        else:
             self._names[member_id] = sanitize(name, MAX_NAME_LENGTH)
         self._probes.pop(member_id, None)
         self._probe_started_at.pop(member_id, None)
@@ -45,45 +47,41 @@ class MarkedMembers:
         if member_list is None:
             return ()
         current_ids = {member.id for member in member_list.members}
-        return [self._names.pop(member_id) for member_id in list(self._names) if member_id not in current_ids]
+        removed_ids = [member_id for member_id in self._names if member_id not in current_ids]
+        return [self._names.pop(member_id) for member_id in removed_ids]
 
     def judge_all(self, view: ClusterView, now: float) -> tuple[Mark, ...]:
-        """Return the marks with their verdicts, in the order of removal. ``now`` is in seconds since the
-        epoch.
+        """Return the marks with their verdicts, in the order of removal.
+
+        ``now`` is in seconds since the epoch.
         """
         removal_order = self._order_for_removal(view, now)
         first_may_be_removed = bool(removal_order) and self._may_be_removed(view, removal_order[0], now)
-        # If no member may be removed first, each is judged by itself, so
-        # that it is refused for its own reason.
-        return tuple(
-            Mark(
-                member_id,
-                self._names[member_id],
-                self._judge_removal(
-                    view, member_id, removal_order if first_may_be_removed else (member_id,), now
-                ),
-            )
-            for member_id in removal_order
-        )
+        marks: list[Mark] = []
+        for member_id in removal_order:
+            # If no member may be removed first, each is judged alone, and so is refused for its own reason.
+            marked_ids = removal_order if first_may_be_removed else (member_id,)
+            judgement = self._judge_removal(view, member_id, marked_ids, now)
+            marks.append(Mark(member_id, self._names[member_id], judgement))
+        return tuple(marks)
 
     def claim_due_probes(self, marks: Sequence[Mark], monotonic_now: float) -> Sequence[int]:
         """Return the IDs of the members that are due for a probe, and record those probes as started."""
-        due_ids = [
-            mark.member_id
-            for mark in marks
-            if mark.member_id not in self._being_probed
-            if (
-                mark.judgement.status is RemovalStatus.DIAGNOSING
-                and mark.member_id not in self._probe_started_at
-            )
-            or (
-                mark.member_id in self._probes
-                and monotonic_now - self._probe_started_at.get(mark.member_id, 0.0) >= PROBE_INTERVAL
-            )
-        ]
+        due_ids = [mark.member_id for mark in marks if self._is_probe_due(mark, monotonic_now)]
         self._probe_started_at |= dict.fromkeys(due_ids, monotonic_now)
         self._being_probed |= set(due_ids)
         return due_ids
+
+    def _is_probe_due(self, mark: Mark, monotonic_now: float) -> bool:
+        """Return whether the member's verdict needs a first probe, or its last probe is too old."""
+        member_id = mark.member_id
+        if member_id in self._being_probed:
+            return False
+        if mark.judgement.status is RemovalStatus.DIAGNOSING and member_id not in self._probe_started_at:
+            return True
+        if member_id not in self._probes:
+            return False
+        return monotonic_now - self._probe_started_at.get(member_id, 0.0) >= PROBE_INTERVAL
 
     def record_probe(self, member_id: int, probe: MemberProbeResult) -> None:
         self._being_probed.discard(member_id)
@@ -92,8 +90,12 @@ class MarkedMembers:
 
     def _order_for_removal(self, view: ClusterView, now: float) -> tuple[int, ...]:
         """Return the marked IDs in marking order, but with the first removable member at the front."""
-        first = [member_id for member_id in self._names if self._may_be_removed(view, member_id, now)][:1]
-        return (*first, *(member_id for member_id in self._names if member_id not in first))
+        removable_ids = [member_id for member_id in self._names if self._may_be_removed(view, member_id, now)]
+        if not removable_ids:
+            return tuple(self._names)
+        first_id = removable_ids[0]
+        other_ids = [member_id for member_id in self._names if member_id != first_id]
+        return (first_id, *other_ids)
 
     def _may_be_removed(self, view: ClusterView, member_id: int, now: float) -> bool:
         judgement = self._judge_removal(view, member_id, (member_id,), now)
@@ -111,10 +113,11 @@ def describe_waiting_members(marks: Sequence[Mark]) -> str:
     """Say which members must wait for the first one. Return an empty string if there are none."""
     if len(marks) < 2:
         return ""
-    names = [mark.name for mark in marks[1:]]
+    first_mark, *waiting_marks = marks
+    names = [mark.name for mark in waiting_marks]
     verb = "waits" if len(names) == 1 else "wait"
-    outcome = "removed" if marks[0].judgement.is_removal_only else "replaced"
-    return f"One at a time: {join_with_and(names)} {verb} until {marks[0].name} is {outcome}."
+    outcome = "removed" if first_mark.judgement.is_removal_only else "replaced"
+    return f"One at a time: {join_with_and(names)} {verb} until {first_mark.name} is {outcome}."
 
 
 _STANDING_SYMBOLS = {

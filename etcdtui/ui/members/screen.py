@@ -71,24 +71,18 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._start_probe()
 
     def on_screen_resume(self) -> None:
-        """Discard a diagnosis from before another screen was opened.
+        """Discard an outdated diagnosis on return from another screen, or close if the member is gone.
 
         A repair on that screen may have fixed the cause or replaced the member.
         """
+        if self._probe_finished_at is None:
+            return  # a probe is running
         state = self.app.state
         members = state.health.members if state is not None else ()
-        if (
-            self._probe_finished_at is not None
-            and members
-            and all(row.member.id != self.member_id for row in members)
-        ):
+        if members and all(row.member.id != self.member_id for row in members):
             if self.is_active:
                 self.app.pop_screen()
-            return
-        if (
-            self._probe_finished_at is not None
-            and self.app.clock() - self._probe_finished_at >= STALE_DIAGNOSIS_SECONDS
-        ):
+        elif self.app.clock() - self._probe_finished_at >= STALE_DIAGNOSIS_SECONDS:
             self._probe = None
             self._start_probe()
 
@@ -155,6 +149,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         return row is not None and row.is_current
 
     def _refresh_diagnosis(self) -> None:
+        """Start the next probe if it is due, or show the partial result of a slow one. Runs every second."""
         if not (self.is_active or isinstance(self.app.screen, ModalScreen)):
             return  # do not query the hosts while another page is on top
         if (
@@ -171,12 +166,10 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._update_page()
 
     def _start_probe(self) -> None:
-        self._probe_started_at, self._probe_finished_at, self._error, self._partial_probe = (
-            self.app.clock(),
-            None,
-            None,
-            None,
-        )
+        self._probe_started_at = self.app.clock()
+        self._probe_finished_at = None
+        self._error = None
+        self._partial_probe = None
         self._was_responding = self._is_responding(self._state)
         app, cluster, member_id = self.app, self.app.cluster, self.member_id
 
@@ -193,7 +186,10 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._update_page()
 
     def _handle_partial_probe(self, probe: MemberProbeResult) -> None:
-        """Take in a partial result. The previous complete one stays on the screen unless the rest is slow."""
+        """Show a partial result, unless a complete one is on the screen.
+
+        In that case the partial result is kept, to be shown if the probe turns out to be slow.
+        """
         if not self.is_probing:
             return
         if self._probe is not None and self._probe.is_complete:
@@ -203,7 +199,9 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             self._update_page()
 
     def _handle_finished_probe(self, probe: MemberProbeResult) -> None:
-        self._probe, self._partial_probe, self._probe_finished_at = probe, None, self.app.clock()
+        self._probe = probe
+        self._partial_probe = None
+        self._probe_finished_at = self.app.clock()
         row = self._state.health.find_member(self.member_id)
         if row is not None and row.is_healthy:
             # The member may be slow without reaching the limits at which a probe collects a profile.
@@ -211,14 +209,16 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._update_page()
 
     def _handle_error(self, error: EtcdTuiError) -> None:
-        self._error, self._probe_finished_at = error, self.app.clock()
+        self._error = error
+        self._probe_finished_at = self.app.clock()
         self._update_page()
 
     def _update_page(self) -> None:
-        if self.is_running:
+        if self.is_running:  # the page is still open
             self.show_state(self._state)
 
     def _make_document(self, state: ScreenState) -> Document | None:
+        """Build the page for the current tab. Return None if nothing is known about the member."""
         details = make_member_document(state, self.member_id)
         if details is None and self._probe is None:
             return None
@@ -241,31 +241,29 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
                     finding for finding in state.findings if finding.member_id == self.member_id
                 )
                 alerts = [line for finding in member_findings for line in render_related_alert(finding)]
-                paragraphs = [
-                    *self._render_error(),
-                    *diagnosis_paragraphs,
-                    *([Paragraph(()), *alerts] if alerts else []),
-                ]
+                paragraphs = [*self._render_error(), *diagnosis_paragraphs]
+                if alerts:
+                    paragraphs += [Paragraph(()), *alerts]
         return Document((*title, (f"  {self._describe_progress()}", Role.MUTED)), tuple(paragraphs))
 
     def _choose_next_step(self, state: ScreenState) -> NextStep | None:
-        row, probe = state.health.find_member(self.member_id), self._probe
+        row = state.health.find_member(self.member_id)
+        probe = self._probe
         if row is None or probe is None or not probe.is_complete:
             return None
         view = replace(state.view, probes={**state.view.probes, self.member_id: probe})
         return choose_next_step(view, state.health, row)
 
     def _get_diagnosis(self, state: ScreenState) -> DiagnosisReport:
-        diagnosis = diagnose_member(
-            state.view, self.member_id, self._probe or MemberProbeResult(started_at=state.view.now)
-        )
+        """Diagnose the member. If its usual remedy is not possible now, the next step replaces it."""
+        probe = self._probe or MemberProbeResult(started_at=state.view.now)
+        diagnosis = diagnose_member(state.view, self.member_id, probe)
         next_step = self._choose_next_step(state)
-        if next_step is None or (
-            next_step.member_id == self.member_id
-            and diagnosis.is_repairable == (next_step.kind is NextStepKind.REPAIR)
-        ):
+        if next_step is None:
             return diagnosis
-        # The usual remedy is not possible at the moment
+        next_step_is_repair = next_step.kind is NextStepKind.REPAIR
+        if next_step.member_id == self.member_id and diagnosis.is_repairable == next_step_is_repair:
+            return diagnosis
         return replace(diagnosis, step=next_step.message, command="")
 
     def _describe_progress(self) -> str:

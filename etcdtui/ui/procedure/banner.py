@@ -26,6 +26,7 @@ def render_run_title(run: DisplayedRun, width: int) -> list[Line]:
 
 
 def _format_run_state(run: DisplayedRun) -> Span:
+    """Return the run's result, or its current step and what it is doing, for the title bar."""
     step = run.current_step
     if run.finished is not None:
         symbol, role = get_result_symbol(run.finished)
@@ -68,17 +69,20 @@ def render_run_banner(run: DisplayedRun, width: int) -> list[Line]:
     step = run.current_step
     if step is None or not run.list_choices():
         return []
-    record, gate = run.records[step.key], run.gate
-    message = gate.refresh().prompt if record.message in ("", gate.prompt) else record.message
+    record = run.records[step.key]
+    gate = run.gate
+    has_own_message = record.message not in ("", gate.prompt)
+    message = record.message if has_own_message else gate.refresh().prompt
     text = sanitize(message or step.title, 4000)
     if record.state is StepState.FAILED:
         return _wrap_message((("✗ ", Role.BAD), (text, Role.STRONG)), width)
-    needs_phrase = gate.kind is GateKind.PHRASE
-    prompt_symbol: Span = ("✗ ", Role.BAD) if needs_phrase else ("⏸ ", Role.WARN)
-    return _wrap_message((prompt_symbol, (text, Role.BAD if needs_phrase else Role.STRONG)), width)
+    if gate.kind is GateKind.PHRASE:
+        return _wrap_message((("✗ ", Role.BAD), (text, Role.BAD)), width)
+    return _wrap_message((("⏸ ", Role.WARN), (text, Role.STRONG)), width)
 
 
 def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
+    """Render the banner of a run that has not started: that it is resumed, or why it is not recommended."""
     procedure = run.procedure
     if run.resumed:
         text = "This run was interrupted. Completed steps are kept and will not be repeated."
@@ -88,11 +92,9 @@ def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
     lines = _wrap_message(
         (("▲ NOT RECOMMENDED: ", Role.WARN), (sanitize(procedure.warning, 1000), Role.WARN)), width
     )
-    return (
-        [*lines, *render_command_lines(procedure.alternative_command, width, "y to copy")]
-        if procedure.alternative_command
-        else lines
-    )
+    if procedure.alternative_command:
+        lines += render_command_lines(procedure.alternative_command, width, "y to copy")
+    return lines
 
 
 def render_command_lines(command: ManualCommand, width: int, hint: str = "") -> list[Line]:

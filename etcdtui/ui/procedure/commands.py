@@ -21,7 +21,8 @@ def format_exact_command(step: Step) -> str:
 
 
 def render_gate_commands(procedure: Procedure, step: Step, gate: Gate, width: int) -> list[Line]:
-    """Render the gate's key command, or else as many of the commands that confirming runs as fit."""
+    """Render the gate's main command, or else as many commands of the steps that it confirms as fit."""
+    # While a phrase is being typed, Tab must first move the focus out of the input field.
     details_key = "tab, d" if gate.kind is GateKind.PHRASE else "d"
     if gate.command:
         return render_command_lines(
@@ -41,6 +42,7 @@ def render_gate_commands(procedure: Procedure, step: Step, gate: Gate, width: in
 
 
 def _render_command(step: Step, width: int, details_key: str) -> list[Line]:
+    """Render what a step runs. A long command is shortened, with a hint on how to see all of it."""
     if step.manual_commands:
         return [line for command in step.manual_commands for line in render_command_lines(command, width)]
     if not step.argv:
@@ -50,9 +52,10 @@ def _render_command(step: Step, width: int, details_key: str) -> list[Line]:
         return wrap_line((title, ("  done by etcdtui itself, without a command", Role.MUTED)), width, 4)
     short_command = format_shell_command(step.argv)
     lines = render_command_lines(ManualCommand(short_command, step.host), width)
+    # One more line than the command's, because the host may be on a line of its own.
     if len(lines) <= MAX_COMMAND_LINES + 1 and short_command == format_exact_command(step):
         return lines
-    lines_with_hint = render_command_lines(
+    *command_lines, hint_line = render_command_lines(
         ManualCommand(short_command, step.host), width, f"{details_key}: full command"
     )
-    return [*truncate_lines(lines_with_hint[:-1], MAX_COMMAND_LINES, width), lines_with_hint[-1]]
+    return [*truncate_lines(command_lines, MAX_COMMAND_LINES, width), hint_line]

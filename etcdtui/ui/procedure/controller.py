@@ -147,9 +147,8 @@ class ProcedureController:
         if run is not self.run or run.has_started:
             return
         run.start()
-        self.start_events.append(
-            history.TimelineEvent(self.app.cluster.view().now, False, run.procedure.title)
-        )
+        now = self.app.cluster.view().now
+        self.start_events.append(history.TimelineEvent(now, is_election=False, subject=run.procedure.title))
 
         def store_handle(handle: EngineHandle) -> None:
             run.handle = handle
@@ -176,7 +175,8 @@ class ProcedureController:
     def cancel(self, run: DisplayedRun, step_key: str) -> None:
         """Cancel this step, which the user has confirmed."""
         if run is self.run and run.is_running:
-            run.cancelling, run.cancel_confirmed_for = True, step_key
+            run.cancelling = True
+            run.cancel_confirmed_for = step_key
             if run.handle is not None:
                 run.handle.cancel()
             self._update_screens()
@@ -257,10 +257,8 @@ class ProcedureController:
         """Answer the engine's question whether to stop, since the user has already confirmed that."""
         if run is not self.run or not run.cancelling or not isinstance(event, StepChanged):
             return
-        asks_to_stop = event.state is StepState.WAITING and set(event.choices) == {
-            UserChoice.STOP,
-            UserChoice.WAIT,
-        }
+        offers_stop_or_wait = set(event.choices) == {UserChoice.STOP, UserChoice.WAIT}
+        asks_to_stop = event.state is StepState.WAITING and offers_stop_or_wait
         if asks_to_stop and run.cancel_confirmed_for == event.step:
             self.answer(UserAnswer(UserChoice.STOP, "", event.step))
 
@@ -305,11 +303,13 @@ class ProcedureController:
     ) -> None:
         for run in unattributed_runs:
             self.app.notify(run.message, severity="warning", timeout=UNCLEAR_RUN_NOTICE_SECONDS, markup=False)
-        self._user_requested = self._user_requested and not unattributed_runs
+        if unattributed_runs:
+            self._user_requested = False  # so that "No interrupted procedure" does not follow
         self._queue_interrupted_prompts(runs)
 
     def _queue_interrupted_prompts(self, runs: Sequence[InterruptedRun]) -> None:
-        self._pending_interrupted, self._reading_interrupted = runs, False
+        self._pending_interrupted = runs
+        self._reading_interrupted = False
         if self._user_requested and not runs:
             self.app.notify("No interrupted procedure.", timeout=4, markup=False)
         self._user_requested = False
@@ -330,24 +330,26 @@ class ProcedureController:
             or self.app.is_user_busy
         ):
             return
-        run, remaining = self._pending_interrupted[0], self._pending_interrupted[1:]
+        run, *remaining = self._pending_interrupted
         self._pending_interrupted = ()
-        messages = [run.current_state] if run.current_state else []
-        if run.current_state and not run.state_from_record:  # a recorded state may be outdated
-            messages = [f"Current state: {run.current_state}"]
+        messages: list[str] = []
+        if run.current_state:
+            # A state from the journal may be outdated, so it is not called current.
+            label = "" if run.state_from_record else "Current state: "
+            messages.append(f"{label}{run.current_state}")
         if remaining:
             messages.append(f"{len(remaining)} more after this one.")
         read_only = self.app.cluster.read_only
         options = [AnswerOption("leave", "l", "Decide later")]
-        if not (read_only and run.holds_lock):
+        if not (read_only and run.holds_lock):  # releasing its lock would change the hosts
             options.append(AnswerOption("abandon", "a", "Abandon…"))
         if read_only:
             messages.append("To resume it, start etcdtui without --read-only.")
         else:
+            if run.can_undo:
+                options.append(AnswerOption("put-back", "p", "Undo…"))
+                messages.append("The files that it moved can be moved back.")
             options.append(AnswerOption("resume", "r", "Resume"))
-        if run.can_undo and not read_only:
-            options.insert(2, AnswerOption("put-back", "p", "Undo…"))
-            messages.append("The files that it moved can be moved back.")
 
         def handle_choice(choice: str | None) -> None:
             if choice == "resume":
@@ -375,6 +377,7 @@ class ProcedureController:
         self._start_planning(make_plan, "resume", completed_steps=completed_steps)
 
     def _prompt_to_abandon(self, run: InterruptedRun, remaining: Sequence[InterruptedRun]) -> None:
+        """Ask for a reason and abandon the run. If the user goes back, prompt about the run again."""
         from etcdtui.ui.dialogs.reason import ReasonScreen
 
         def handle_reason(reason: str | None) -> None:

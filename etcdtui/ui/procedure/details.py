@@ -26,7 +26,8 @@ LABEL_WIDTH = 9  # cells
 def render_phase_details(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]:
     """Render every step of a phase. The first phase also includes the reasons for the plan."""
     paragraphs: list[Paragraph] = []
-    finished, current = run.finished, run.current_step
+    finished = run.finished
+    current = run.current_step
     if (
         finished is not None
         and current in phase.steps
@@ -49,10 +50,11 @@ def render_phase_details(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
         paragraphs.append(Paragraph(()))
     for step in phase.steps:
         paragraphs += [*_render_step(run, step), Paragraph(())]
-    return paragraphs[:-1]
+    return paragraphs[:-1]  # without the blank line after the last step
 
 
 def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
+    """Render a step's title, then a labelled row for each thing that is known about it, then its output."""
     record = run.records[step.key]
     symbol, role = STEP_WARNING_SYMBOL if record.warning else STEP_SYMBOLS[record.state]
     paragraphs = [Paragraph(((f"{symbol} ", role), (sanitize(step.title, 200), Role.STRONG)), 2)]

@@ -50,12 +50,9 @@ def render_facts(
     # The command and the prompt are at the end, and are the last to be cut
     if len(lines) > available_lines:
         kept_confirmation = confirmation[-max(1, available_lines - 1) :]
-        lines = [
-            *shorten_to_height(
-                lines[: len(lines) - len(kept_confirmation)], available_lines - len(kept_confirmation)
-            ),
-            *kept_confirmation,
-        ]
+        other_lines = lines[: len(lines) - len(kept_confirmation)]
+        height_for_others = available_lines - len(kept_confirmation)
+        lines = [*shorten_to_height(other_lines, height_for_others), *kept_confirmation]
     return [(), *lines, *margin]
 
 
@@ -67,6 +64,7 @@ def shorten_to_height(lines: list[Line], height: int) -> list[Line]:
 
 
 def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoice | None) -> list[Line]:
+    """Render what suits the run's state: next steps, the plan's summary, a question, or progress."""
     step = run.current_step
     if run.finished is not None:
         return _render_next_steps(run.finished.next_steps, width)
@@ -78,10 +76,12 @@ def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoic
         return [((f"{REASON_PROMPTS[reason_for]} ", Role.STRONG), ("Press Enter to submit.", Role.MUTED))]
     gate = run.gate
     if gate.kind is not GateKind.NONE:
-        background = render_labelled_facts(gate.refresh().facts, width) or _render_instructions(
-            step, gate, width
-        )
-        return [*background, *([()] if background else []), *_render_confirmation(run, width)]
+        lines = render_labelled_facts(gate.refresh().facts, width)
+        if not lines:
+            lines = _render_instructions(step, gate, width)
+        if lines:
+            lines.append(())
+        return [*lines, *_render_confirmation(run, width)]
     if run.list_choices():
         return _render_choices(run, step, width)
     if run.upcoming_gate.kind is not GateKind.NONE and not run.cancelling:
@@ -98,14 +98,17 @@ def _render_next_steps(steps: Sequence[str], width: int) -> list[Line]:
 
 
 def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
+    """Render the plan's summary, or else its first reasons, and the phrases that the user will type."""
     procedure = run.procedure
+    # A resumed run has already completed some steps.
     remaining_steps = [
         step for step in procedure.steps if run.records[step.key].state not in COMPLETED_STATES
-    ]  # of a resumed run
+    ]
     phrases = [f"“{step.gate.phrase}”" for step in remaining_steps if step.gate.kind is GateKind.PHRASE]
     phrase_rows = (("You type", ", ".join(dict.fromkeys(phrases))),) if phrases else ()
     if procedure.summary:
         return render_labelled_facts((*procedure.summary, *phrase_rows), width)
+    # The banner already shows the warning.
     other_reasons = [reason for reason in procedure.reasons if reason != procedure.warning][:3]
     reasons = [
         line for reason in other_reasons for line in wrap_line(((sanitize(reason, 400), Role.PLAIN),), width)
@@ -115,7 +118,8 @@ def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
 
 def render_labelled_facts(facts: LabelledLines, width: int) -> list[Line]:
     """Render each fact in at most two lines, with its label in a separate column."""
-    indent = max(LABEL_WIDTH, *(len(label) + 2 for label, _ in facts)) if facts else LABEL_WIDTH
+    label_widths = [len(label) + 2 for label, _ in facts]
+    indent = max([LABEL_WIDTH, *label_widths])
     lines: list[Line] = []
     for label, text in facts:
         line = ((f"{label:<{indent}}", Role.MUTED), (sanitize(text, 1000), Role.PLAIN))
@@ -124,7 +128,7 @@ def render_labelled_facts(facts: LabelledLines, width: int) -> list[Line]:
 
 
 def _render_instructions(step: Step, gate: Gate, width: int) -> list[Line]:
-    """Render the step's reason as instructions, if the user has to do or check something by hand."""
+    """Render the step's explanation as instructions, if the user has to do or check something by hand."""
     is_manual = step.action is None or isinstance(step.action, ManualTask)
     if not is_manual or step.make_gate is not None or step.explanation == gate.prompt:
         return []
@@ -143,7 +147,9 @@ def _render_confirmation(run: DisplayedRun, width: int) -> list[Line]:
             (sanitize(gate.phrase), Role.KEY),
             (" and press Enter:", Role.PLAIN),
         )
-        lines += [*([()] if lines else []), prompt]
+        if lines:
+            lines.append(())
+        lines.append(prompt)
     return lines
 
 
@@ -154,7 +160,9 @@ def _render_choices(run: DisplayedRun, step: Step, width: int) -> list[Line]:
         lines += [line for command in step.manual_commands for line in render_command_lines(command, width)]
         record = run.records[step.key]
         if record.awaiting not in record.message:  # otherwise the banner already shows it
-            lines += [*([()] if lines else []), *_render_wait_status(record, width)]
+            if lines:
+                lines.append(())
+            lines += _render_wait_status(record, width)
     choices = [(key, text) for choice, (key, text) in CHOICE_KEYS.items() if choice in run.list_choices()]
     if lines and choices:
         lines.append(())
@@ -210,7 +218,8 @@ def _render_transfer_progress(step: Step, record: DisplayedStep) -> Line:
     qualifier = "" if record.total_bytes else "about "
     spans: list[Span] = [("  ", Role.PLAIN)]
     if total:
-        share = min(1.0 if record.total_bytes else 0.99, measured / total)
+        max_share = 1.0 if record.total_bytes else 0.99  # an estimated total never shows 100 %
+        share = min(max_share, measured / total)
         filled_cells = int(PROGRESS_BAR_WIDTH * share)
         spans += [
             ("█" * filled_cells, Role.ADVICE),

@@ -53,10 +53,12 @@ class QuorumGuardPrompts:
         )
 
     def _show_prompt(self, reminders: Sequence[GuardReminder]) -> None:
+        """Offer to turn the quorum guard on if it is still off. If the user asked, also say when it is on."""
         from etcdtui.procedures.replace.guard_reminder import find_external_reminders, is_guard_back_on
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
-        user_requested, self._user_requested = self._user_requested, False
+        user_requested = self._user_requested
+        self._user_requested = False
         view = self.app.cluster.view()
         reminders = [reminder for reminder in reminders if not is_guard_back_on(reminder, view)]
         if user_requested and not reminders:
@@ -68,7 +70,7 @@ class QuorumGuardPrompts:
                 self.app.notify(f"The quorum guard {state}.", timeout=4, markup=False)
             return
         if not user_requested and (self.app.is_user_busy or not self.controller.is_idle):
-            self._check_due = True
+            self._check_due = True  # try again later
             return
         reminder = reminders[0]  # turning the quorum guard on resolves all of them
         messages = ["Until it is back on, a rollout can break quorum."]

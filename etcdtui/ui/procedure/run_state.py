@@ -13,11 +13,12 @@ from etcdtui.procedures.engine.procedure import Gate, Procedure, Step
 from etcdtui.procedures.states import StepState, UserChoice
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui.ports import EngineHandle
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width, plain_line
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, get_result_symbol
 
 MAX_OUTPUT_LINES = 1000  # for each step
 ACTIVE_STATES = frozenset({StepState.WAITING, StepState.RUNNING, StepState.VERIFYING})
+FINISHED_STATES = frozenset({StepState.DONE, StepState.FAILED, StepState.SKIPPED, StepState.CANCELLED})
 
 
 @dataclass
@@ -113,7 +114,9 @@ class DisplayedRun:
         if step is None or UserChoice.PROCEED not in self.list_choices():
             return Gate()
         record = self.records[step.key]
-        return (record.gate or step.gate) if record.state is StepState.WAITING else Gate()
+        if record.state is not StepState.WAITING:
+            return Gate()
+        return record.gate or step.gate
 
     @property
     def upcoming_gate(self) -> Gate:
@@ -128,15 +131,21 @@ class DisplayedRun:
     def elapsed(self) -> float:
         if self.started_at is None:
             return 0.0
-        return (self.finished_at if self.finished_at is not None else self.clock()) - self.started_at
+        end = self.clock() if self.finished_at is None else self.finished_at
+        return end - self.started_at
 
     def get_step_seconds(self, step: Step) -> float:
         """Return the seconds spent in the step, extrapolated since the last progress event."""
         record = self.records[step.key]
-        is_counting = record.state in ACTIVE_STATES and self.is_running
-        return record.elapsed + (
-            self.clock() - record.updated_at if is_counting and record.updated_at else 0.0
-        )
+        if record.state in ACTIVE_STATES and self.is_running:
+            return self._extrapolate_elapsed(record)
+        return record.elapsed
+
+    def _extrapolate_elapsed(self, record: DisplayedStep) -> float:
+        """Return the step's elapsed seconds, including the time since they were last updated."""
+        if not record.updated_at:
+            return record.elapsed
+        return record.elapsed + (self.clock() - record.updated_at)
 
     def list_choices(self) -> tuple[UserChoice, ...]:
         """Return the answers that are possible now."""
@@ -163,42 +172,55 @@ class DisplayedRun:
         elif isinstance(event, Output):
             self._append_output(record, event)
         elif isinstance(event, Progress):
-            record.elapsed, record.updated_at = event.elapsed, self.clock()
-            record.measured_bytes = (
-                event.measured_bytes if event.measured_bytes is not None else record.measured_bytes
-            )
-            record.total_bytes, record.rate, record.seconds_left = event.total, event.rate, event.seconds_left
+            record.elapsed = event.elapsed
+            record.updated_at = self.clock()
+            if event.measured_bytes is not None:
+                record.measured_bytes = event.measured_bytes
+            record.total_bytes = event.total
+            record.rate = event.rate
+            record.seconds_left = event.seconds_left
             record.awaiting = event.awaiting
 
     def _apply_step_change(self, record: DisplayedStep, event: StepChanged) -> None:
-        seconds_in_state = record.elapsed + (self.clock() - record.updated_at if record.updated_at else 0.0)
-        if record.state is StepState.RUNNING:
-            record.run_seconds += seconds_in_state
-            record.elapsed, record.updated_at, seconds_in_state = 0.0, self.clock(), 0.0
-        starts_waiting = event.state is StepState.WAITING and record.state is StepState.PENDING
-        if starts_waiting or event.state in {StepState.RUNNING, StepState.VERIFYING}:
-            record.elapsed, record.updated_at = 0.0, self.clock()
-        elif event.state in {StepState.DONE, StepState.FAILED, StepState.SKIPPED, StepState.CANCELLED}:
-            record.elapsed, record.updated_at, record.run_seconds = (
-                record.run_seconds + seconds_in_state,
-                0.0,
-                0.0,
-            )
+        self._update_step_timer(record, event.state)
         record.state = StepState.SKIPPED if event.already_done else event.state
         record.skipped_by_user = event.state is StepState.SKIPPED and not event.not_needed
-        record.message, record.choices = event.message, event.choices
-        record.gate, record.warning = event.gate, event.warning
+        record.message = event.message
+        record.choices = event.choices
+        record.gate = event.gate
+        record.warning = event.warning
         record.awaiting = ""
-        record.prompted_at, record.answered = self.clock(), False
+        record.prompted_at = self.clock()
+        record.answered = False
+
+    def _update_step_timer(self, record: DisplayedStep, new_state: StepState) -> None:
+        """Restart the step's timer for its new state, or stop it at the total if the step has finished."""
+        seconds_in_state = self._extrapolate_elapsed(record)
+        if record.state is StepState.RUNNING:
+            record.run_seconds += seconds_in_state
+            seconds_in_state = 0.0
+            record.elapsed = 0.0
+            record.updated_at = self.clock()
+        starts_waiting = new_state is StepState.WAITING and record.state is StepState.PENDING
+        if starts_waiting or new_state in {StepState.RUNNING, StepState.VERIFYING}:
+            record.elapsed = 0.0
+            record.updated_at = self.clock()
+        elif new_state in FINISHED_STATES:
+            record.elapsed = record.run_seconds + seconds_in_state
+            record.updated_at = 0.0
+            record.run_seconds = 0.0
 
     def _append_output(self, record: DisplayedStep, event: Output) -> None:
+        """Append output to the step. An incomplete last line is continued if it is from the same stream."""
         lines = sanitize_lines(event.text)
         ends_with_newline = lines[-1] == ""
         if ends_with_newline:
             lines.pop()
-        if record.last_line_incomplete and lines and record.output and record.output[-1][1] == event.stderr:
-            partial_line, _ = record.output.pop()
-            lines[0] = partial_line + lines[0]
+        if record.last_line_incomplete and lines and record.output:
+            partial_line, is_from_stderr = record.output[-1]
+            if is_from_stderr == event.stderr:
+                record.output.pop()
+                lines[0] = partial_line + lines[0]
         record.output += [(line, event.stderr) for line in lines]
         record.last_line_incomplete = not ends_with_newline
         del record.output[:-MAX_OUTPUT_LINES]
@@ -208,39 +230,49 @@ class DisplayedRun:
 
         ``key`` is the key that opens the run's screen.
         """
-        hint: Span = (f"  ({key} to view)", Role.MUTED)
-        if self.finished is not None:
-            symbol, role = get_result_symbol(self.finished)
-            text = sanitize(self.finished.message)
-            available_width = width - cell_len(f"{symbol} {hint[0]}")
-            text = fit_to_width(text, available_width) if cell_len(text) > available_width else text
-            return self._fit_status_line((f"{symbol} ", role), ((text, Role.PLAIN),), (), hint, width)
+        hint = f"  ({key} to view)"
         step = self.current_step
-        if step is None:
-            return self._fit_status_line(("● ", Role.ADVICE), (("starting", Role.PLAIN),), (), hint, width)
-        record = self.records[step.key]
-        displayed_state = StepState.RUNNING if record.is_prechecking else record.state
-        symbol, role = STEP_SYMBOLS[displayed_state]
-        facts = [
-            "checking" if record.is_prechecking else displayed_state.value,
-            format_duration(self.get_step_seconds(step)) if record.elapsed or record.updated_at else "",
-            format_size(record.measured_bytes) if record.measured_bytes is not None else "",
-        ]
-        text = "  ".join(part for part in facts if part)
-        state: Line = (
-            (f"step {self.get_phase_number(step)} of {len(self.phases)} · ", Role.PLAIN),
-            (text, role if displayed_state is StepState.WAITING else Role.STRONG),
-        )
-        step_title: Line = ((f"{sanitize(step.title)} · ", Role.PLAIN),)
-        return self._fit_status_line((f"{symbol} ", role), state, step_title, hint, width)
+        step_title = ""
+        if self.finished is not None:
+            symbol, symbol_role = get_result_symbol(self.finished)
+            message = sanitize(self.finished.message)
+            available_width = width - cell_len(f"{symbol} {hint}")
+            if cell_len(message) > available_width:
+                message = fit_to_width(message, available_width)
+            status = plain_line(message)
+        elif step is None:
+            symbol, symbol_role = "●", Role.ADVICE
+            status = plain_line("starting")
+        else:
+            record = self.records[step.key]
+            symbol, symbol_role = STEP_SYMBOLS[StepState.RUNNING if record.is_prechecking else record.state]
+            step_title = f"{sanitize(step.title)} · "
+            status = self._render_step_status(step)
+        return self._fit_status_line((f"{symbol} ", symbol_role), step_title, status, hint, width)
 
-    def _fit_status_line(self, symbol: Span, state: Line, step_title: Line, hint: Span, width: int) -> Line:
-        title: Span = (f"{sanitize(self.procedure.title, 60)} · ", Role.PLAIN)
+    def _render_step_status(self, step: Step) -> Line:
+        """Render the step's number, state, duration and bytes, as in "step 2 of 5 · running  12 s  4.0M"."""
+        record = self.records[step.key]
+        facts = ["checking" if record.is_prechecking else record.state.value]
+        if record.elapsed or record.updated_at:
+            facts.append(format_duration(self.get_step_seconds(step)))
+        if record.measured_bytes is not None:
+            facts.append(format_size(record.measured_bytes))
+        is_waiting = record.state is StepState.WAITING and not record.is_prechecking
+        facts_role = Role.WARN if is_waiting else Role.STRONG
+        position = f"step {self.get_phase_number(step)} of {len(self.phases)} · "
+        return (position, Role.PLAIN), ("  ".join(facts), facts_role)
+
+    def _fit_status_line(self, symbol: Span, step_title: str, status: Line, hint: str, width: int) -> Line:
+        """Join the parts, dropping the step's title, the run's title and the hint until the line fits."""
+        run_title_span: Span = (f"{sanitize(self.procedure.title, 60)} · ", Role.PLAIN)
+        step_title_spans = plain_line(step_title) if step_title else ()
+        hint_span: Span = (hint, Role.MUTED)
         for line in (
-            (symbol, title, *step_title, *state, hint),
-            (symbol, title, *state, hint),
-            (symbol, *state, hint),
+            (symbol, run_title_span, *step_title_spans, *status, hint_span),
+            (symbol, run_title_span, *status, hint_span),
+            (symbol, *status, hint_span),
         ):
             if measure_width(line) <= width:
                 return line
-        return symbol, *state
+        return symbol, *status

@@ -77,13 +77,13 @@ class ProcedureScreen(BasePage):
         self.banner = Bar(id="banner", max_lines=MAX_BAR_ROWS)
         self.facts = Bar(id="facts", max_lines=MAX_BAR_ROWS)
         self.answer_input = Input(id="typed", compact=True)
-        self.steps, self.output = StepList(self), TextView(id="output", follow=True)
+        self.steps = StepList(self)
+        self.output = TextView(id="output", follow=True)
         self._followed_step_key: str | None = None  # the step that the cursor last moved to
         self._reason_for: UserChoice | None = None  # the choice whose reason is being typed
         self._error_message = ""
-        self._input_target: tuple[str, UserChoice | None] | None = (
-            None  # (step, reason) that the input field is for
-        )
+        # The step key, and the choice that needs a reason, that the input field is for
+        self._input_target: tuple[str, UserChoice | None] | None = None
         self._typed_before_prompt = False
         self._bindings_state: object = None  # the state that the footer was built from
         self._shown_at = 0.0  # time at which this plan appeared, by the run's clock
@@ -104,16 +104,20 @@ class ProcedureScreen(BasePage):
     def switch_to_run(self, run: DisplayedRun) -> None:
         """Switch to another run."""
         if run is not self.run:
-            self.run, self._shown_at = run, run.clock()
-            self._followed_step_key, self._reason_for, self._error_message = None, None, ""
+            self.run = run
+            self._shown_at = run.clock()
+            self._followed_step_key = None
+            self._reason_for = None
+            self._error_message = ""
             self._input_target = ("", None)  # discards text typed for the previous run
         self.show_run()
 
     def show_run(self) -> None:
         """Render the current state of the run."""
         if not self.is_running:
-            return
-        run, current = self.run, self.run.current_step
+            return  # the screen has been closed
+        run = self.run
+        current = run.current_step
         if self._error_message == CHECKS_RUNNING_MESSAGE and run.upcoming_gate.kind is GateKind.NONE:
             self._error_message = ""  # the checks have ended
         self.title_bar.set_builder(lambda width: render_run_title(run, width))
@@ -123,7 +127,9 @@ class ProcedureScreen(BasePage):
         # A scrollbar takes a column of the list, and the margins of the input field take two.
         self.steps.set_items(make_step_entries(run, self.app.size.width - 3))
         if current is not None and current.key != self._followed_step_key:
-            self._followed_step_key, self._reason_for, self._error_message = current.key, None, ""
+            self._followed_step_key = current.key
+            self._reason_for = None
+            self._error_message = ""
             self.steps.move_cursor_to(run.find_phase(current).key)
         self._show_output()
         self._show_input()
@@ -156,7 +162,8 @@ class ProcedureScreen(BasePage):
 
     def _show_output(self) -> None:
         """Show the current command's output, or the changes that an unfinished run left, below the list."""
-        run, current = self.run, self.run.current_step
+        run = self.run
+        current = run.current_step
         lines = [Paragraph(((sanitize(line, 1000), Role.PLAIN),), 8) for line in run.remaining_changes or ()]
         has_next_steps = run.finished is not None and run.finished.next_steps
         if not lines and current is not None and not run.list_choices() and not has_next_steps:
@@ -186,6 +193,7 @@ class ProcedureScreen(BasePage):
         return next((phase for phase in self.run.phases if phase.key == key), self.run.phases[0])
 
     def _show_input(self) -> None:
+        """Show the input field while a phrase or a reason is needed. Clear it when its purpose changes."""
         phrase_is_upcoming = self.run.upcoming_gate.kind is GateKind.PHRASE
         wants_phrase = (phrase_is_upcoming or self._get_required_phrase() != "") and self._reason_for is None
         needs_input = wants_phrase or self._reason_for in self.run.list_choices()
@@ -193,7 +201,8 @@ class ProcedureScreen(BasePage):
         target = (step.key, self._reason_for) if step is not None and needs_input else None
         if target != self._input_target:
             # Text typed during the checks is kept when they end.
-            self._input_target, self._typed_before_prompt = target, phrase_is_upcoming
+            self._input_target = target
+            self._typed_before_prompt = phrase_is_upcoming
             self.answer_input.value = ""
             phrase = sanitize(self._get_required_phrase() or self.run.upcoming_gate.phrase)
             self.answer_input.placeholder = (
@@ -223,12 +232,16 @@ class ProcedureScreen(BasePage):
         return bindings
 
     def _make_key_labels(self) -> dict[str, str]:
+        """Return the footer labels that depend on the state of the run, by key."""
         run = self.run
         labels = {"c": f"Stop the {run.procedure.noun}…"}
         if not run.has_started:
-            labels["enter"] = f"{run.procedure.action}{' anyway…' if run.procedure.warning else ''}"
             if run.resumed:
                 labels["enter"] = "Resume"
+            elif run.procedure.warning:
+                labels["enter"] = f"{run.procedure.action} anyway…"
+            else:
+                labels["enter"] = run.procedure.action
         elif self._reason_for is not None:
             labels["enter"] = "Submit reason"
         elif run.gate.kind is not GateKind.NONE:
@@ -260,6 +273,7 @@ class ProcedureScreen(BasePage):
             self._shown_at = now
 
     def action_proceed(self) -> None:
+        """Start the plan or confirm the current step, unless it is too early or a phrase must be typed."""
         if not self.run.has_started:
             # A key meant for the previous screen must not start a plan or confirm
             # a question that has just appeared.
@@ -289,14 +303,18 @@ class ProcedureScreen(BasePage):
             self._send_answer(choice)
 
     def action_cancel(self) -> None:
-        run, step = self.run, self.run.current_step
+        """Ask whether to stop the run, with the consequences for the current step."""
+        run = self.run
+        step = run.current_step
 
         def handle_choice(choice: str | None) -> None:
             if choice == "cancel":
                 self.app.controller.cancel(run, step.key if step else "")
 
         noun = self.run.procedure.noun
-        consequence = (step.cancel_note if step is not None else "") or "The changes made so far are kept."
+        consequence = "The changes made so far are kept."
+        if step is not None and step.cancel_note:
+            consequence = step.cancel_note
         self.app.push_screen(
             QuestionScreen(
                 f"Stop the {noun}?",
@@ -340,18 +358,20 @@ class ProcedureScreen(BasePage):
         if self.run.upcoming_gate.kind is GateKind.PHRASE:
             self._explain_ignored_key(CHECKS_RUNNING_MESSAGE)
             return
+        typed_text = event.value.strip()
+        required_phrase = self._get_required_phrase()
         if self._reason_for is not None:
-            if event.value.strip():
-                self._send_answer(self._reason_for, event.value.strip())
+            if typed_text:
+                self._send_answer(self._reason_for, typed_text)
             else:
                 self._error_message = "A reason is required. It is recorded in the journal."
-        elif event.value.strip() == self._get_required_phrase() != "":
+        elif required_phrase and typed_text == required_phrase:
             if self._typed_before_prompt and self._is_prompt_too_new():
                 self._error_message = NEW_QUESTION_MESSAGE
             else:
-                self._send_answer(UserChoice.PROCEED, event.value.strip())
+                self._send_answer(UserChoice.PROCEED, typed_text)
         else:
-            self._error_message = f"That does not match. Type “{sanitize(self._get_required_phrase())}”."
+            self._error_message = f"That does not match. Type “{sanitize(required_phrase)}”."
             self.answer_input.action_select_all()  # the next typed text replaces it
         self.show_run()
 

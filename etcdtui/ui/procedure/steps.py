@@ -28,23 +28,17 @@ def make_step_entries(run: DisplayedRun, width: int) -> list[ListEntry]:
     """
     titles = [sanitize(phase.title, 200) for phase in run.phases]
     title_width = min(MAX_TITLE_WIDTH, max(len(title) for title in titles))
-    return [
-        ListEntry(
-            phase.key,
-            (
-                Paragraph(
-                    _render_phase_row(run, phase, number, title, title_width, width - PREFIX_WIDTH),
-                    PREFIX_WIDTH,
-                ),
-            ),
-        )
-        for number, (phase, title) in enumerate(zip(run.phases, titles, strict=True), 1)
-    ]
+    entries: list[ListEntry] = []
+    for number, (phase, title) in enumerate(zip(run.phases, titles, strict=True), 1):
+        row = _render_phase_row(run, phase, number, title, title_width, width - PREFIX_WIDTH)
+        entries.append(ListEntry(phase.key, (Paragraph(row, PREFIX_WIDTH),)))
+    return entries
 
 
 def _render_phase_row(
     run: DisplayedRun, phase: PlanPhase, number: int, title: str, title_width: int, available_width: int
 ) -> tuple[Span, ...]:
+    """Render a phase's symbol, number, title and note. Warnings and skipped steps change the symbol."""
     state, was_not_run = _combine_step_states(run, phase)
     symbol, role = STEP_SYMBOLS[state]
     if not run.has_started and state is StepState.PENDING:
@@ -52,18 +46,18 @@ def _render_phase_row(
     is_active = state in ACTIVE_STATES and not was_not_run
     note = "not run" if was_not_run else _format_phase_note(run, phase, state)
     if state is StepState.DONE and any(run.records[step.key].warning for step in phase.steps):
-        (symbol, role), note = STEP_WARNING_SYMBOL, f"warning  {note}".rstrip()
+        symbol, role = STEP_WARNING_SYMBOL
+        note = f"warning  {note}".rstrip()
     skipped_count = sum(run.records[step.key].skipped_by_user for step in phase.steps)
     if state is StepState.DONE and skipped_count:
-        (symbol, role), note = STEP_WARNING_SYMBOL, f"{skipped_count} skipped  {note}".rstrip()
+        symbol, role = STEP_WARNING_SYMBOL
+        note = f"{skipped_count} skipped  {note}".rstrip()
     note = f"{' ' * NOTE_GAP}{note}" if note else ""
+    fitted_title = fit_to_width(title, min(title_width, available_width - cell_len(note)))
     return (
         (f" {symbol} ", role),
         (f"{number:>2}  ", Role.MUTED),
-        (
-            fit_to_width(title, min(title_width, available_width - cell_len(note))),
-            Role.STRONG if is_active else Role.PLAIN,
-        ),
+        (fitted_title, Role.STRONG if is_active else Role.PLAIN),
         (note, Role.WARN if state is StepState.WAITING else Role.MUTED),
     )
 
@@ -81,13 +75,15 @@ def _combine_step_states(run: DisplayedRun, phase: PlanPhase) -> tuple[StepState
         if state in states:
             return state, False
     if all(state in COMPLETED_STATES for state in states):
-        return StepState.SKIPPED if StepState.DONE not in states else StepState.DONE, False
+        combined_state = StepState.DONE if StepState.DONE in states else StepState.SKIPPED
+        return combined_state, False
     if any(state in COMPLETED_STATES for state in states) and run.is_running:
         return StepState.RUNNING, False
     return StepState.PENDING, False
 
 
 def _format_phase_note(run: DisplayedRun, phase: PlanPhase, state: StepState) -> str:
+    """Return the note after a phase's title: the input that it will need, or its progress and duration."""
     if state is StepState.PENDING:
         return describe_user_input(phase.steps)
     if state is StepState.SKIPPED:

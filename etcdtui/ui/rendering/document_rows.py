@@ -21,6 +21,7 @@ def make_titled_rows(title: str, values: Iterable[str]) -> list[Paragraph]:
 
 
 def make_heading(title: str, note: str = "", role: Role = Role.MUTED) -> list[Paragraph]:
+    """Return a blank line and a heading, with an optional note after the title."""
     return [Paragraph(()), Paragraph(((title, Role.STRONG), (f"  {note}" if note else "", role)))]
 
 

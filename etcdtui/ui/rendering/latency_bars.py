@@ -20,16 +20,19 @@ ETCDCTL_LATENCY_NOTE = "etcdctl reconnects for every query, so latency is not me
 def render_sparkline(series: LatencySeries, width: int) -> Line:
     """Render the last ``width`` samples as bars. A failed read has its own symbol."""
     spans: list[Span] = [(" " * max(0, width - len(series.samples)), Role.PLAIN)]
-    for sample in series.samples[-width:] if width > 0 else ():
+    visible_samples = series.samples[-width:] if width > 0 else ()
+    for sample in visible_samples:
         if sample is None:
             symbol, role = FAILED_SYMBOL, Role.BAD
         else:
-            symbol, role = BARS[bisect_left(BAR_THRESHOLD_SECONDS, sample)], _choose_bar_role(sample)
-        if spans[-1][1] is role:
-            spans[-1] = (spans[-1][0] + symbol, role)
+            symbol = BARS[bisect_left(BAR_THRESHOLD_SECONDS, sample)]
+            role = _choose_bar_role(sample)
+        previous_text, previous_role = spans[-1]
+        if previous_role is role:  # neighbours of the same role share a span
+            spans[-1] = (previous_text + symbol, role)
         else:
             spans.append((symbol, role))
-    return tuple(span for span in spans if span[0])
+    return tuple((text, role) for text, role in spans if text)
 
 
 def _choose_bar_role(sample: float) -> Role:

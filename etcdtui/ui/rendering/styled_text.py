@@ -86,10 +86,9 @@ def make_palette(variables: Mapping[str, str], *, badge: str = "", colour: bool 
     for role, name in _THEME_VARIABLES.items():
         styles[role] += _make_foreground_style(variables.get(name, ""))
     styles |= {role: _make_foreground_style(value) for role, value in _GRAPH_LINE_COLOURS.items()}
-    foreground, background = (
-        _parse_colour(variables.get("foreground", "")),
-        _parse_colour(variables.get("background", "")),
-    )
+    foreground = _parse_colour(variables.get("foreground", ""))
+    background = _parse_colour(variables.get("background", ""))
+    # Missing colours and the terminal's own (ANSI) colours cannot be blended.
     if (
         not colour
         or foreground is None
@@ -99,7 +98,7 @@ def make_palette(variables: Mapping[str, str], *, badge: str = "", colour: bool 
     ):
         styles[Role.MUTED] = Style(dim=True) if colour else Style()
         styles[Role.BADGE] = styles[Role.NOTICE] = Style(reverse=True, bold=True)
-        return Palette(styles, Style(reverse=True), Style(bold=True))
+        return Palette(styles, cursor=Style(reverse=True), unfocused_cursor=Style(bold=True))
     styles[Role.MUTED] = Style(color=foreground.blend(background, 0.42).rich_color)
     accent = _parse_colour(variables.get("primary", "")) or foreground
     styles[Role.BADGE] = _make_badge_style(
@@ -108,8 +107,8 @@ def make_palette(variables: Mapping[str, str], *, badge: str = "", colour: bool 
     styles[Role.NOTICE] = _make_badge_style(_parse_colour(variables.get("warning", "")) or foreground)
     return Palette(
         styles,
-        Style(bgcolor=background.blend(accent, 0.38).rich_color),
-        Style(bgcolor=background.blend(accent, 0.14).rich_color),
+        cursor=Style(bgcolor=background.blend(accent, 0.38).rich_color),
+        unfocused_cursor=Style(bgcolor=background.blend(accent, 0.14).rich_color),
     )
 
 
@@ -159,7 +158,8 @@ def fit_to_width(text: str, width: int, *, align_right: bool = False) -> str:
     length = cell_len(text)
     if length > width:
         return set_cell_size(text, width - 1) + "…" if width > 0 else ""
-    return " " * (width - length) + text if align_right else text + " " * (width - length)
+    padding = " " * (width - length)
+    return padding + text if align_right else text + padding
 
 
 def align_left_and_right(left: Line, right: Line, width: int, *, gap: int = 2) -> list[Line]:
@@ -189,7 +189,8 @@ def wrap_line(line: Line, width: int, indent: int = 0) -> list[Line]:
             length = cell_len(piece)
             if used_width + length > width and piece.strip():
                 lines.append(_merge_spans(row))
-                row, used_width = ([(" " * indent, Role.PLAIN)] if indent else []), indent
+                row = [(" " * indent, Role.PLAIN)] if indent else []
+                used_width = indent
             elif used_width + length > width:
                 continue  # a space at the line's end
             row.append((piece, role))
@@ -203,16 +204,16 @@ def truncate_lines(lines: Sequence[Line], max_lines: int, width: int) -> list[Li
     if len(lines) <= max_lines:
         return list(lines)
     last_line: list[Span] = []
-    available_width = max(0, width - 2)
+    available_width = max(0, width - 2)  # without the ellipsis and its space
     for text, role in lines[max_lines - 1]:
-        last_line.append(
-            (text if cell_len(text) <= available_width else set_cell_size(text, available_width), role)
-        )
+        visible_text = text if cell_len(text) <= available_width else set_cell_size(text, available_width)
+        last_line.append((visible_text, role))
         available_width = max(0, available_width - cell_len(text))
     return [*lines[: max_lines - 1], (*last_line, (" …", Role.MUTED))]
 
 
 def _split_words(line: Line) -> Iterable[Span]:
+    """Split a line into words and runs of spaces, each with its role."""
     for text, role in line:
         start = 0
         for position in range(1, len(text) + 1):
@@ -234,11 +235,15 @@ def _split_long_word(word: str, width: int) -> Iterable[str]:
 def _merge_spans(row: list[Span]) -> Line:
     """Merge neighbours of the same role, and strip trailing spaces."""
     merged: list[Span] = []
+    previous_role: Role | None = None
     for text, role in row:
-        if merged and merged[-1][1] is role:
-            merged[-1] = (merged[-1][0] + text, role)
+        if role is previous_role:
+            previous_text, _ = merged[-1]
+            merged[-1] = (previous_text + text, role)
         else:
             merged.append((text, role))
+        previous_role = role
     if merged:
-        merged[-1] = (merged[-1][0].rstrip(" "), merged[-1][1])
+        last_text, last_role = merged[-1]
+        merged[-1] = (last_text.rstrip(" "), last_role)
     return tuple(merged)

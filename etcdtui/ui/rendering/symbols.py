@@ -61,11 +61,9 @@ def describe_member_state(row: MemberHealth, now: float) -> str:
     """Describe a member's state, as in "healthy" or "alarm NOSPACE", with its duration if that is known."""
     if row.state is MemberState.ALARM and row.status is not None:
         return f"alarm {' '.join(row.status.own_alarms)}"
-    return (
-        row.state.value
-        if row.predates_monitoring
-        else f"{row.state.value} {row.format_problem_duration(now)}".strip()
-    )
+    if row.predates_monitoring:
+        return row.state.value
+    return f"{row.state.value} {row.format_problem_duration(now)}".strip()
 
 
 def describe_query_host(view: ClusterView) -> str:
@@ -77,16 +75,19 @@ def describe_query_host(view: ClusterView) -> str:
         return ""
     short_labels = shorten_host_names([text.sanitize(host.name, 100) for host in view.hosts])
     host = text.sanitize(view.query_host, 100)
-    etcdctl_count = sum(1 for endpoint in view.endpoints if endpoint.transport is EndpointTransport.ETCDCTL)
-    share = f" {etcdctl_count} of {len(view.endpoints)}" if etcdctl_count < len(view.endpoints) else ""
-    reach = next(
+    description = f"via {short_labels.get(host, host)}"
+    access_method = next(
         (host_view.access_method for host_view in view.hosts if host_view.name == view.query_host),
         AccessMethod.SSH,
     )
-    reach_note = "" if reach is AccessMethod.SSH else f" · {reach.label}"
-    return f"via {short_labels.get(host, host)}{reach_note}" + (
-        f",{share} by etcdctl" if etcdctl_count else ""
-    )
+    if access_method is not AccessMethod.SSH:
+        description += f" · {access_method.label}"
+    etcdctl_count = sum(1 for endpoint in view.endpoints if endpoint.transport is EndpointTransport.ETCDCTL)
+    if not etcdctl_count:
+        return description
+    if etcdctl_count == len(view.endpoints):
+        return f"{description}, by etcdctl"
+    return f"{description}, {etcdctl_count} of {len(view.endpoints)} by etcdctl"
 
 
 def explain_etcdctl_fallback(view: ClusterView) -> str:
@@ -108,11 +109,12 @@ def shorten_host_names(names: Sequence[str]) -> dict[str, str]:
 
     An address after a name, which distinguishes members of the same name, is kept.
     """
-    bare_names = {name.partition(" (")[0] for name in names}
-    domains = {name.partition(".")[2] for name in bare_names}
+    bare_names = {name.partition(" (")[0] for name in names}  # without the address
+    domains = {name.partition(".")[2] for name in bare_names}  # everything after the first dot
     if len(bare_names) > 1 and len(domains) == 1 and "" not in domains:
         suffix = f".{domains.pop()}"
         host_parts = {name.removesuffix(suffix) for name in bare_names}
+        # The short names must stay unique. A number would be the first part of an IP address.
         if len(host_parts) == len(bare_names) and not any(host_part.isdigit() for host_part in host_parts):
             return {name: name.replace(suffix, "", 1) for name in names}
     return {name: name for name in names}

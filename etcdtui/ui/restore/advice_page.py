@@ -32,9 +32,8 @@ class RestoreAdviceScreen(RestorePage):
 
     def __init__(self) -> None:
         super().__init__()
-        self._progress_by_host: dict[
-            str, SurveyProgress
-        ] = {}  # filled by survey threads; replaced for every survey
+        # Filled by the survey's threads, and replaced for every survey
+        self._progress_by_host: dict[str, SurveyProgress] = {}
         self._survey_started_at = 0.0
         self._footer_is_for_survey: bool | None = None  # whether the footer was built during a survey
         self._error: EtcdTuiError | None = None
@@ -119,9 +118,13 @@ class RestoreAdviceScreen(RestorePage):
         return next((alternative for alternative in alternatives if alternative.kind is kind), None)
 
     def _start_survey(self) -> None:
-        self._survey_started_at, self.survey_result, self._error = self.app.clock(), None, None
-        progress_by_host: dict[str, SurveyProgress] = {}
-        self._progress_by_host, procedures = progress_by_host, self.app.procedures
+        """Survey the hosts in the background. Results of an earlier survey that arrive late are ignored."""
+        self._survey_started_at = self.app.clock()
+        self.survey_result = None
+        self._error = None
+        progress_by_host: dict[str, SurveyProgress] = {}  # also identifies this survey
+        self._progress_by_host = progress_by_host
+        procedures = self.app.procedures
 
         def run_survey() -> RestoreOptions:
             return procedures.load_restore_options(
@@ -146,8 +149,9 @@ class RestoreAdviceScreen(RestorePage):
             self._update_page()
 
     def _update_page(self) -> None:
+        """Show the advice, the error, or the progress of the survey."""
         if not self.is_running:
-            return
+            return  # the page has been closed
         self.refresh_survey_status()
         result, error = self.survey_result, self._error
         if result is not None:

@@ -94,18 +94,19 @@ class RestoreBackupScreen(RestorePage):
         self._explain_selected_backup()
 
     def refresh_survey_status(self) -> None:
-        """Update the title, and the offers if a listing changed, so that a newly verified backup can be
-        chosen.
+        """Update the title, and rebuild the list if the backups have changed.
+
+        This lets the user choose a backup that has just been verified.
         """
         super().refresh_survey_status()
-        result, locations = self.survey_result, self.app.cluster.view().locations
-        previous_listings, self._last_listings = (
-            self._last_listings,
-            [location.copies.value for location in locations],
-        )
+        result = self.survey_result
+        locations = self.app.cluster.view().locations
+        previous_listings = self._last_listings
+        self._last_listings = [location.copies.value for location in locations]
         if result is None or previous_listings is None or previous_listings == self._last_listings:
             return
-        survey = replace(result.offer.survey, view=replace(result.offer.survey.view, locations=locations))
+        updated_view = replace(result.offer.survey.view, locations=locations)
+        survey = replace(result.offer.survey, view=updated_view)
         self.offer = build_restore_options(survey, result.offer.unfinished_message)
         self.survey_result = replace(result, offer=self.offer)
         self.table.set_rows(self.offer.backups)
@@ -138,6 +139,7 @@ class RestoreBackupScreen(RestorePage):
 
     @on(SortableTable.Chosen)
     def _choose_selected_backup(self, event: SortableTable.Chosen) -> None:
+        """Open the page of hosts for the selected backup, or explain why the backup cannot be restored."""
         from etcdtui.ui.restore.host_page import RestoreHostScreen
 
         event.stop()

@@ -80,17 +80,20 @@ class RestoreHostScreen(RestorePage):
 
     def action_export(self) -> None:
         """Save the whole plan with every step to a file that only its owner can read."""
-        procedures, survey_result, host = self.app.procedures, self.survey_result, self._selected_host
+        procedures = self.app.procedures
+        survey_result = self.survey_result
+        host = self._selected_host
         if survey_result is None or host is None:
             return
         if host.refusal:
             self._show_host_refusal(host)
             return
-        stamp, name = self.backup_offer.backup.stamp, host.name
+        stamp = self.backup_offer.backup.stamp
+        host_name = host.name
 
         def write_plan() -> Path:
             offer = survey_result.offer
-            procedure = procedures.plan(requests.make_restore_request(offer.survey, stamp, name))
+            procedure = procedures.plan(requests.make_restore_request(offer.survey, stamp, host_name))
             survey_time = time.strftime("%Y-%m-%d %H:%M", time.localtime(offer.survey.view.now))
             header = f"{sanitize(procedure.cluster, 100)}: restore plan, based on the state at {survey_time}."
             text = f"{header}\n\n{join_text_lines(format_full_plan_lines(procedure, offer.advice))}\n"

@@ -49,7 +49,8 @@ class RestoreActions(BaseApp):
                 run = procedures.find_restore_to_undo(run_id)
                 if run is None:
                     return None, False, ()
-                return run, run.is_resumable or run.is_retriable, procedures.describe_changes(run.id)
+                is_unfinished = run.is_resumable or run.is_retriable
+                return run, is_unfinished, procedures.describe_changes(run.id)
 
             run_in_background(
                 self, find_restore, self._confirm_and_plan_undo, self._handle_undo_error, name="undo"
@@ -60,16 +61,17 @@ class RestoreActions(BaseApp):
         self.show_error(error)
 
     def _confirm_and_plan_undo(self, result: tuple[RunRecord | None, bool, Sequence[str]]) -> None:
+        """Plan the undo of a restore. If the restore is unfinished, first ask whether to abandon it."""
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
         self._finding_undo = False
-        run, unfinished, changes = result
+        run, is_unfinished, changes = result
         if run is None:
             message = "There is nothing to undo: no restore has moved any files."
             self.notify(message, timeout=6, markup=False)
             return
         run_id = run.id
-        if not unfinished:
+        if not is_unfinished:
             self.controller.plan(lambda: requests.make_undo_request(run_id, abandon=False))
             return
 

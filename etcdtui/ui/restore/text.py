@@ -80,6 +80,7 @@ def render_survey_progress(
         Paragraph(muted_line("This changes nothing. Press Esc to go back.")),
         Paragraph(()),
     ]
+    # The progress of the backup locations is reported without a host name.
     paragraphs.append(_render_host_progress(LOCATIONS_LABEL, progress_by_host.get("")))
     paragraphs += [_render_host_progress(sanitize(host, 100), progress_by_host.get(host)) for host in hosts]
     return paragraphs
@@ -150,23 +151,18 @@ def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragrap
     ]
     ordered = sorted(offer.backups, key=lambda backup_offer: backup_offer.refusal is not None)
     for backup_offer in ordered[:max_rows]:
-        role = Role.MUTED if backup_offer.refusal else Role.PLAIN
-        loss = format_restorability_cell(backup_offer)[0] if backup_offer.refusal else backup_offer.gap.loss
-        paragraphs.append(
-            Paragraph(
-                (
-                    (fit_to_width(f"  {format_backup_time(backup_offer.backup)}", LOSS_COLUMN_OFFSET), role),
-                    (sanitize(loss), role),
-                ),
-                LOSS_COLUMN_OFFSET,
-            )
-        )
+        if backup_offer.refusal:
+            loss, _ = format_restorability_cell(backup_offer)
+            role = Role.MUTED
+        else:
+            loss = backup_offer.gap.loss
+            role = Role.PLAIN
+        backup_time = fit_to_width(f"  {format_backup_time(backup_offer.backup)}", LOSS_COLUMN_OFFSET)
+        paragraphs.append(Paragraph(((backup_time, role), (sanitize(loss), role)), LOSS_COLUMN_OFFSET))
     omitted_count = len(ordered) - max_rows
-    return (
-        [*paragraphs, Paragraph(muted_line(f"  {format_count(omitted_count, 'more backup')}"))]
-        if omitted_count > 0
-        else paragraphs
-    )
+    if omitted_count > 0:
+        paragraphs.append(Paragraph(muted_line(f"  {format_count(omitted_count, 'more backup')}")))
+    return paragraphs
 
 
 def _choose_survivor_symbol(survivor: Survivor) -> Span:
@@ -181,7 +177,8 @@ def _choose_survivor_symbol(survivor: Survivor) -> Span:
 def format_restorability_cell(backup_offer: BackupOption) -> Span:
     """Return a label that says whether the backup can be restored."""
     if backup_offer.refusal is not None:
-        text, role = format_backup_status(backup_offer.backup, not backup_offer.gap.comparable)
+        is_foreign = not backup_offer.gap.comparable
+        text, role = format_backup_status(backup_offer.backup, is_foreign)
         return ("✗ not usable", Role.WARN) if role is Role.GOOD else (text, role)
     if backup_offer.proposed:
         return "✓ proposed", Role.GOOD
@@ -206,9 +203,10 @@ def render_backup_offer(backup_offer: BackupOption, width: int) -> list[Line]:
     if backup_offer.refusal is not None:
         return render_wrapped_error(backup_offer.refusal, width)
     message = sanitize(backup_offer.gap.description, 600)
-    lines = wrap_line((("✓ " if backup_offer.proposed else "· ", Role.GOOD), (message, Role.PLAIN)), width, 2)
+    symbol = "✓ " if backup_offer.proposed else "· "
+    lines = wrap_line(((symbol, Role.GOOD), (message, Role.PLAIN)), width, 2)
     if backup_offer.risks:
-        phrases = join_with_and([f"“{ack.phrase}”" for ack in backup_offer.risks])
+        phrases = join_with_and([f"“{risk.phrase}”" for risk in backup_offer.risks])
         lines += wrap_line(
             (("▲ ", Role.WARN), (f"You will confirm: {sanitize(phrases, 600)}", Role.PLAIN)), width, 2
         )

@@ -15,6 +15,7 @@ from etcdtui.ui.rendering.styled_text import Paragraph
 from etcdtui.ui.widgets.text_view import TextView
 
 Answer = TypeVar("Answer")
+MAX_HEIGHT_PERCENT = 92  # of the screen; must match max-height in dialogs.tcss
 
 
 class DialogScreen(ModalScreen[Answer]):
@@ -64,7 +65,7 @@ class DialogBody(TextView, can_focus=False):
     def fit_height(self) -> None:
         width = self.scrollable_content_region.width
         if width and isinstance(self.screen, DialogScreen):
-            max_height = self.app.size.height * 92 // 100 - self.screen.reserved_lines
+            max_height = self.app.size.height * MAX_HEIGHT_PERCENT // 100 - self.screen.reserved_lines
             height = max(1, min(self.measure_height(width), max_height))
             if self.styles.height is None or self.styles.height.value != height:
                 self.styles.height = height

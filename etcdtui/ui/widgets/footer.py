@@ -86,24 +86,24 @@ class KeyFooter(Widget, can_focus=False):
         for active_binding in active.values():
             if active_binding.binding.show:
                 by_action.setdefault(active_binding.binding.action, active_binding)
+        footer_bindings = list(by_action.values())
+        if palette_key in active:
+            footer_bindings.append(active[palette_key])
         return [
             KeyHint(
-                active_binding.binding.key,
-                self.app.get_key_display(active_binding.binding),
-                active_binding.binding.description,
-                active_binding.tooltip,
-                active_binding.binding.key == palette_key,
+                key=active_binding.binding.key,
+                name=self.app.get_key_display(active_binding.binding),
+                label=active_binding.binding.description,
+                tooltip=active_binding.tooltip,
+                is_palette=active_binding.binding.key == palette_key,
             )
-            for active_binding in (
-                *by_action.values(),
-                *([active[palette_key]] if palette_key in active else []),
-            )
+            for active_binding in footer_bindings
         ]
 
     def render_line(self, y: int) -> Strip:
-        name_style, label_style, border_style = (
-            self.get_component_rich_style(f"keys--{component}") for component in ("name", "label", "border")
-        )
+        name_style = self.get_component_rich_style("keys--name")
+        label_style = self.get_component_rich_style("keys--label")
+        border_style = self.get_component_rich_style("keys--border")
         left: list[Segment] = []
         right: list[Segment] = []
         for key in self._keys:
@@ -142,7 +142,10 @@ class KeyFooter(Widget, can_focus=False):
 
 
 def select_fitting_keys(keys: Sequence[KeyHint], width: int) -> tuple[KeyHint, ...]:
-    """Return the keys that fit, in order. The palette key is dropped first, since the help mentions it."""
+    """Return the keys that fit, in order.
+
+    Non-essential keys are dropped from the end, so the palette key goes first. The help mentions it.
+    """
     remaining = list(keys)
     while sum(key.width for key in remaining) > width + 1:  # the last blank may be cut off
         droppable = [key for key in remaining if key.key not in ESSENTIAL_KEYS]

@@ -44,20 +44,20 @@ class ItemList(WrappedView, CursorView):
         return self.items[self.cursor] if self.items else None
 
     def set_items(self, items: Sequence[ListEntry]) -> None:
+        """Replace the items. The cursor stays on its item, and stays in view if it was visible."""
         new_items = tuple(items)
         if new_items == self.items:
             return
-        index, was_visible = self.cursor, self._is_selection_visible()
+        previous_index = self.cursor
+        was_visible = self._is_selection_visible()
         self.items = new_items
-        if self._stick_to_top and index <= 0:
+        if self._stick_to_top and previous_index <= 0:
             self.cursor_key = None
-        self.set_keys([item.key for item in new_items], index)
-        self._item_indexes = tuple(
-            index for index, item in enumerate(new_items) for _ in item.paragraphs
-        ) or (NO_ITEM_INDEX,)
-        self.set_paragraphs(
-            [paragraph for item in new_items for paragraph in item.paragraphs] or self._empty_paragraphs
-        )
+        self.set_keys([item.key for item in new_items], previous_index)
+        item_indexes = tuple(index for index, item in enumerate(new_items) for _ in item.paragraphs)
+        self._item_indexes = item_indexes or (NO_ITEM_INDEX,)
+        paragraphs = [paragraph for item in new_items for paragraph in item.paragraphs]
+        self.set_paragraphs(paragraphs or self._empty_paragraphs)
         if was_visible:
             # Items above it may have grown.
             self.call_after_refresh(self.scroll_to_cursor)
@@ -76,7 +76,8 @@ class ItemList(WrappedView, CursorView):
     def on_click(self, event: events.Click) -> None:
         row = event.get_content_offset_capture(self).y + self.scroll_offset.y
         if self.items and 0 <= row < len(self._wrapped_lines):
-            self.handle_click_at(self._item_indexes[self._wrapped_lines[row][0]])
+            paragraph_index, _ = self._wrapped_lines[row]
+            self.handle_click_at(self._item_indexes[paragraph_index])
 
     def show_cursor_move(self, previous_index: int) -> None:
         self.scroll_to_cursor()
@@ -102,8 +103,11 @@ class ItemList(WrappedView, CursorView):
 
     def _is_selection_visible(self, height: int | None = None) -> bool:
         """Return whether the selected item is visible, which means that the user has not scrolled away."""
-        rows, top = self._find_selected_rows(), self.scroll_offset.y
-        return bool(rows) and top <= rows[0] < top + (self.size.height if height is None else height)
+        rows = self._find_selected_rows()
+        top = self.scroll_offset.y
+        if height is None:
+            height = self.size.height
+        return bool(rows) and top <= rows[0] < top + height
 
     def scroll_to_cursor(self) -> None:
         rows = self._find_selected_rows()

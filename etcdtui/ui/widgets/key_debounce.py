@@ -26,7 +26,7 @@ class DebouncedDialog(DialogScreen[Answer]):
         """Return whether to drop a key that arrives now. Each dropped key restarts the pause."""
         now = self.app.clock()
         if now - self._last_key_at >= DEBOUNCE_SECONDS:
-            self._last_key_at = float("-inf")
+            self._last_key_at = float("-inf")  # after one pause, no key is dropped again
             return False
         self._last_key_at = now
         return True

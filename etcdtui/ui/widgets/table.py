@@ -25,6 +25,7 @@ FooterBuilder = Callable[[int, int], list[Line]]
 """Builds the fixed lines below the rows, given the width and the maximum number of lines."""
 COLUMN_GAP = 2
 CURSOR_WIDTH = 2  # cells for the cursor symbol and a gap
+HEADER_LINES = 1
 OPTIONAL_DROP_RANK = 5  # columns from this ``drop_rank`` on are shown only if there is spare width
 MAX_MEASURED_ROWS = 200  # rows used to determine column widths
 
@@ -127,7 +128,8 @@ class SortableTable(CursorView, Generic[T]):
         """Replace the rows, in the given order. Repaints only changed ones."""
         if rows is self._all_rows:
             return
-        previous_keys, previous_cells = self.keys, dict(self._cells)
+        previous_keys = self.keys
+        previous_cells = dict(self._cells)
         fallback_index = self.cursor
         self._all_rows = rows
         self._cells = {}
@@ -142,7 +144,7 @@ class SortableTable(CursorView, Generic[T]):
                 self.refresh()
             else:
                 for index in changed:
-                    self.refresh_line(index + 1)
+                    self.refresh_line(HEADER_LINES + index)
             return
         self._update_geometry()
 
@@ -161,19 +163,21 @@ class SortableTable(CursorView, Generic[T]):
     def _rebuild_footer(self) -> bool:
         """Rebuild the footer, leaving at least two rows visible. Return True if it changed."""
         # A scrollbar appears without an event, so a cell is reserved for it.
-        width = self.scrollable_content_region.width - (not self.show_vertical_scrollbar)
+        scrollbar_reserve = 0 if self.show_vertical_scrollbar else 1
+        width = self.scrollable_content_region.width - scrollbar_reserve
         min_rows = min(len(self.keys), 2)
-        max_lines = max(1, self.size.height - 1 - min_rows)
-        lines = (
-            self._footer_builder(width, max_lines) if self._footer_builder is not None and width > 0 else []
-        )
-        changed, self._footer_lines = lines != self._footer_lines, lines
+        max_lines = max(1, self.size.height - HEADER_LINES - min_rows)
+        lines: list[Line] = []
+        if self._footer_builder is not None and width > 0:
+            lines = self._footer_builder(width, max_lines)
+        changed = lines != self._footer_lines
+        self._footer_lines = lines
         return changed
 
     @property
     def _rows_height(self) -> int:
         """Lines available for rows."""
-        return self.size.height - 1 - len(self._footer_lines)
+        return self.size.height - HEADER_LINES - len(self._footer_lines)
 
     def set_filter(self, text: str) -> None:
         self._filter = text.strip().lower()
@@ -183,16 +187,16 @@ class SortableTable(CursorView, Generic[T]):
     def show_cursor_move(self, previous_index: int) -> None:
         self.scroll_to_cursor()
         for index in {previous_index, self.cursor}:
-            self.refresh_line(index + 1)
+            self.refresh_line(HEADER_LINES + index)
 
     def action_page(self, pages: int) -> None:
         self.action_step(pages * max(1, self._rows_height - 1))
 
     def action_sort_by(self, direction: int) -> None:
+        """Sort by the next or previous sortable column. The cycle includes the original order (None)."""
         sort_columns = [None, *(i for i, column in enumerate(self._columns) if column.sort_key)]
-        self._sort_column = sort_columns[
-            (sort_columns.index(self._sort_column) + direction) % len(sort_columns)
-        ]
+        position = sort_columns.index(self._sort_column)
+        self._sort_column = sort_columns[(position + direction) % len(sort_columns)]
         self._is_reversed = False
         self._filter_and_sort(0)
         self._update_geometry()
@@ -204,7 +208,7 @@ class SortableTable(CursorView, Generic[T]):
 
     def on_click(self, event: events.Click) -> None:
         line = event.get_content_offset_capture(self).y
-        index = line + self.scroll_offset.y - 1
+        index = line - HEADER_LINES + self.scroll_offset.y
         if not 0 < line <= self._rows_height:
             return  # the header, or the lines below the rows
         if 0 <= index < len(self.keys):
@@ -241,7 +245,7 @@ class SortableTable(CursorView, Generic[T]):
         if self._sort_column is not None:
             sort_key = self._columns[self._sort_column].sort_key
             assert sort_key is not None
-            rows.sort(key=self.row_key)
+            rows.sort(key=self.row_key)  # so that ties keep the same order on every refresh
             rows.sort(key=sort_key)
         if self._is_reversed:
             rows.reverse()
@@ -249,7 +253,8 @@ class SortableTable(CursorView, Generic[T]):
         self.set_keys([self.row_key(row) for row in rows], fallback_index)
 
     def _update_geometry(self) -> None:
-        self.virtual_size = Size(self.size.width, len(self._visible_rows) + 1 + len(self._footer_lines))
+        total_lines = HEADER_LINES + len(self._visible_rows) + len(self._footer_lines)
+        self.virtual_size = Size(self.size.width, total_lines)
         refresh_scrollbars(self)
         self._fit_columns()
         self.scroll_to_cursor()
@@ -260,28 +265,23 @@ class SortableTable(CursorView, Generic[T]):
         available_width = self.scrollable_content_region.width
         if not available_width:
             return False
-        sample = [self._get_row_cells(row) for row in self._visible_rows[:MAX_MEASURED_ROWS]]
-        widths = [
-            min(
-                column.max_width,
-                max([column.min_width, cell_len(column.title), *(cell_len(cells[i][0]) for cells in sample)]),
-            )
-            for i, column in enumerate(self._columns)
-        ]
+        sample_rows = [self._get_row_cells(row) for row in self._visible_rows[:MAX_MEASURED_ROWS]]
+        widths: list[int] = []
+        for i, column in enumerate(self._columns):
+            column_cells = [cells[i] for cells in sample_rows]
+            text_width = max((cell_len(text) for text, _ in column_cells), default=0)
+            widths.append(min(column.max_width, max(column.min_width, cell_len(column.title), text_width)))
+        preferred_widths = [column.preferred_width or column.max_width for column in self._columns]
+        min_widths = [column.min_width for column in self._columns]
         visible_columns = list(range(len(self._columns)))
-        self._drop_columns(visible_columns, widths, available_width, OPTIONAL_DROP_RANK)
-        self._shrink_columns(
-            visible_columns,
-            widths,
-            available_width,
-            [column.preferred_width or column.max_width for column in self._columns],
-        )
-        self._drop_columns(visible_columns, widths, available_width, 1)
-        self._shrink_columns(
-            visible_columns, widths, available_width, [column.min_width for column in self._columns]
-        )
+        # Each stage changes nothing if the columns already fit.
+        self._drop_columns(visible_columns, widths, available_width, min_rank=OPTIONAL_DROP_RANK)
+        self._shrink_columns(visible_columns, widths, available_width, preferred_widths)
+        self._drop_columns(visible_columns, widths, available_width, min_rank=1)
+        self._shrink_columns(visible_columns, widths, available_width, min_widths)
         layout = [(i, widths[i]) for i in visible_columns]
-        changed, self._column_widths = layout != self._column_widths, layout
+        changed = layout != self._column_widths
+        self._column_widths = layout
         return changed
 
     def _drop_columns(
@@ -296,6 +296,7 @@ class SortableTable(CursorView, Generic[T]):
     def _shrink_columns(
         self, visible_columns: list[int], widths: list[int], available_width: int, min_widths: list[int]
     ) -> None:
+        """Reduce ``widths`` in place, widest column first, until they fit or have reached ``min_widths``."""
         excess = self._measure_total_width(visible_columns, widths) - available_width
         for i in sorted(visible_columns, key=lambda i: -widths[i]):
             cut = min(max(excess, 0), max(0, widths[i] - min_widths[i]))
@@ -310,7 +311,9 @@ class SortableTable(CursorView, Generic[T]):
         )
 
     def scroll_to_cursor(self) -> None:
-        index, height, top = self.cursor, self._rows_height, self.scroll_offset.y
+        index = self.cursor
+        height = self._rows_height
+        top = self.scroll_offset.y
         if height > 0 and index >= 0:
             if index < top:
                 self.scroll_to(y=index, animate=False)
@@ -318,23 +321,24 @@ class SortableTable(CursorView, Generic[T]):
                 self.scroll_to(y=index - height + 1, animate=False)
 
     def render_line(self, y: int) -> Strip:
-        base_style, styles, width = self.rich_style, get_palette(self), self.size.width
+        """Render one line of the widget: the header, a row, the text for an empty table, or the footer."""
+        base_style = self.rich_style
+        styles = get_palette(self)
+        width = self.size.width
         if y == 0:
             return to_strip(self._render_header(), width, styles, base_style)
-        footer_index = y - 1 - min(max(len(self._visible_rows), 1), self._rows_height)
+        row_lines = min(max(len(self._visible_rows), 1), self._rows_height)  # an empty table has one line
+        footer_index = y - HEADER_LINES - row_lines
         if footer_index >= 0 and self._footer_lines:
-            return to_strip(
-                self._footer_lines[footer_index] if footer_index < len(self._footer_lines) else (),
-                width,
-                styles,
-                base_style,
-            )
-        index = y - 1 + self.scroll_offset.y
+            footer_line = self._footer_lines[footer_index] if footer_index < len(self._footer_lines) else ()
+            return to_strip(footer_line, width, styles, base_style)
+        index = y - HEADER_LINES + self.scroll_offset.y
         if not self._visible_rows:
             text = self.empty_text
             if self._filter:
                 text = f"No row matches {self._filter!r}. Press Esc to show all."
-            return to_strip(muted_line("  " + text) if y == 1 else (), width, styles, base_style)
+            line = muted_line("  " + text) if y == HEADER_LINES else ()
+            return to_strip(line, width, styles, base_style)
         if index >= len(self._visible_rows):
             return Strip.blank(width, base_style)
         is_selected = index == self.cursor
@@ -346,7 +350,9 @@ class SortableTable(CursorView, Generic[T]):
         spans: list[Span] = [(" " * self.prefix_width, Role.MUTED)]
         for i, width in self._column_widths:
             column = self._columns[i]
-            arrow = ("↓" if self._is_reversed else "↑") if i == self._sort_column else ""
+            arrow = ""
+            if i == self._sort_column:
+                arrow = "↓" if self._is_reversed else "↑"
             title = fit_to_width(column.title + arrow, width, align_right=column.align_right)
             spans.append((title + " " * COLUMN_GAP, Role.STRONG if arrow else Role.MUTED))
         return tuple(spans)
@@ -360,7 +366,6 @@ class SortableTable(CursorView, Generic[T]):
         ]
         for i, width in self._column_widths:
             text, role = cells[i]
-            spans.append(
-                (fit_to_width(text, width, align_right=self._columns[i].align_right) + " " * COLUMN_GAP, role)
-            )
+            fitted_text = fit_to_width(text, width, align_right=self._columns[i].align_right)
+            spans.append((fitted_text + " " * COLUMN_GAP, role))
         return tuple(spans)

@@ -67,6 +67,7 @@ class WrappedView(ScrollView, can_focus=True):
             self._rewrap()
 
     def _rewrap(self) -> None:
+        """Wrap the paragraphs to the current width, and repaint the lines that changed."""
         # The width with a scrollbar is known only after layout. A hidden widget has
         # no width, so it keeps its last one.
         self._wrap_width = width = self.scrollable_content_region.width or self.size.width or self._wrap_width
