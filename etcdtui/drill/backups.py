@@ -37,9 +37,9 @@ def open_backup_session(config: ClusterConfig, state_dir: Path) -> Iterator[Call
 
 
 def _take_backup(cluster: Cluster, state_dir: Path) -> None:
-    cluster.refresh_backup_listings(
-        LOCATION_POLL_TIMEOUT
-    )  # the view may still show the job of the previous backup
+    """Take one backup, and confirm every prompt that offers to proceed. Raises EtcdTuiError."""
+    # Without a refresh, the view may still show the job of the previous backup.
+    cluster.refresh_backup_listings(LOCATION_POLL_TIMEOUT)
     procedure = Operations(cluster, state_dir).plan(BackupRequest(second_node=False))
 
     def confirm_prompt(event: Event) -> None:

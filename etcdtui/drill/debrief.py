@@ -55,9 +55,8 @@ def _describe_outcome(facts: DrillFacts, unmet_goals: tuple[str, ...]) -> str:
     if unmet_goals:
         return f"The goal was not reached: {'; '.join(unmet_goals)}."
     keys = facts.state.keys
-    duration = format_duration(
-        (facts.goal_reached_at if facts.goal_reached_at is not None else facts.finished_at) - facts.started_at
-    )
+    end_time = facts.goal_reached_at if facts.goal_reached_at is not None else facts.finished_at
+    duration = format_duration(end_time - facts.started_at)
     keys_note = f" All {keys.count} keys are intact (sha256 {keys.digest[:12]}…)." if keys else ""
     return f"The goal was reached after {duration}.{keys_note}"
 
@@ -73,10 +72,9 @@ def _describe_diagnoses(drill: Drill, facts: DrillFacts) -> Iterator[str]:
                 f"{member}, {correct.cause.label}."
             )
         elif diagnoses:
-            diagnosed_as, elapsed = (
-                diagnoses[0].cause.label,
-                format_duration(diagnoses[0].timestamp - facts.started_at),
-            )
+            first_diagnosis = diagnoses[0]
+            diagnosed_as = first_diagnosis.cause.label
+            elapsed = format_duration(first_diagnosis.timestamp - facts.started_at)
             yield (
                 f"{member} was diagnosed after {elapsed} as “{diagnosed_as}”; "
                 f"the cause was “{causes[0].label}”."
@@ -88,6 +86,7 @@ def _describe_diagnoses(drill: Drill, facts: DrillFacts) -> Iterator[str]:
 
 
 def _describe_unnecessary_steps(drill: Drill, facts: DrillFacts) -> Iterator[str]:
+    """Describe the procedures that did not finish or were not needed, and the unneeded manual actions."""
     for run in facts.procedures:
         title = f"“{sanitize(run.title)}”"
         if run.ending in _UNFINISHED_ENDING_TEXTS:
@@ -119,11 +118,10 @@ def _find_mistakes(drill: Drill, facts: DrillFacts) -> Iterator[tuple[Mistake, s
         title for run in facts.procedures for key, title in run.skipped_steps if key != "backup"
     ]
     if skipped_checks:
-        yield (
-            Mistake.CHECK_SKIPPED,
-            f"skipped: {join_with_and([f'“{sanitize(title)}”' for title in skipped_checks])}",
-        )
-    if facts.was_restored and not drill.expected_procedures & RESTORE_KINDS:
+        quoted_titles = [f"“{sanitize(title)}”" for title in skipped_checks]
+        yield Mistake.CHECK_SKIPPED, f"skipped: {join_with_and(quoted_titles)}"
+    needed_restore = bool(drill.expected_procedures & RESTORE_KINDS)
+    if facts.was_restored and not needed_restore:
         yield Mistake.NEEDLESSLY_RESTORED, "the cluster was restored although it did not need to be"
     keys = facts.state.keys
     if keys is not None and not keys.is_unchanged:
@@ -133,6 +131,7 @@ def _find_mistakes(drill: Drill, facts: DrillFacts) -> Iterator[tuple[Mistake, s
 
 
 def _find_wrong_removals(drill: Drill, facts: DrillFacts) -> Iterator[tuple[Mistake, str]]:
+    """Yield the mistakes that the user made by removing members that were not lost."""
     needlessly_removed = [name for name in facts.removed_members if name not in drill.lost_members]
     healthy_removed = [name for name in needlessly_removed if name not in drill.down_members]
     repairable_removed = [name for name in needlessly_removed if name in drill.causes]
@@ -144,11 +143,12 @@ def _find_wrong_removals(drill: Drill, facts: DrillFacts) -> Iterator[tuple[Mist
             f"{join_with_and(repairable_removed)} was removed instead of repaired",
         )
     remaining = drill.node_count - len(healthy_removed)
-    if healthy_removed and remaining - len(drill.down_members) < remaining // 2 + 1:
+    quorum = remaining // 2 + 1
+    if healthy_removed and remaining - len(drill.down_members) < quorum:
         yield (
             Mistake.BELOW_QUORUM,
             f"{remaining} members were left, {len(drill.down_members)} of them down, "
-            f"and quorum needs {remaining // 2 + 1}",
+            f"and quorum needs {quorum}",
         )
 
 

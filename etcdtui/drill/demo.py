@@ -64,8 +64,12 @@ class Demo:
     def __init__(
         self, lab: Lab, config: ClusterConfig, state_dir: Path, report: Callable[[str], None] = print
     ) -> None:
-        self._lab, self._config, self._state_dir, self._report = lab, config, state_dir, report
-        self._first_backup_done, self._stop_requested = threading.Event(), threading.Event()
+        self._lab = lab
+        self._config = config
+        self._state_dir = state_dir
+        self._report = report
+        self._first_backup_done = threading.Event()
+        self._stop_requested = threading.Event()
         self._backup_thread = threading.Thread(target=self._take_backups, name="demo-backups", daemon=True)
         self._refresh_dashboard: Callable[[], None] = lambda: None
 
@@ -90,7 +94,10 @@ class Demo:
         return _DemoOperations(cluster, self._state_dir, self.stop_backups)
 
     def apply_fault(self, name: str) -> str:
-        """Run a menu entry. One that needs a node gets the last healthy member. Raises EtcdTuiError."""
+        """Run the lab action of a menu entry, and return its output.
+
+        An action that needs a node runs on the last healthy member. Raises EtcdTuiError.
+        """
         self.stop_backups()
         action = FAULTS[name].action
         if ACTIONS[action].target is ActionTarget.LAB:
@@ -107,6 +114,7 @@ class Demo:
         self._backup_thread.join()
 
     def _take_backups(self) -> None:
+        """Take the initial backups one after another, until all are done or a stop is requested."""
         try:
             # A failed backup shows up in the journal and the findings. The demo is still useful without it.
             with suppress(EtcdTuiError), open_backup_session(self._config, self._state_dir) as take_backup:
@@ -117,7 +125,7 @@ class Demo:
                     self._first_backup_done.set()
                     self._refresh_dashboard()
         finally:
-            self._first_backup_done.set()
+            self._first_backup_done.set()  # __enter__ must not keep waiting if the first backup failed
 
 
 class _DemoOperations(Operations):
@@ -125,12 +133,13 @@ class _DemoOperations(Operations):
 
     def __init__(self, cluster: Cluster, state_dir: Path, stop_backups: Callable[[], None]) -> None:
         super().__init__(cluster, state_dir)
-        self._stop_backups, self._is_first_plan = stop_backups, True
+        self._stop_backups = stop_backups
+        self._is_first_plan = True
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
         if self._is_first_plan:
             self._stop_backups()
-            # The view may still show the job of the last backup
+            # Without a refresh, the view may still show the job of the last backup.
             self._cluster.refresh_backup_listings(LOCATION_POLL_TIMEOUT)
             self._is_first_plan = False
         return super().plan(request, view)
@@ -163,7 +172,10 @@ def collect_demo_findings(view: ClusterView, health: ClusterHealth) -> tuple[Fin
 def _collapse_advice(
     findings: tuple[Finding, ...], codes: set[FindingCode], message: str
 ) -> tuple[Finding, ...]:
-    """Replace the advice with these codes by one final, harmless finding that quotes it as evidence."""
+    """Replace the advice that has one of ``codes`` with a single GOOD finding at the end of the list.
+
+    That finding shows ``message``, and quotes the advice as its evidence.
+    """
     advice = [
         finding for finding in findings if finding.code in codes and finding.severity is Severity.ADVICE
     ]
@@ -171,4 +183,5 @@ def _collapse_advice(
         return findings
     evidence = " ".join(finding.summary for finding in advice)
     summary = Finding(advice[0].code, advice[0].key, Severity.GOOD, message, evidence)
-    return (*(finding for finding in findings if finding not in advice), summary)
+    other_findings = [finding for finding in findings if finding not in advice]
+    return (*other_findings, summary)

@@ -53,6 +53,7 @@ def format_unreached_goal(unmet_goals: Iterable[str]) -> Iterator[str]:
 
 
 def format_evaluation(debrief: Debrief) -> Iterator[str]:
+    """Yield the text that is shown at the end of a drill."""
     yield ""
     yield "HOW IT WENT"
     yield from wrap_paragraph(f"{'✓' if debrief.goal_reached else '✗'} {debrief.outcome}", "  ")

@@ -62,7 +62,9 @@ def map_member_names(status: Mapping[str, Any]) -> dict[str, str]:
 
 def find_removed_members(before: Mapping[str, str], after: Mapping[str, str]) -> tuple[str, ...]:
     """Return the names of the members that are no longer listed, or nothing if the list is unknown."""
-    return tuple(name for member_id, name in before.items() if member_id not in after) if after else ()
+    if not after:
+        return ()
+    return tuple(name for member_id, name in before.items() if member_id not in after)
 
 
 def build_lab_state(
@@ -74,10 +76,10 @@ def build_lab_state(
     comparison = None
     if key_comparison is not None:
         comparison = KeyComparison(
-            int(key_comparison["keys"]),
-            int(key_comparison["missing"]),
-            int(key_comparison["changed"]),
-            str(key_comparison["now"]),
+            count=int(key_comparison["keys"]),
+            missing=int(key_comparison["missing"]),
+            changed=int(key_comparison["changed"]),
+            digest=str(key_comparison["now"]),
         )
     return LabState(
         voters=len(voters),
@@ -91,6 +93,7 @@ def build_lab_state(
 
 
 def _describe_remaining_faults(status: Mapping[str, Any]) -> list[str]:
+    """Describe the injected faults that are still active. Hosts that are not powered on are skipped."""
     faults = ["a client is overloading etcd"] if status["runaway"] else []
     for name, host in status["nodes"].items():
         if host["power"] != "on":

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 GOAL_CHECK_INTERVAL = 2.0  # seconds between two checks of the lab
 SETTLE_TIMEOUT = 15.0  # seconds for the lab to complete what etcdtui reported as done
 HEALTHY_TIMEOUT = 60.0  # seconds for the cluster to become healthy before the damage
+MONITOR_STOP_TIMEOUT = 10  # seconds
 ProgressCallback = Callable[[str], None]
 
 
@@ -32,7 +33,10 @@ class DrillSession:
     """A drill in progress. ``state_dir`` is the directory that holds etcdtui's journal."""
 
     def __init__(self, drill: Drill, lab: Lab, config: ClusterConfig, state_dir: Path) -> None:
-        self.drill, self._lab, self._config, self._state_dir = drill, lab, config, state_dir
+        self.drill = drill
+        self._lab = lab
+        self._config = config
+        self._state_dir = state_dir
         self._original_members: dict[str, str] = {}
         self._started_at = self._damaged_at = 0.0
         self._goal_reached_at: float | None = None
@@ -41,12 +45,14 @@ class DrillSession:
         self._monitor_thread: threading.Thread | None = None
 
     def prepare(self, on_progress: ProgressCallback) -> None:
-        """Prepare and damage the lab. Raises EtcdTuiError."""
+        """Record the lab's members and keys, take a backup if the drill has one, and inject the faults.
+
+        Raises EtcdTuiError.
+        """
         if any(action.action == "slow-disk" for action in self.drill.faults):
             require_strace()  # fail now, because retrying would not help
-        self._original_members = fact_collection.map_member_names(
-            self._wait_for_status(lambda status: len(fact_collection.map_member_names(status)) > 0)
-        )
+        status = self._wait_for_status(lambda status: len(fact_collection.map_member_names(status)) > 0)
+        self._original_members = fact_collection.map_member_names(status)
         if self.drill.has_backup:
             on_progress("taking last night's backup")
             with open_backup_session(self._config, self._state_dir) as take_backup:
@@ -68,7 +74,7 @@ class DrillSession:
         """Stop checking whether the goal is reached."""
         self._stop_requested.set()
         if self._monitor_thread is not None:
-            self._monitor_thread.join(10)
+            self._monitor_thread.join(MONITOR_STOP_TIMEOUT)
 
     def record_diagnosis(self, diagnosis: RecordedDiagnosis) -> None:
         self.diagnoses.append(diagnosis)
@@ -84,28 +90,33 @@ class DrillSession:
 
     def read_state(self, *, compare_keys: bool = True) -> LabState:
         """Return the current state of the lab. Raises EtcdTuiError."""
-        return fact_collection.build_lab_state(
-            self._read_status(), self._find_locked_hosts(), self._compare_keys() if compare_keys else None
-        )
+        status = self._read_status()
+        locked_hosts = self._find_locked_hosts()
+        key_comparison = self._compare_keys() if compare_keys else None
+        return fact_collection.build_lab_state(status, locked_hosts, key_comparison)
 
     def wait_for_settled_state(self) -> LabState:
         """Wait briefly for the goal to be reached, then return the lab's state. Raises EtcdTuiError."""
         deadline = time.monotonic() + SETTLE_TIMEOUT
-        while (state := self.read_state()).list_unmet_goals(
-            self.drill.node_count
-        ) and time.monotonic() < deadline:
+        state = self.read_state()
+        while state.list_unmet_goals(self.drill.node_count) and time.monotonic() < deadline:
             time.sleep(1)
+            state = self.read_state()
         return state
 
     def collect_facts(self) -> DrillFacts:
         """Return all facts that the evaluation needs. Raises EtcdTuiError."""
         runs = Journal(self._state_dir / "journal").list_runs(self._config.name)
-        state, status = self.wait_for_settled_state(), self._read_status()
+        state = self.wait_for_settled_state()
+        status = self._read_status()
         goal_reached = not state.list_unmet_goals(self.drill.node_count)
+        goal_reached_at = None
+        if goal_reached:
+            goal_reached_at = self._goal_reached_at or time.time()  # the monitor may not have noticed yet
         return DrillFacts(
             started_at=self._started_at,
             finished_at=time.time(),
-            goal_reached_at=(self._goal_reached_at or time.time()) if goal_reached else None,
+            goal_reached_at=goal_reached_at,
             state=state,
             diagnoses=tuple(self.diagnoses),
             procedures=fact_collection.collect_procedure_runs(runs, self._damaged_at),
@@ -116,16 +127,20 @@ class DrillSession:
         )
 
     def _monitor_goal(self) -> None:
+        """Poll the lab and record when the goal was reached. Forget that time if the lab breaks again."""
         while not self._stop_requested.wait(GOAL_CHECK_INTERVAL):
             try:
-                goal_reached = not self.read_state(compare_keys=False).list_unmet_goals_except_keys(
-                    self.drill.node_count
-                )
+                state = self.read_state(compare_keys=False)
+                goal_reached = not state.list_unmet_goals_except_keys(self.drill.node_count)
+                # Comparing the keys is slow, so it is done only when everything else is in order.
                 if goal_reached and self._goal_reached_at is None:
                     goal_reached = not self.read_state().list_unmet_goals(self.drill.node_count)
             except EtcdTuiError:
                 continue
-            self._goal_reached_at = (self._goal_reached_at or time.time()) if goal_reached else None
+            if not goal_reached:
+                self._goal_reached_at = None
+            elif self._goal_reached_at is None:
+                self._goal_reached_at = time.time()
 
     def _read_status(self) -> dict[str, Any]:
         return dict(json.loads(self._lab.run_action("status")))
@@ -137,6 +152,7 @@ class DrillSession:
             return None
 
     def _find_locked_hosts(self) -> tuple[str, ...]:
+        """Return the names of the hosts that have a lock. Each host's files are under nodes/NAME."""
         nodes_dir = self._lab.directory / "nodes"
         lock_paths = nodes_dir.glob(f"*{Layout().jobs}/lock") if nodes_dir.is_dir() else ()
         return tuple(sorted(path.relative_to(nodes_dir).parts[0] for path in lock_paths))

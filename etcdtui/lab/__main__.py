@@ -72,6 +72,7 @@ class _LabArgumentParser(argparse.ArgumentParser):
 
 
 def build_lab_parser(program_name: str) -> argparse.ArgumentParser:
+    """Build the parser for the ``up`` and ``do`` commands."""
     parser = _LabArgumentParser(
         prog=program_name, epilog=_EXIT_CODES_HELP, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -123,6 +124,7 @@ def build_lab_parser(program_name: str) -> argparse.ArgumentParser:
         help="OpenShift release whose scripts, pods and operators to imitate (default: "
         f"{releases.DEFAULT_RELEASE.name})",
     )
+    # --era is a hidden alias of --release.
     up_parser.add_argument(
         "--era", choices=list(releases.LAB_RELEASES), default=argparse.SUPPRESS, help=argparse.SUPPRESS
     )

@@ -33,7 +33,8 @@ def renew_leases(
             continue
         write_count += 1
         name = f"holder-{write_count % LEASE_COUNT:02d}"
-        key, value = f"{PREFIX}{name}".encode(), _encode_lease(name)
+        key = f"{PREFIX}{name}".encode()
+        value = _encode_lease(name)
         node = healthy_nodes[write_count % len(healthy_nodes)]
         gateway = gateways.setdefault(node, MemberGateway(node, _WRITE_TIMEOUT))
         with contextlib.suppress(OSError):  # the next renewal replaces a failed one

@@ -29,7 +29,8 @@ class ControlServer:
 
     def publish(self, pid: int) -> None:
         """Write lab.json, which makes the lab available."""
-        connection_info = {"port": self._server.server_address[1], "token": self._token, "pid": pid}
+        port = self._server.server_address[1]
+        connection_info = {"port": port, "token": self._token, "pid": pid}
         write_private_file(self._lab_file, json.dumps(connection_info).encode())
 
     def close(self) -> None:
@@ -85,14 +86,14 @@ class _ControlRequestHandler(socketserver.StreamRequestHandler):
     server: _ControlTcpServer
 
     def handle(self) -> None:
+        """Read one request, check its token, run its action, and send the output or the error."""
         try:
             request = json.loads(self.rfile.readline(65536))
             if not secrets.compare_digest(str(request.get("token")), self.server.token):
                 self._send_response(ok=False, text="The lab rejected the token.")
                 return
-            self._send_response(
-                ok=True, text=self.server.run_action(str(request["action"]), request.get("node"))
-            )
+            output = self.server.run_action(str(request["action"]), request.get("node"))
+            self._send_response(ok=True, text=output)
         except NotAllowed as exc:
             self._send_response(ok=False, refused=True, text=str(exc))
         except EtcdTuiError as exc:

@@ -44,8 +44,10 @@ class Lab:
             )
         self._requested_directory = directory
         self._args = ["--ssh", ssh, "--keys", str(keys)]
-        self._args += ["--nodes", str(nodes)] if nodes is not None else []
-        self._args += ["--topology", topology] if topology else []
+        if nodes is not None:
+            self._args += ["--nodes", str(nodes)]
+        if topology:
+            self._args += ["--topology", topology]
         self._args += ["--pace", str(pace), "--release", release, "--timezone", timezone]
         self._args += ["--until-stdin-closes"]
         if etcd_dir is not None:
@@ -89,7 +91,7 @@ class Lab:
         last_line = ""
         for line in self._process.stdout:
             last_line = line.rstrip("\n")
-            if last_line == config_path:
+            if last_line == config_path:  # the lab prints this path once it is usable
                 self.config = Path(last_line)
                 self._drain_thread = threading.Thread(
                     target=_drain_pipe, args=(self._process.stdout,), daemon=True
@@ -111,7 +113,7 @@ class Lab:
             return
         assert process.stdin is not None and process.stdout is not None
         with contextlib.suppress(OSError):
-            process.stdin.close()
+            process.stdin.close()  # tells the lab to stop
         try:
             process.wait(30)
         except subprocess.TimeoutExpired:

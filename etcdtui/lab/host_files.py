@@ -59,17 +59,19 @@ def prepare_system_path(layout: LabLayout) -> tuple[str, Callable[[], None]]:
     If this machine has programs that a new host lacks, the PATH is a directory with links to all other
     programs.
     """
-    directories = list(
-        dict.fromkeys(
-            str(Path(candidate).resolve()) for candidate in _SYSTEM_BIN_DIRS if Path(candidate).is_dir()
-        )
+    resolved = [str(Path(candidate).resolve()) for candidate in _SYSTEM_BIN_DIRS if Path(candidate).is_dir()]
+    directories = list(dict.fromkeys(resolved))  # without duplicates, because /bin may link to /usr/bin
+    has_programs_to_hide = any(
+        (Path(directory) / name).exists() for directory in directories for name in _HIDDEN_PROGRAMS
     )
-    if not any((Path(directory) / name).exists() for directory in directories for name in _HIDDEN_PROGRAMS):
+    if not has_programs_to_hide:
         return ":".join(directories), lambda: None
-    return str(layout.directory / "system"), partial(_link_programs, layout.directory / "system", directories)
+    links_dir = layout.directory / "system"
+    return str(links_dir), partial(_link_programs, links_dir, directories)
 
 
 def _link_programs(target_dir: Path, directories: list[str]) -> None:
+    """Link all programs except the hidden ones into ``target_dir``. As on PATH, the first of a name wins."""
     target_dir.mkdir(exist_ok=True)
     handled_names = set(_HIDDEN_PROGRAMS)
     for directory in directories:
@@ -81,7 +83,7 @@ def _link_programs(target_dir: Path, directories: list[str]) -> None:
 
 def get_session_environment(layout: LabLayout, node: LabNode, search_path: str) -> dict[str, str]:
     """Return the environment of a login on this host."""
-    return {
+    environment = {
         "PATH": f"{node.local_path(paths.BIN_DIR)}:{search_path}",
         "HOME": str(node.local_path(paths.HOME_DIR)),
         "HOSTNAME": node.name,
@@ -89,8 +91,10 @@ def get_session_environment(layout: LabLayout, node: LabNode, search_path: str) 
         # Prevents Debian's bash from reading the user's ~/.bashrc for remote commands.
         "SHLVL": "1",
         "ETCDTUI_LAB": layout.identity,
-        **({"TZ": layout.timezone} if layout.timezone else {}),
     }
+    if layout.timezone:
+        environment["TZ"] = layout.timezone
+    return environment
 
 
 def write_host_files(layout: LabLayout, node: LabNode, search_path: str) -> None:
@@ -165,6 +169,7 @@ def issue_etcd_certificate(
 
 
 def _write_pod(layout: LabLayout, node: LabNode, name: str, revision: int, pod: dict[str, Any]) -> None:
+    """Write a static pod's manifest, and its copies in the resource directory of the revision."""
     text = yaml_file.format_yaml(pod)
     resources = f"{paths.RESOURCES_DIR}/{name}-{revision}"
     _write_file(node.local_path(f"{resources}/{name}.yaml"), text)
@@ -199,6 +204,7 @@ def write_tool(layout: LabLayout, node: LabNode, name: str, values: Mapping[str,
 
 
 def _write_tools(layout: LabLayout, node: LabNode, search_path: str) -> None:
+    """Install the simulated commands of a host, and the scripts of its OpenShift release."""
     values = {**_get_template_values(layout, node), "SYSTEM_PATH": search_path}
     tools = list(_SHELL_TOOLS)
     if shutil.which("setsid") is None:

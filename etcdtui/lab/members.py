@@ -19,6 +19,7 @@ POLL_INTERVAL = 0.5
 POLL_TIMEOUT = 2.0
 _STARTUP_POLL_INTERVAL = 0.1  # until the first response
 _MAX_RESPONSE_AGE_SECONDS = 3.5
+_REQUEST_TIMEOUT = 5.0  # seconds for a one-off request
 
 
 def encode_base64(data: bytes) -> str:
@@ -58,10 +59,8 @@ class MemberGateway:
         """Send a request and return the response. Every error is raised as OSError."""
         try:
             if self._connection is None:
-                ssl_context, tcp_socket = (
-                    make_ssl_context(self._node),
-                    connect_to_etcd(self._node, self._timeout),
-                )
+                ssl_context = make_ssl_context(self._node)
+                tcp_socket = connect_to_etcd(self._node, self._timeout)
                 self._connection = http.client.HTTPSConnection(self._node.address, self._node.client_port)
                 self._connection.sock = ssl_context.wrap_socket(
                     tcp_socket, server_hostname=self._node.address
@@ -73,7 +72,7 @@ class MemberGateway:
             self.close()
             raise exc if isinstance(exc, OSError) else OSError(str(exc)) from exc
         if response.status != 200:
-            # newer releases send only "message"
+            # Newer etcd releases send only "message".
             error = document.get("error") or document.get("message")
             raise OSError(str(error or f"HTTP {response.status}"))
         return dict(document)
@@ -151,7 +150,10 @@ class LabMemberMonitor:
         return node is not None and node.peer_url == member.peer_url and self.is_healthy(member.name)
 
     def wait_for_quorum(self, timeout: float, max_age_seconds: float = 1.2) -> bool:
-        """Return whether any member serves linearizable reads, waiting up to ``timeout`` seconds."""
+        """Return whether any member serves linearizable reads, waiting up to ``timeout`` seconds.
+
+        Only a read that succeeded within the last ``max_age_seconds`` counts.
+        """
         deadline = time.monotonic() + timeout
         with self._changed:
             while True:
@@ -168,7 +170,7 @@ class LabMemberMonitor:
         node = self._nodes.get(name)
         if node is None:
             raise OSError(f"there is no member named {name}")
-        gateway = MemberGateway(node, 5.0)
+        gateway = MemberGateway(node, _REQUEST_TIMEOUT)
         try:
             return gateway.post(path, body)
         finally:
@@ -177,19 +179,24 @@ class LabMemberMonitor:
     def list_members(self) -> tuple[LabMember, ...]:
         """Return the member list from a member that has quorum, or nothing if there is none."""
         results = [self.get_last_result(name) for name in list(self._results) if self.is_healthy(name)]
-        return max(results, key=lambda result: result.at).members if results else ()
+        if not results:
+            return ()
+        newest_result = max(results, key=lambda result: result.at)
+        return newest_result.members
 
     def _poll_loop(self, node: LabNode) -> None:
+        """Poll a member's health and member list for as long as the monitor watches that member."""
         gateway = MemberGateway(node, POLL_TIMEOUT)
         while not self._stopping.is_set() and self._nodes.get(node.name) is node:
             try:
-                gateway.post("/v3/kv/range", {"key": "aGVhbHRo"})
+                # A linearizable read succeeds only with quorum.
+                gateway.post("/v3/kv/range", {"key": encode_base64(b"health")})
                 response = gateway.post("/v3/cluster/member/list", {})
-                result = MemberPollResult(
-                    time.monotonic(), "", tuple(_parse_member(entry) for entry in response.get("members", []))
-                )
+                members = tuple(_parse_member(entry) for entry in response.get("members", []))
+                result = MemberPollResult(at=time.monotonic(), error="", members=members)
             except OSError as exc:
-                result = MemberPollResult(self.get_last_result(node.name).at, str(exc) or type(exc).__name__)
+                last_success_at = self.get_last_result(node.name).at
+                result = MemberPollResult(at=last_success_at, error=str(exc) or type(exc).__name__)
             with self._changed:
                 if self._nodes.get(node.name) is node:
                     self._results[node.name] = result
@@ -207,12 +214,12 @@ class ReadinessProbe:
         self._containers: dict[str, tuple[str, float]] = {}  # by node: the ID, and when it was first seen
 
     def is_ready(self, name: str, container_id: str) -> bool:
-        if self._containers.get(name, ("", 0.0))[0] != container_id:
-            self._containers[name] = (container_id, time.monotonic())
-        return (
-            self._monitor.is_healthy(name)
-            and self._monitor.get_last_result(name).at > self._containers[name][1]
-        )
+        """Return whether the member is healthy and has responded since this container was first seen."""
+        known_id, first_seen_at = self._containers.get(name, ("", 0.0))
+        if known_id != container_id:
+            first_seen_at = time.monotonic()
+            self._containers[name] = (container_id, first_seen_at)
+        return self._monitor.is_healthy(name) and self._monitor.get_last_result(name).at > first_seen_at
 
 
 def _parse_member(document: dict[str, Any]) -> LabMember:

@@ -35,10 +35,14 @@ class LabApiError(Exception):
 
     def __init__(self, code: HTTPStatus, reason: str, message: str, details: Document | None = None) -> None:
         super().__init__(message)
-        self.code, self.reason, self.message, self.details = code, reason, message, details or {}
+        self.code = code
+        self.reason = reason
+        self.message = message
+        self.details = details or {}
 
     def to_document(self) -> Document:
         """Return the response as a Status object."""
+        details_field = {"details": self.details} if self.details else {}
         return {
             "kind": "Status",
             "apiVersion": "v1",
@@ -46,7 +50,7 @@ class LabApiError(Exception):
             "status": "Failure",
             "message": self.message,
             "reason": self.reason,
-            **({"details": self.details} if self.details else {}),
+            **details_field,
             "code": int(self.code),
         }
 
@@ -118,7 +122,7 @@ class LabObjectStore:
             return copy.deepcopy(self._objects.get(resource, {}).get(name))
 
     def create(self, resource: str, document: Document) -> Document:
-        """Store a new object, and add the metadata that the server sets. Raises ApiRefusal."""
+        """Store a new object, and add the metadata that the server sets. Raises LabApiError."""
         with self._lock:
             meta = dict(document["metadata"])
             name = meta["name"]
@@ -134,9 +138,9 @@ class LabObjectStore:
             return copy.deepcopy(created)
 
     def update(self, resource: str, name: str, transform: Callable[[Document], Document]) -> Document:
-        """Replace an object atomically with the result of ``transform``. Raises ApiRefusal.
+        """Replace an object atomically with the result of ``transform``. Raises LabApiError.
 
-        An object that does not change keeps its version.
+        The metadata that the server sets cannot be changed. An object that does not change keeps its version.
         """
         with self._lock:
             stored = self._objects.get(resource, {}).get(name)
@@ -171,11 +175,12 @@ class LabObjectStore:
             return {resource: dict(self._objects.get(resource, {})) for resource in resources}
 
     def rewind(self, checkpoint: Checkpoint) -> None:
+        """Reset the resources in a checkpoint to the objects that they had then."""
         with self._lock:
             self._objects |= {resource: dict(objects) for resource, objects in checkpoint.items()}
 
     def delete(self, resource: str, name: str) -> Document:
-        """Delete an object. Raises ApiRefusal."""
+        """Delete an object. Raises LabApiError."""
         with self._lock:
             deleted = self._objects.get(resource, {}).pop(name, None)
             if deleted is None:

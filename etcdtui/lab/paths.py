@@ -17,6 +17,7 @@ from etcdtui.lab.releases import DEFAULT_RELEASE, LabRelease
 LOOPBACK = "127.0.0.1"
 # Below the usual ephemeral ranges, so that no outgoing connection can use the port of a stopped member.
 PORT_RANGE = range(20000, 32000)
+_PORTS_PER_NODE = 4  # client, peer, metrics and SSH
 
 POD_CERTIFICATES_DIR = "/etc/kubernetes/static-pod-certs"
 HOST_CERTIFICATES_DIR = "/etc/kubernetes/static-pod-resources/etcd-certs"
@@ -96,7 +97,8 @@ class LabNode:
 
     def get_certificate_stem(self, kind: str) -> str:
         """Return the path of a certificate and its key in the certificates directory, without the suffix."""
-        return f"secrets/etcd-all-{kind if self.has_split_certs else 'certs'}/etcd-{kind}-{self.name}"
+        directory = f"etcd-all-{kind}" if self.has_split_certs else "etcd-all-certs"
+        return f"secrets/{directory}/etcd-{kind}-{self.name}"
 
     @property
     def ca_file(self) -> Path:
@@ -177,12 +179,12 @@ def create_layout(
     timezone: str = "",
 ) -> LabLayout:
     """Choose the names and free ports for a lab in ``directory``."""
-    ports = find_free_ports(node_count * 4 + 1)
+    ports = find_free_ports(node_count * _PORTS_PER_NODE + 1)  # and one for the API
     return LabLayout(
         directory=directory,
         identity=identity,
         nodes=tuple(
-            make_numbered_node(directory, number, [ports.pop() for _ in range(4)], release)
+            make_numbered_node(directory, number, [ports.pop() for _ in range(_PORTS_PER_NODE)], release)
             for number in range(1, node_count + 1)
         ),
         api_port=ports.pop(),
@@ -198,7 +200,7 @@ def make_numbered_node(
 ) -> LabNode:
     """Return the host with this number. It gets free ports unless ``ports`` is given."""
     name = f"masternode{number}"
-    client_port, peer_port, metrics_port, ssh_port = ports or find_free_ports(4)
+    client_port, peer_port, metrics_port, ssh_port = ports or find_free_ports(_PORTS_PER_NODE)
     root = directory / "nodes" / name
     return LabNode(
         name,
@@ -223,7 +225,7 @@ def _try_reserve_port(port: int) -> bool:
         except OSError:
             holder.close()
             return False
-        holder.detach()
+        holder.detach()  # keeps the socket open until the process exits
     return True
 
 

@@ -15,10 +15,14 @@ from etcdtui.lab.metadata import Document
 
 
 def _encode_varint(value: int) -> bytes:
-    return bytes([value]) if value < 0x80 else bytes([value & 0x7F | 0x80]) + _encode_varint(value >> 7)
+    """Encode a number in groups of seven bits, lowest first. The top bit of a byte says that more follow."""
+    if value < 0x80:
+        return bytes([value])
+    return bytes([value & 0x7F | 0x80]) + _encode_varint(value >> 7)
 
 
 def _encode_field(field_number: int, value: int | str | bytes) -> bytes:
+    """Encode a field with its tag, whose low three bits are the wire type: 0 for a number, 2 for bytes."""
     if isinstance(value, int):
         return _encode_varint(field_number << 3) + _encode_varint(value)
     data = value.encode() if isinstance(value, str) else value
@@ -41,7 +45,7 @@ def _make_encoder(**fields: int | tuple[int, Encoder]) -> Encoder:
             field = fields[name]
             field_number, convert = field if isinstance(field, tuple) else (field, None)
             if convert in (_encode_map_entry, _encode_secret_entry):
-                value = list(value.items())
+                value = list(value.items())  # protobuf stores a map as repeated entries
             items = value if isinstance(value, list) else [value]
             parts += [_encode_field(field_number, convert(item) if convert else item) for item in items]
         return b"".join(parts)
@@ -50,11 +54,13 @@ def _make_encoder(**fields: int | tuple[int, Encoder]) -> Encoder:
 
 
 def _encode_map_entry(entry: tuple[str, str]) -> bytes:
-    return _encode_field(1, entry[0]) + _encode_field(2, entry[1])
+    key, value = entry
+    return _encode_field(1, key) + _encode_field(2, value)
 
 
 def _encode_secret_entry(entry: tuple[str, str]) -> bytes:
-    return _encode_field(1, entry[0]) + _encode_field(2, base64.b64decode(entry[1]))
+    key, base64_value = entry
+    return _encode_field(1, key) + _encode_field(2, base64.b64decode(base64_value))
 
 
 def _encode_json(value: Document) -> bytes:
@@ -111,8 +117,5 @@ def encode_object(body: Document) -> bytes:
     fields = dict(body)
     version, kind = fields.pop("apiVersion"), fields.pop("kind")
     data = _make_encoder(metadata=_METADATA, **_FIELDS_BY_KIND[kind])(fields)
-    return (
-        b"k8s\0"
-        + _encode_field(1, _encode_field(1, version) + _encode_field(2, kind))
-        + _encode_field(2, data)
-    )
+    type_meta = _encode_field(1, version) + _encode_field(2, kind)
+    return b"k8s\0" + _encode_field(1, type_meta) + _encode_field(2, data)

@@ -80,7 +80,8 @@ DEFAULT_RELEASE = LAB_RELEASES["4.16"]
 
 def select_release_parts(text: str, features: Collection[str]) -> str:
     """Return ``text`` without the parts that are meant for releases with other features."""
-    lines, keep = [], True
+    lines: list[str] = []
+    keep = True
     for line in text.splitlines(keepends=True):
         directive, _, feature = line.strip().partition(" ")
         if directive == "#if":

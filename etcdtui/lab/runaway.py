@@ -44,9 +44,11 @@ class RunawayController:
             worker.join()
 
     def _rewrite_loop(self, name: str) -> None:
+        """Rewrite one ConfigMap with random data until stopped. Log each write, and compact regularly."""
         key = encode_base64(f"/kubernetes.io/configmaps/{NAMESPACE}/{name}".encode())
         started_at = time.time()
         with contextlib.closing(MemberGateway(self._node, 2.0)) as gateway:
+            # Wait for the rest of the interval since the last write started.
             while not self._stop_requested.wait(
                 min(WRITE_INTERVAL, started_at + WRITE_INTERVAL - time.time())
             ):
@@ -59,6 +61,7 @@ class RunawayController:
                         gateway.post("/v3/kv/compaction", {"revision": revision})
 
     def _write_audit_event(self, name: str, started_at: float) -> None:
+        """Append an update of the ConfigMap to the host's audit log, and rotate the log when it is full."""
         event = {
             "kind": "Event",
             "apiVersion": "audit.k8s.io/v1",

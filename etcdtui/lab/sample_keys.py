@@ -42,23 +42,24 @@ _NAMESPACES = (
 
 def generate_entries(count: int, seed: int = 7) -> Iterator[tuple[str, bytes]]:
     """Yield ``count`` keys with their values. The same ``seed`` always gives the same entries."""
-    rng, remaining = random.Random(seed), count
+    rng = random.Random(seed)
+    remaining = count
     for kind in SAMPLE_KINDS:
+        # Namespaces are the last kind, and take whatever is left.
         kind_count = remaining if kind is NAMESPACE_KIND else min(round(count * kind.share), remaining)
         remaining -= kind_count
         for namespace, name in _generate_names(kind, kind_count, rng):
             value, filler_length = _make_template(kind, namespace, len(name))
-            uid, filler = (
-                make_uid(kind.kind, namespace, name),
-                base64.b64encode(rng.randbytes(filler_length))[:filler_length],
-            )
+            uid = make_uid(kind.kind, namespace, name)
+            filler = base64.b64encode(rng.randbytes(filler_length))[:filler_length]
             for placeholder, text in (
                 (_FILLER_PLACEHOLDER, filler),
                 (_UID_PLACEHOLDER, uid.encode()),
                 (_NAME_PLACEHOLDER, name.encode()),
             ):
                 value = value.replace(placeholder.encode() * len(text), text)
-            yield make_key(kind, "" if kind is NAMESPACE_KIND else namespace, name), value
+            key_namespace = "" if kind is NAMESPACE_KIND else namespace
+            yield make_key(kind, key_namespace, name), value
 
 
 def _generate_names(kind: SampleKind, count: int, rng: random.Random) -> Iterator[tuple[str, str]]:
@@ -70,13 +71,16 @@ def _generate_names(kind: SampleKind, count: int, rng: random.Random) -> Iterato
     used_namespaces: set[str] = set()
     for number in range(count):
         if kind is NAMESPACE_KIND:
+            # Go through _NAMESPACES from its end, where the shop's are.
             name = _NAMESPACES[-1 - number] if number < len(_NAMESPACES) else f"team-{number:05d}"
             yield name, name
         else:
             namespace = rng.choice(_NAMESPACES)
             name = f"{get_application_name(namespace)}-{number:05d}-{rng.getrandbits(20):05x}"
-            yield namespace, name if namespace in used_namespaces else get_first_object_name(namespace)
-            used_namespaces.add(namespace)
+            if namespace not in used_namespaces:
+                name = get_first_object_name(namespace)
+                used_namespaces.add(namespace)
+            yield namespace, name
 
 
 def make_key(kind: SampleKind, namespace: str, name: str) -> str:
@@ -109,12 +113,14 @@ def delete_namespace(post: Callable[[str, dict[str, Any]], dict[str, Any]]) -> i
     deleted = 0
     for kind in SAMPLE_KINDS:
         key = make_key(kind, "", NAMESPACE_TO_DELETE)
-        # "0" follows "/".
-        namespace_range = {
-            "key": encode_base64(f"{key}/".encode()),
-            "range_end": encode_base64(f"{key}0".encode()),
-        }
-        key_range = {"key": encode_base64(key.encode())} if kind is NAMESPACE_KIND else namespace_range
+        if kind is NAMESPACE_KIND:
+            key_range = {"key": encode_base64(key.encode())}
+        else:
+            # All keys below the namespace, because "0" follows "/".
+            key_range = {
+                "key": encode_base64(f"{key}/".encode()),
+                "range_end": encode_base64(f"{key}0".encode()),
+            }
         deleted += int(post("/v3/kv/deleterange", key_range).get("deleted", "0"))
     return deleted
 
@@ -141,7 +147,6 @@ def write_sample_keys(node: LabNode, count: int, cluster_version: Document) -> N
 
     # Each transaction waits for the disks of a quorum, so several run in parallel.
     with ThreadPoolExecutor(_WRITER_THREADS) as pool:
-        for future in [
-            pool.submit(send, batches[offset::_WRITER_THREADS]) for offset in range(_WRITER_THREADS)
-        ]:
+        futures = [pool.submit(send, batches[offset::_WRITER_THREADS]) for offset in range(_WRITER_THREADS)]
+        for future in futures:
             future.result()

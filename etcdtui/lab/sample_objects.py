@@ -152,7 +152,9 @@ def _build_service(app: str, namespace: str) -> Document:
 
 
 def _build_namespace(app: str, namespace: str) -> Document:
-    first_uid = 1_000_000_000 + zlib.crc32(namespace.encode()) % 90_000 * 10_000
+    # Each namespace gets a block of 10,000 user IDs, chosen by a hash of its name.
+    block_number = zlib.crc32(namespace.encode()) % 90_000
+    first_uid = 1_000_000_000 + block_number * 10_000
     return {
         "metadata": {"annotations": {"openshift.io/sa.scc.uid-range": f"{first_uid}/10000"}},
         "spec": {"finalizers": ["kubernetes"]},

@@ -1,4 +1,4 @@
-"""The ``report_status`` action, which reports what is running in a lab and which actions were run on it."""
+"""The ``status`` action, which reports what is running in a lab and which actions were run on it."""
 
 from __future__ import annotations
 
@@ -44,9 +44,12 @@ def report_status(lab: LabSupervisor) -> str:
 
 
 def _build_host_status(lab: LabSupervisor, host: LabHost) -> dict[str, Any]:
-    node, server = host.node, host.ssh
+    """Return the state of a host for the status report. This also clears a stale disk-full marker."""
+    node = host.node
+    server = host.ssh
     markers_dir = node.local_path(paths.MARKERS_DIR)
-    if not get_old_data_path(host).exists():  # the user deleted it, as on a real host
+    # Deleting the old data frees the disk, as on a real host.
+    if not get_old_data_path(host).exists():
         get_marker_path(node, "disk-full").unlink(missing_ok=True)
     if lab.monitor.is_healthy(node.name):
         etcd_state = "healthy"
@@ -74,12 +77,16 @@ def _build_member_status(lab: LabSupervisor, member: LabMember) -> dict[str, Any
 
 def _get_quorum_guard_state(lab: LabSupervisor) -> str:
     resource = lab.store.find(qualify_operator_resource("etcds"), "cluster")
-    return "off" if resource and quorum_guard.is_overridden(resource.get("spec", {})) else "on"
+    is_overridden = resource is not None and quorum_guard.is_overridden(resource.get("spec", {}))
+    return "off" if is_overridden else "on"
 
 
 def _read_alarms(lab: LabSupervisor) -> list[str] | None:
     """Return the active alarms, or None if no member could be queried."""
-    for name in [member.name for member in lab.monitor.list_members() if lab.monitor.is_healthy(member.name)]:
+    healthy_names = [
+        member.name for member in lab.monitor.list_members() if lab.monitor.is_healthy(member.name)
+    ]
+    for name in healthy_names:
         with contextlib.suppress(OSError):
             response = lab.monitor.post(name, "/v3/maintenance/alarm", {"action": "GET"})
             return [str(alarm.get("alarm")) for alarm in response.get("alarms", [])]

@@ -168,6 +168,10 @@ class LabSupervisor:
     def _write_shared_files(
         self, programs: etcd_binaries.EtcdBinaries
     ) -> tuple[host_files.LabApiCredentials, tuple[Path, Path]]:
+        """Write the API's certificate, the SSH key, the etcd image and the kubeconfig.
+
+        Return the API's credentials, and the paths of its certificate and key.
+        """
         directory = self.layout.directory
         api_authority = CertificateAuthority("kube-apiserver-lb-signer")
         pair = api_authority.issue("api.lab", ("localhost", paths.LOOPBACK, "api.lab"))
@@ -215,6 +219,7 @@ class LabSupervisor:
             )
 
     def _wait_for_members(self) -> None:
+        """Wait until all members are healthy. Raises CommandFailed on timeout."""
         deadline = time.monotonic() + QUORUM_TIMEOUT
         while time.monotonic() < deadline:
             if all(self.monitor.is_healthy(node.name) for node in self.layout.nodes):
@@ -229,15 +234,17 @@ class LabSupervisor:
                 )
 
     def _sync_api_loop(self, stopping: threading.Event) -> None:
-        # The API is up while any host runs its static pod, as behind a load balancer. A restart of any
-        # of those pods ends all watches, because one process simulates all of them.
+        """Keep the API up while any host runs a kube-apiserver pod, as behind a load balancer.
+
+        A restart of any of those pods ends all watches, because one process simulates all of them.
+        """
         known_backends = self._list_api_server_ids()
         while not stopping.wait(0.5):
             backends = self._list_api_server_ids()
             if not backends:
                 self.api.stop()
             elif self.api_enabled and not stopping.is_set():
-                if backends - known_backends:
+                if backends - known_backends:  # a kube-apiserver has restarted, or is new
                     self.api.reset_watch_cache()
                 self.api.start()
             known_backends |= backends
@@ -263,6 +270,7 @@ class LabSupervisor:
         )
 
     def _format_clusters_toml(self, nodes: Sequence[LabNode]) -> str:
+        """Return the clusters.toml with which etcdtui connects to this lab."""
         layout = self.layout
         lines = [
             "[clusters.lab]",
@@ -289,7 +297,8 @@ class LabSupervisor:
             'name = "outside"',
             f"path = {_quote_toml(layout.outside_store_dir)}",
         ]
-        for node in nodes if self.fleet.has_ssh else ():
+        ssh_nodes = nodes if self.fleet.has_ssh else ()
+        for node in ssh_nodes:
             lines += [
                 "",
                 "[[clusters.lab.hosts]]",

@@ -163,6 +163,7 @@ _LAB_ENTRIES = (
 
 
 def _clean_up_stale_lab(directory: Path) -> None:
+    """Remove the files that an earlier lab left in the directory."""
     pid = int(control.read_lab_file(directory).get("pid", 0))
     with contextlib.suppress(EtcdTuiError):
         control.send_action(directory, "status", timeout=5)

@@ -82,7 +82,8 @@ def write_more_keys(lab: LabSupervisor) -> str:
 
 def _read_key_digests(lab: LabSupervisor) -> Iterator[tuple[bytes, bytes]]:
     """Yield each user key with a digest of its value, all from the same revision."""
-    start, revision = b"\0", 0
+    start = b"\0"  # as both the start and the end of a range, this selects all keys
+    revision = 0  # the newest; later pages use the revision of the first
     while True:
         request = {
             "key": encode_base64(start),
@@ -93,14 +94,15 @@ def _read_key_digests(lab: LabSupervisor) -> Iterator[tuple[bytes, bytes]]:
         page = _query_etcd(lab, "/v3/kv/range", request)
         revision = revision or int(page["header"]["revision"])
         kvs: Iterable[dict[str, str]] = page.get("kvs", [])
-        key = b""
+        last_key = b""
         for kv in kvs:
-            key = base64.b64decode(kv["key"])
-            if not key.startswith(_RENEWED_LEASE_PREFIX):
-                yield key, hashlib.sha256(base64.b64decode(kv.get("value", ""))).digest()
-        if not page.get("more") or not key:
+            last_key = base64.b64decode(kv["key"])
+            if not last_key.startswith(_RENEWED_LEASE_PREFIX):
+                value = base64.b64decode(kv.get("value", ""))
+                yield last_key, hashlib.sha256(value).digest()
+        if not page.get("more") or not last_key:
             return
-        start = key + b"\0"
+        start = last_key + b"\0"  # the first possible key after it
 
 
 def _query_etcd(lab: LabSupervisor, path: str, body: dict[str, Any]) -> dict[str, Any]:

@@ -21,12 +21,13 @@ _ALLOWED_METADATA = ("name", "namespace", "labels", "annotations")
 
 
 def create_pod(lab: LabObjects, namespace: str, body: Any, *, dry_run: bool) -> Document:
-    """Create a pod on the node that its spec names. Raises ApiRefusal."""
-    meta, spec = dict(body["metadata"]), body.get("spec") or {}
+    """Create a pod on the node that its spec names. Raises LabApiError."""
+    meta = dict(body["metadata"])
+    spec = body.get("spec") or {}
     containers = spec.get("containers") or []
-    name = meta.get("name") or (
-        meta["generateName"] + generate_name_suffix() if meta.get("generateName") else ""
-    )
+    name = meta.get("name") or ""
+    if not name and meta.get("generateName"):
+        name = meta["generateName"] + generate_name_suffix()
     if not name or len(containers) != 1:
         raise make_invalid_error(
             "Pod", name, "spec.containers: Required value: this lab runs pods of one container"
@@ -34,10 +35,8 @@ def create_pod(lab: LabObjects, namespace: str, body: Any, *, dry_run: bool) -> 
     if any(pod["metadata"]["name"] == name for pod in lab.pods.list_pods(namespace)):
         raise make_already_exists_error("pods", name)
     _check_pod_security(lab, namespace, name, spec)
-    host = next(
-        (candidate for candidate in lab.list_cluster_hosts() if candidate.node.name == spec.get("nodeName")),
-        None,
-    )
+    node_name = spec.get("nodeName")
+    host = next((host for host in lab.list_cluster_hosts() if host.node.name == node_name), None)
     if host is None:
         raise make_invalid_error("Pod", name, "spec.nodeName: Not found: this lab schedules nothing")
     client_metadata = {key: meta[key] for key in _ALLOWED_METADATA if key in meta}
@@ -54,14 +53,16 @@ def create_pod(lab: LabObjects, namespace: str, body: Any, *, dry_run: bool) -> 
 
 
 def delete_pod(lab: LabObjects, namespace: str, name: str, body: Any) -> Document | None:
-    """Delete and return a pod that a client created. Return None for any other pod. Raises ApiRefusal."""
+    """Delete and return a pod that a client created. Return None for any other pod. Raises LabApiError."""
     pod = next(
         (candidate for candidate in lab.pods.list_pods(namespace) if candidate["metadata"]["name"] == name),
         None,
     )
     if pod is None:
         return None
-    expected_uid = ((body or {}).get("preconditions") or {}).get("uid") if isinstance(body, dict) else None
+    delete_options = body if isinstance(body, dict) else {}
+    preconditions = delete_options.get("preconditions") or {}
+    expected_uid = preconditions.get("uid")
     if expected_uid and expected_uid != pod["metadata"]["uid"]:
         raise make_conflict_error("pods", name, "Precondition failed: UID in precondition")
     lab.pods.remove(namespace, name)
@@ -69,11 +70,11 @@ def delete_pod(lab: LabObjects, namespace: str, name: str, body: Any) -> Documen
 
 
 def _check_pod_security(lab: LabObjects, namespace: str, name: str, spec: Document) -> None:
-    """Raise ApiRefusal if the pod violates the pod security level of its namespace."""
+    """Raise LabApiError if the pod violates the pod security level of its namespace."""
     level = lab.pods.security_levels.get(namespace, "privileged")
     if level == "privileged":
         return
-    container = spec["containers"][0]
+    container = spec["containers"][0]  # the lab's pods have exactly one
     security_context = container.get("securityContext") or {}
     violations = []
     if spec.get("hostNetwork") or spec.get("hostPID") or spec.get("hostIPC"):
@@ -90,12 +91,16 @@ def _check_pod_security(lab: LabObjects, namespace: str, name: str, spec: Docume
 
 def review_access(account: LabAccount, body: Any) -> Document:
     """Answer a SelfSubjectAccessReview."""
-    attributes = ((body or {}).get("spec") or {}).get("resourceAttributes") or {}
-    resource = "/".join(filter(None, (attributes.get("resource"), attributes.get("subresource"))))
-    keys = ("group", "namespace", "name")
-    allowed = account.has_permission(
-        RequiredPermission(
-            str(attributes.get("verb")), resource, *(str(attributes.get(key) or "") for key in keys)
-        )
+    spec = (body or {}).get("spec") or {}
+    attributes = spec.get("resourceAttributes") or {}
+    resource_parts = (attributes.get("resource"), attributes.get("subresource"))
+    permission = RequiredPermission(
+        verb=str(attributes.get("verb")),
+        resource="/".join(part for part in resource_parts if part),
+        group=str(attributes.get("group") or ""),
+        namespace=str(attributes.get("namespace") or ""),
+        name=str(attributes.get("name") or ""),
     )
-    return {**body, "status": {"allowed": allowed, **({} if allowed else {"reason": "no rule allows it"})}}
+    if account.has_permission(permission):
+        return {**body, "status": {"allowed": True}}
+    return {**body, "status": {"allowed": False, "reason": "no rule allows it"}}

@@ -41,9 +41,12 @@ class ConfigMapQuery:
 def parse_configmap_path(path: str) -> ConfigMapQuery | None:
     """Parse an API path. Return None if it does not refer to ConfigMaps."""
     match = _PATH_PATTERN.fullmatch(path)
-    if match is None or (match[2] and not match[1]):
+    if match is None:
         return None
-    return ConfigMapQuery(match[1] or "", match[2] or "")
+    namespace, name = match.groups(default="")
+    if name and not namespace:
+        return None  # a single ConfigMap can only be addressed within its namespace
+    return ConfigMapQuery(namespace, name)
 
 
 def is_configmap_key(key: bytes) -> bool:

@@ -83,9 +83,10 @@ def watch_range(
         connection.sendall(head.encode() + body)
         connection.settimeout(idle_seconds)
         lines = _read_lines(connection)
-        status = next((line for line in lines if line is not None), b"")
-        if status.split()[1:2] != [b"200"]:
-            raise OSError(f"etcd on {node.name} refused the watch: {status.decode(errors='replace')}")
+        status_line = next((line for line in lines if line is not None), b"")
+        status_fields = status_line.split()  # as in "HTTP/1.0 200 OK"
+        if len(status_fields) < 2 or status_fields[1] != b"200":
+            raise OSError(f"etcd on {node.name} refused the watch: {status_line.decode(errors='replace')}")
         for line in lines:
             if line == b"":
                 break  # end of the header
@@ -97,6 +98,7 @@ def watch_range(
 
 
 def _read_lines(connection: socket.socket) -> Iterator[bytes | None]:
+    """Yield each line that arrives, and None whenever a read times out. Raises OSError at the end."""
     partial_line = b""
     while True:
         try:

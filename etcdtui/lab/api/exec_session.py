@@ -23,6 +23,8 @@ _STDIN, _STDOUT, _STDERR, _STATUS, _CLOSE = 0, 1, 2, 3, 255
 _MESSAGE_BYTES = 32 * 1024  # the same as in the real server
 _MAX_UNREAD_INPUT_BYTES = 256 * 1024
 _CONTAINER_CHECK_INTERVAL = 0.25  # seconds between checks whether the container still runs
+_EXIT_CHECK_INTERVAL_MS = 10  # between checks whether the command has exited, once its output has ended
+_CLOSE_TIMEOUT = 5  # seconds
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,14 +62,14 @@ def run_exec_session(
         )
     except OSError as exc:
         messages.send(bytes([_STATUS]) + json.dumps(_build_start_failure(command.argv[0], exc)).encode())
-        messages.close(5)
+        messages.close(_CLOSE_TIMEOUT)
         return
     with process:
         try:
             exit_code = _ExecSession(messages, process, options, command).serve(is_container_running)
             if exit_code is not None:
                 messages.send(bytes([_STATUS]) + json.dumps(_build_exit_status(exit_code)).encode())
-                messages.close(5)
+                messages.close(_CLOSE_TIMEOUT)
         finally:
             if not is_container_running():
                 processes.signal_all(processes.list_process_tree([process.pid]), signal.SIGKILL)
@@ -88,14 +90,19 @@ class _ExecSession:
         command: ContainerCommand,
     ) -> None:
         assert process.stdout is not None and process.stderr is not None
-        self._messages, self._process, self._options = messages, process, options
+        self._messages = messages
+        self._process = process
+        self._options = options
         self._channels = {process.stdout.fileno(): _STDOUT, process.stderr.fileno(): _STDERR}
         self._stdin = process.stdin.fileno() if process.stdin is not None else None
-        self._command, self._partial_line = command, b""
+        self._command = command
+        self._partial_line = b""
         self._input = bytearray()
         self._input_finished = False
-        for fd in (*self._channels, *([self._stdin] if self._stdin is not None else [])):
+        for fd in self._channels:
             os.set_blocking(fd, False)
+        if self._stdin is not None:
+            os.set_blocking(self._stdin, False)
 
     def serve(self, is_container_running: Callable[[], bool]) -> int | None:
         """Relay the streams until the command exits.
@@ -113,22 +120,24 @@ class _ExecSession:
             ):
                 return None
         code = self._process.wait()
+        # A negative code is the signal that killed the command. Shells report that as 128 + signal.
         return code if code >= 0 else 128 - code
 
     def _transfer_data(self) -> bool:
         """Wait briefly for events and process them. Return whether any data was transferred."""
         poll = select.poll()
-        poll.register(
-            self._messages, self._messages.get_poll_mask(reading=len(self._input) < _MAX_UNREAD_INPUT_BYTES)
-        )
-        if not self._messages.has_unsent_data:
+        can_accept_input = len(self._input) < _MAX_UNREAD_INPUT_BYTES
+        poll.register(self._messages, self._messages.get_poll_mask(reading=can_accept_input))
+        if not self._messages.has_unsent_data:  # read more output only when the client has caught up
             for fd in self._channels:
                 poll.register(fd, select.POLLIN)
         if self._input and self._stdin is not None:
             poll.register(self._stdin, select.POLLOUT)
-        ready = dict(poll.poll(_CONTAINER_CHECK_INTERVAL * 1000 if self._channels else 10))
+        timeout_ms = _CONTAINER_CHECK_INTERVAL * 1000 if self._channels else _EXIT_CHECK_INTERVAL_MS
+        ready = dict(poll.poll(timeout_ms))
         transferred = False
-        if ready.get(self._messages.fileno(), 0) & ~(select.POLLIN | select.POLLOUT):
+        client_events = ready.get(self._messages.fileno(), 0)
+        if client_events & ~(select.POLLIN | select.POLLOUT):  # an error or a hangup
             self._messages.is_disconnected = True
         elif self._messages.fileno() in ready:
             self._messages.flush()
@@ -147,10 +156,12 @@ class _ExecSession:
         return transferred
 
     def _handle_message(self, message: bytes) -> None:
-        if message[:1] == bytes([_STDIN]):
-            self._input += (
-                self._translate_paths(message[1:]) if self._command.is_interactive_shell else message[1:]
-            )
+        """Queue the input that a client sent, or note that it has closed stdin."""
+        channel, payload = message[:1], message[1:]
+        if channel == bytes([_STDIN]):
+            if self._command.is_interactive_shell:
+                payload = self._translate_paths(payload)
+            self._input += payload
         elif message == bytes([_CLOSE, _STDIN]) and self._options.protocol == V5:
             self._input_finished = True
 
@@ -161,11 +172,13 @@ class _ExecSession:
         return text.encode("utf-8", "surrogateescape")
 
     def _write_stdin(self) -> None:
+        """Write as much queued input as the command accepts, and close its stdin after the last of it."""
         if self._stdin is None:
             return
         try:
             while self._input:
-                del self._input[: os.write(self._stdin, self._input[: 64 * 1024])]
+                bytes_written = os.write(self._stdin, self._input[: 64 * 1024])
+                del self._input[:bytes_written]
         except BlockingIOError:
             return
         except OSError:  # the command does not read its input

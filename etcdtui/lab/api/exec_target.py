@@ -25,10 +25,10 @@ _ETCD_NAMESPACE = "openshift-etcd"
 def resolve_exec_target(
     lab: LabObjects, path: str, container: str, argv: Sequence[str]
 ) -> tuple[ContainerCommand, Callable[[], bool]]:
-    """Return the command as it runs in its container, and a function that checks that the container is
-    running.
+    """Return the command as it runs in its container, and a function that tells whether that container is
+    still running.
 
-    Raises ApiRefusal.
+    Raises LabApiError.
     """
     match = _PATH_PATTERN.match(path)
     if match is None:
@@ -43,42 +43,47 @@ def resolve_exec_target(
             raise make_bad_request_error(text)
         _require_reachable_kubelet(debug_pod.host)
         return debug_pods.prepare_pod_command(debug_pod, argv)
-    hosts = [host for host in lab.list_cluster_hosts() if pod == f"etcd-{host.node.name}"]
-    if namespace != _ETCD_NAMESPACE or not hosts or "etcd" not in hosts[0].kubelet.get_pods():
+    host = _find_etcd_pod_host(lab, pod)
+    if namespace != _ETCD_NAMESPACE or host is None or "etcd" not in host.kubelet.get_pods():
         raise make_not_found_error("pods", pod)
-    return _enter_etcd_container(hosts[0], pod, container, argv)
+    return _enter_etcd_container(host, pod, container, argv)
 
 
 def read_container_log(lab: LabObjects, path: str, query: Mapping[str, str]) -> str:
-    """Return the log of a container in the etcd pod, or of its previous instance. Raises ApiRefusal."""
+    """Return the log of a container in the etcd pod, or of its previous instance. Raises LabApiError."""
     match = _PATH_PATTERN.match(path)
-    host = next(
-        (
-            candidate
-            for candidate in lab.list_cluster_hosts()
-            if match and match[2] == f"etcd-{candidate.node.name}"
-        ),
-        None,
-    )
-    if match is None or host is None or "etcd" not in host.kubelet.get_pods():
-        raise make_not_found_error("pods", match[2] if match else path)
+    if match is None:
+        raise make_not_found_error("pods", path)
+    _namespace, pod = match.groups()
+    host = _find_etcd_pod_host(lab, pod)
+    if host is None or "etcd" not in host.kubelet.get_pods():
+        raise make_not_found_error("pods", pod)
     _require_reachable_kubelet(host)
     name = query.get("container", "")
     state = next((state for state in host.kubelet.list_containers("etcd") if state.name == name), None)
     if state is not None and query.get("previous") == "true":
         state = host.kubelet.get_previous_container(state)
     if state is None:
-        raise make_bad_request_error(f'previous terminated container "{name}" in pod "{match[2]}" not found')
+        raise make_bad_request_error(f'previous terminated container "{name}" in pod "{pod}" not found')
     try:
         lines = Path(state.log).read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
     except OSError:
         return ""
-    return "".join(lines[-int(query.get("tailLines") or len(lines) or 1) :])
+    if query.get("tailLines"):
+        tail_count = int(query["tailLines"])
+        lines = lines[-tail_count:]
+    return "".join(lines)
+
+
+def _find_etcd_pod_host(lab: LabObjects, pod: str) -> LabHost | None:
+    """Return the host that an etcd pod is named after, or None."""
+    return next((host for host in lab.list_cluster_hosts() if pod == f"etcd-{host.node.name}"), None)
 
 
 def _enter_etcd_container(
     host: LabHost, pod: str, container: str, argv: Sequence[str]
 ) -> tuple[ContainerCommand, Callable[[], bool]]:
+    """Return the command for a container of the etcd pod, and a function that tells whether it still runs."""
     _require_reachable_kubelet(host)
     states = host.kubelet.list_containers("etcd")
     # Like the real server, default to the first container.
@@ -99,7 +104,7 @@ def _enter_etcd_container(
 
 
 def _require_reachable_kubelet(host: LabHost) -> None:
-    """Raise ApiRefusal if the kubelet does not accept connections. The API reports an internal error."""
+    """Raise LabApiError if the kubelet does not accept connections. The API reports an internal error."""
     if host.power is not PowerState.ON or not host.serving:
         text = "error dialing backend: dial tcp 127.0.0.1:10250: connect: connection refused"
         raise LabApiError(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", text)

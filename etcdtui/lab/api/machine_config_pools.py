@@ -26,18 +26,17 @@ def list_pools(lab: LabObjects) -> list[Document]:
 
 
 def _compute_pool_status(lab: LabObjects, pool: Document, nodes: list[Document]) -> Document:
-    spec, created_at = pool["spec"], lab.metadata_factory.created_at
+    """Count the pool's nodes by their update state, and derive the pool's conditions from the counts."""
+    spec = pool["spec"]
+    created_at = lab.metadata_factory.created_at
     config_name = spec["configuration"]["name"]
     labels = spec["nodeSelector"]["matchLabels"]
     pool_nodes = [node for node in nodes if labels.items() <= node["metadata"]["labels"].items()]
     updated = [node for node in pool_nodes if _has_desired_config(node, config_name)]
     ready = [node for node in updated if _is_available(node)]
     failed = [node for node in pool_nodes if _get_annotation(node, STATE_ANNOTATION) in _FAILED_STATES]
-    unavailable = [
-        node
-        for node in pool_nodes
-        if not _is_available(node) or not (_has_desired_config(node) or node in failed)
-    ]
+    updating = [node for node in pool_nodes if not _has_desired_config(node) and node not in failed]
+    unavailable = [node for node in pool_nodes if not _is_available(node) or node in updating]
     done = len(ready) == len(pool_nodes) and not unavailable
     message = "" if done else f"All nodes are updating to MachineConfig {config_name}"
     if spec.get("paused") and not done:
@@ -57,12 +56,15 @@ def _compute_pool_status(lab: LabObjects, pool: Document, nodes: list[Document])
 
 
 def _has_desired_config(node: Document, config_name: str = "") -> bool:
-    """Return whether a node has its desired configuration and no update is in progress."""
+    """Return whether a node has its desired configuration and no update is in progress.
+
+    If ``config_name`` is given, the node must have that configuration.
+    """
     current = _get_annotation(node, CURRENT_CONFIG_ANNOTATION)
-    return (
-        current == _get_annotation(node, DESIRED_CONFIG_ANNOTATION) == (config_name or current)
-        and _get_annotation(node, STATE_ANNOTATION) == "Done"
-    )
+    if config_name and current != config_name:
+        return False
+    desired = _get_annotation(node, DESIRED_CONFIG_ANNOTATION)
+    return current == desired and _get_annotation(node, STATE_ANNOTATION) == "Done"
 
 
 def _is_available(node: Document) -> bool:

@@ -73,6 +73,7 @@ def list_nodes(lab: LabObjects) -> list[Document]:
 
 
 def _build_node(lab: LabObjects, stored: Document) -> Document:
+    """Add the Ready condition and the taints to a stored Node, according to the state of its host."""
     host = lab.fleet.find(stored["metadata"]["name"])
     since = host.changed_at if host else lab.metadata_factory.created_at
     taints = list(stored["spec"].get("taints") or [])
@@ -136,9 +137,13 @@ def list_operator_resources(lab: LabObjects, plural: str) -> list[Document]:
 
 
 def list_cluster_operators(lab: LabObjects) -> list[Document]:
-    """Return the cluster operators. Only those for etcd and the other static pods change their status."""
-    hidden = ("etcd", *_PLURAL_BY_OPERATOR) if lab.is_hosted else ()
-    return [_build_cluster_operator(lab, name) for name in CLUSTER_OPERATORS if name not in hidden]
+    """Return the ClusterOperator objects that this cluster shows."""
+    names = list(CLUSTER_OPERATORS)
+    if lab.is_hosted:
+        # A hosted control plane runs in another cluster, so the lab leaves out its operators.
+        control_plane_operators = {"etcd", *_PLURAL_BY_OPERATOR}
+        names = [name for name in names if name not in control_plane_operators]
+    return [_build_cluster_operator(lab, name) for name in names]
 
 
 def build_cluster_version(lab: LabObjects) -> Document:
@@ -207,30 +212,43 @@ def build_network(lab: LabObjects) -> Document:
     }
 
 
+@dataclass(frozen=True, slots=True)
+class _OperatorCondition:
+    status: bool
+    message: str
+
+
 def _build_cluster_operator(lab: LabObjects, name: str) -> Document:
-    available, degraded, progressing = (True, "All is well"), (False, "All is well"), (False, "All is well")
+    """Build a ClusterOperator. Those of the control plane reflect the lab; the others are always healthy."""
+    available = _OperatorCondition(True, "All is well")
+    progressing = _OperatorCondition(False, "All is well")
+    degraded = _OperatorCondition(False, "All is well")
     if name == "etcd":
         summary = summarize_conditions(lab.operator.read_resource("etcds")["status"]["conditions"])
-        available, progressing, degraded = ((report.status, report.message) for report in summary)
+        available, progressing, degraded = (
+            _OperatorCondition(report.status, report.message) for report in summary
+        )
     elif name in _PLURAL_BY_OPERATOR:
         rollout = lab.operator.read_rollout(_PLURAL_BY_OPERATOR[name])
         hosts = lab.list_cluster_hosts()
         missing = [host.node.name for host in hosts if not lab.is_pod_running(host, name)]
         running = len(hosts) - len(missing)
-        available = (running > 0, f"StaticPodsAvailable: {running} nodes are active")
+        available = _OperatorCondition(running > 0, f"StaticPodsAvailable: {running} nodes are active")
         if not rollout.is_done:
-            progressing = (True, f"NodeInstallerProgressing: {rollout.message}")
+            progressing = _OperatorCondition(True, f"NodeInstallerProgressing: {rollout.message}")
         if missing:
-            degraded = (True, f"StaticPodsDegraded: missing on {', '.join(missing)}")
+            degraded = _OperatorCondition(True, f"StaticPodsDegraded: missing on {', '.join(missing)}")
     created_at = lab.metadata_factory.created_at
     return {
         "metadata": lab.metadata_factory.make_metadata("clusteroperator", name),
         "spec": {},
         "status": {
             "conditions": [
-                build_condition("Available", available[0], "AsExpected", available[1], created_at),
-                build_condition("Progressing", progressing[0], "AsExpected", progressing[1], created_at),
-                build_condition("Degraded", degraded[0], "AsExpected", degraded[1], created_at),
+                build_condition("Available", available.status, "AsExpected", available.message, created_at),
+                build_condition(
+                    "Progressing", progressing.status, "AsExpected", progressing.message, created_at
+                ),
+                build_condition("Degraded", degraded.status, "AsExpected", degraded.message, created_at),
             ],
             "versions": [{"name": "operator", "version": lab.layout.release.openshift_version}],
         },

@@ -24,7 +24,7 @@ def list_ovn_pods(lab: LabObjects) -> list[Document]:
         for app, node in desired:
             if (app, node) not in existing:
                 meta = {"name": f"{app}-{secrets.token_hex(3)[:5]}", "namespace": NAMESPACE}
-                # The first ones are as old as the lab.
+                # The initial pods are as old as the lab.
                 creation_time = {} if stored_pods else {"creationTimestamp": lab.metadata_factory.created_at}
                 document = {
                     "metadata": {**meta, **creation_time, "labels": {"app": app}},

@@ -12,29 +12,30 @@ _NAMESPACE = "openshift-etcd"
 
 
 def list_etcd_pods(lab: LabObjects) -> list[Document]:
-    """Return the etcd pods, along with similar pods that clients must ignore."""
+    """Return the etcd pods, along with the guard, installer and pruner pods that clients must ignore."""
     documents: list[Document] = []
     if lab.is_hosted:
         return documents
     rollout = lab.operator.read_rollout("etcds")
-    current, targets = rollout.current, dict([rollout.target] if rollout.target else [])
+    target_revisions = dict([rollout.target]) if rollout.target else {}  # by node name
     for host in lab.list_cluster_hosts():
         name = host.node.name
         etcd = _build_etcd_pod(lab, host)
         if etcd is not None:
             documents.append(etcd)
             documents.append(_build_guard_pod(lab, host))
-        for revision in sorted({current.get(name, 0)} - {0}):
+        revision = rollout.current.get(name, 0)
+        if revision:
             documents.append(_build_one_shot_pod(lab, host, f"installer-{revision}", "installer"))
             documents.append(_build_one_shot_pod(lab, host, f"revision-pruner-{revision}", "pruner"))
-        if name in targets:
-            documents.append(
-                _build_one_shot_pod(lab, host, f"installer-{targets[name]}", "installer", running=True)
-            )
+        if name in target_revisions:
+            prefix = f"installer-{target_revisions[name]}"
+            documents.append(_build_one_shot_pod(lab, host, prefix, "installer", running=True))
     return documents
 
 
 def _build_etcd_pod(lab: LabObjects, host: LabHost) -> Document | None:
+    """Build the etcd pod of a host. Return None if the host has none or is not registered."""
     node, kubelet = host.node, host.kubelet
     pod = kubelet.get_pods().get("etcd")
     if pod is None or not host.registered:
@@ -76,9 +77,11 @@ def _build_etcd_pod(lab: LabObjects, host: LabHost) -> Document | None:
 def _build_container_status(
     state: ContainerState, previous: ContainerState | None, healthy: bool
 ) -> Document:
+    """Build an entry of a pod's containerStatuses. ``healthy`` says whether etcd on that host is healthy."""
     running = state.state == "running"
     # etcd's readiness probe queries etcd itself, as does the readyz container.
-    ready = running and (healthy or state.name not in ("etcd", "etcd-readyz"))
+    depends_on_etcd = state.name in ("etcd", "etcd-readyz")
+    ready = running and (healthy or not depends_on_etcd)
     status: Document = {
         "name": state.name,
         "image": state.image,
@@ -114,17 +117,18 @@ def _build_terminated_state(state: ContainerState) -> Document:
 
 
 def _build_guard_pod(lab: LabObjects, host: LabHost) -> Document:
+    """Build the quorum guard pod of a host. It is Ready while etcd on that host is healthy."""
     name = host.node.name
     healthy = not host.is_unreachable_for(0) and lab.monitor.is_healthy(name)
     created_at = lab.metadata_factory.created_at
-    has_guard_pods = "guard-pods" in lab.layout.release.features
-    app = "guard" if has_guard_pods else "etcd-quorum-guard"
-    # Pods of a Deployment have random suffixes.
-    pod_name = (
-        f"etcd-guard-{name}"
-        if has_guard_pods
-        else f"{app}-5d8f9b6c7f-{lab.metadata_factory.make_uid('guard', name)[:5]}"
-    )
+    if "guard-pods" in lab.layout.release.features:
+        app = "guard"
+        pod_name = f"etcd-guard-{name}"
+    else:
+        # Older releases use a Deployment, whose pods have random suffixes.
+        app = "etcd-quorum-guard"
+        suffix = lab.metadata_factory.make_uid("guard", name)[:5]
+        pod_name = f"{app}-5d8f9b6c7f-{suffix}"
     status = {
         "name": "guard",
         "ready": healthy,
@@ -146,6 +150,7 @@ def _build_guard_pod(lab: LabObjects, host: LabHost) -> Document:
 def _build_one_shot_pod(
     lab: LabObjects, host: LabHost, prefix: str, container: str, *, running: bool = False
 ) -> Document:
+    """Build an installer or pruner pod, which has completed unless ``running`` is set."""
     created_at = lab.metadata_factory.created_at
     terminated = {"exitCode": 0, "reason": "Completed", "startedAt": created_at, "finishedAt": created_at}
     state = {"running": {"startedAt": created_at}} if running else {"terminated": terminated}

@@ -50,7 +50,7 @@ class LabAccount:
         return self.rules is None or any(_rule_allows(rule, permission) for rule in self.rules)
 
     def authorize(self, method: str, path: str) -> None:
-        """Raise ApiRefusal if the account lacks the permission for a request."""
+        """Raise LabApiError if the account lacks the permission for a request."""
         permission = get_required_permission(method, path)
         if (
             permission is None
@@ -77,11 +77,12 @@ def get_required_permission(method: str, path: str) -> RequiredPermission | None
     if match is None:
         return None
     path_parts = match.groupdict(default="")
-    # A WebSocket starts with GET, so the server checks "get pods/exec" instead of "create".
-    verb = _VERB_BY_METHOD.get(method, "get" if path_parts["name"] else "list")
-    resource = (
-        f"{path_parts['resource']}/{path_parts['part']}" if path_parts["part"] else path_parts["resource"]
-    )
+    # Any other method is a read. A WebSocket starts with GET, so an exec needs "get pods/exec", not "create".
+    read_verb = "get" if path_parts["name"] else "list"
+    verb = _VERB_BY_METHOD.get(method, read_verb)
+    resource = path_parts["resource"]
+    if subresource := path_parts["part"]:
+        resource = f"{resource}/{subresource}"
     return RequiredPermission(
         verb, resource, path_parts["group"], path_parts["namespace"], path_parts["name"]
     )

@@ -30,42 +30,55 @@ _KINDS = {(kind.api_version, kind.plural): kind for kind in SAMPLE_KINDS}
 def read_samples(path: str, get_lab: Callable[[], LabObjects]) -> Document | None:
     """Return a sample, a list of samples, or the kinds of an API version, depending on the path.
 
-    Return None for any other path. Raises ApiRefusal.
+    Return None for any other path. Raises LabApiError.
     """
     if (match := _PATH_PATTERN.fullmatch(path)) is None:
         return None
     version, namespace, plural, name = match.groups("")
     if not plural:
-        served_kinds = [kind for kind in SAMPLE_KINDS if kind.api_version == version]
-        resources = [
-            {
-                "name": served_kind.plural,
-                "kind": served_kind.kind,
-                "namespaced": served_kind is not NAMESPACE_KIND,
-            }
-            for served_kind in served_kinds
-        ]
-        return {"kind": "APIResourceList", "groupVersion": version, "resources": resources}
+        return _build_api_resource_list(version)
     kind = _KINDS.get((version, plural))
-    if kind is None or (kind is NAMESPACE_KIND) == bool(namespace):
+    if kind is None:
+        return None
+    is_namespaced = kind is not NAMESPACE_KIND
+    if is_namespaced != bool(namespace):
         return None
     key = make_key(kind, namespace, name)
     if name:
         is_sample = kind is NAMESPACE_KIND or _NAME_PATTERN.fullmatch(name)
-        return next(iter(_read_range(get_lab(), kind, key, f"{key}\0")), None) if is_sample else None
+        if not is_sample:
+            return None
+        matches = _read_range(get_lab(), kind, key, f"{key}\0")  # this range holds only that key
+        return matches[0] if matches else None
     if plural == "configmaps" or not _holds_samples(namespace or plural):
         return None
     return {
         "kind": f"{kind.kind}List",
         "apiVersion": version,
-        "items": _read_range(get_lab(), kind, f"{key}/", f"{key}0"),
+        "items": _read_range(get_lab(), kind, f"{key}/", f"{key}0"),  # "0" follows "/"
     }
 
 
+def _build_api_resource_list(version: str) -> Document:
+    """Build the discovery document that lists the sample kinds of an API version."""
+    resources = [
+        {"name": kind.plural, "kind": kind.kind, "namespaced": kind is not NAMESPACE_KIND}
+        for kind in SAMPLE_KINDS
+        if kind.api_version == version
+    ]
+    return {"kind": "APIResourceList", "groupVersion": version, "resources": resources}
+
+
 def refuse_creation(path: str) -> None:
-    """Raise ApiRefusal for a collection of samples, because no controller would act on a new object."""
+    """Raise LabApiError if the path is a collection of samples.
+
+    Samples cannot be created, because no controller would act on a new object.
+    """
     match = _PATH_PATTERN.fullmatch(path)
-    if match and (match[1], match[3]) in _KINDS and not match[4] and _holds_samples(match[2] or match[3]):
+    if match is None:
+        return
+    version, namespace, plural, name = match.groups("")
+    if (version, plural) in _KINDS and not name and _holds_samples(namespace or plural):
         message = "the lab's API is only a simulation and cannot create these objects"
         raise LabApiError(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", message)
 
@@ -79,6 +92,7 @@ def _holds_samples(scope: str) -> bool:
 
 
 def _read_range(lab: LabObjects, kind: SampleKind, start: str, end: str) -> list[Document]:
+    """Read the objects in a key range from the first healthy member that responds. Raises LabApiError."""
     key_range = {"key": encode_base64(start.encode()), "range_end": encode_base64(end.encode())}
     for node in lab.layout.nodes:
         if lab.monitor.is_healthy(node.name):
@@ -93,11 +107,14 @@ def _rebuild_object(kind: SampleKind, stored: Document) -> Document:
 
     Samples never change, so the key determines their content. The leases that are renewed are stored as JSON.
     """
-    key, value = (base64.b64decode(stored.get(part, "")) for part in ("key", "value"))
+    key = base64.b64decode(stored.get("key", ""))
+    value = base64.b64decode(stored.get("value", ""))
     *_, namespace, name = key.decode("utf-8", "replace").split("/")
-    if key.startswith(PREFIX.encode()):
+    if key.startswith(PREFIX.encode()):  # a lease that the lab renews
         body: Document = json.loads(value)
     else:
-        body = make_object(kind, name if kind is NAMESPACE_KIND else namespace, name)
+        if kind is NAMESPACE_KIND:
+            namespace = name  # the key of a Namespace has no namespace part
+        body = make_object(kind, namespace, name)
     body["metadata"]["resourceVersion"] = stored["mod_revision"]
     return body

@@ -14,6 +14,7 @@ def matches_selectors(item: Document, query: dict[str, str]) -> bool:
     Equality, set and presence terms are supported.
     """
     labels: dict[str, str] = item["metadata"].get("labels", {})
+    # Split at commas, except those inside a set such as "app in (a,b)".
     for term in re.split(r",(?![^(]*\))", query.get("labelSelector", "")):
         if term.strip() and not _matches_label_term(labels, term.strip()):
             return False
@@ -28,13 +29,17 @@ def matches_selectors(item: Document, query: dict[str, str]) -> bool:
 
 
 def _matches_label_term(labels: dict[str, str], term: str) -> bool:
+    """Return whether the labels match one term of a selector: in, notin, !=, =, !KEY or KEY."""
     if match := re.fullmatch(r"(\S+)\s+(in|notin)\s+\(([^)]*)\)", term):
-        in_set = labels.get(match[1]) in [option.strip() for option in match[3].split(",")]
-        return in_set == (match[2] == "in")
+        key, operator, options = match.groups()
+        in_set = labels.get(key) in [option.strip() for option in options.split(",")]
+        return in_set if operator == "in" else not in_set
     if "!=" in term:
         key, _, value = term.partition("!=")
         return labels.get(key) != value
     if "=" in term:
         key, _, value = term.replace("==", "=").partition("=")
         return labels.get(key) == value
-    return (term.lstrip("!") in labels) != term.startswith("!")
+    if term.startswith("!"):
+        return term.lstrip("!") not in labels
+    return term in labels

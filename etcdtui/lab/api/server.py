@@ -67,7 +67,7 @@ class LabApiServer:
         self._lock = threading.Lock()
 
     def authenticate(self, authorization: str) -> LabAccount:
-        """Return the account for a request's Authorization header. Raises ApiRefusal for an unknown token."""
+        """Return the account for an Authorization header. Raises LabApiError for an unknown token."""
         scheme, _, token = authorization.partition(" ")
         if scheme == "Bearer" and token == self.token:
             return LabAccount("admin", denied=frozenset(self.objects.pods.denied_permissions))
@@ -151,9 +151,10 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
     _account: LabAccount
 
     def do_GET(self) -> None:
-        self._dispatch(
-            self._handle_exec if websocket.is_websocket_request(self.headers) else self._handle_read
-        )
+        if websocket.is_websocket_request(self.headers):
+            self._dispatch(self._handle_exec)
+        else:
+            self._dispatch(self._handle_read)
 
     def do_POST(self) -> None:
         self._dispatch(self._handle_write)
@@ -161,6 +162,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
     do_PUT = do_PATCH = do_DELETE = do_POST
 
     def _dispatch(self, handler: Callable[[str, dict[str, str], Any], None]) -> None:
+        """Authenticate, log and authorize the request, then call ``handler``. Send errors as a Status."""
         url = urlsplit(self.path)
         query = {key: values[-1] for key, values in parse_qs(url.query, keep_blank_values=True).items()}
         try:
@@ -172,9 +174,11 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             handler(url.path.rstrip("/"), query, body)
         except LabApiError as exc:
             retry_after = str(exc.details.get("retryAfterSeconds", ""))
-            self._send_json(exc.code, exc.to_document(), {"Retry-After": retry_after} if retry_after else {})
+            headers = {"Retry-After": retry_after} if retry_after else {}
+            self._send_json(exc.code, exc.to_document(), headers)
 
     def _read_body(self) -> Any:
+        """Return the request's JSON body, or None if it has none. Raises LabApiError."""
         length = self.headers.get("Content-Length") or "0"
         if not length.isdigit() or int(length) > _MAX_BODY_BYTES:
             self.close_connection = True
@@ -187,6 +191,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             raise make_bad_request_error(f"the object provided is unrecognized: {exc}") from exc
 
     def _handle_read(self, path: str, query: dict[str, str], body: Any) -> None:
+        """Respond to a GET request, according to its path."""
         if path in ("/healthz", "/livez"):
             self._send_body(HTTPStatus.OK, b"ok", "text/plain; charset=utf-8")
         elif path == "/readyz":
@@ -224,6 +229,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
         return self._require_quorum().store.find(CONFIG_MAPS, configmap_query.name)
 
     def _serve_configmaps(self, configmap_query: ConfigMapQuery, query: dict[str, str]) -> None:
+        """Respond to a watch, get or list request for ConfigMaps."""
         watch_manager = self.server.owner.watches
 
         def matches(item: Document) -> bool:
@@ -232,18 +238,16 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
         if watches.is_watch_request(query):
             with watch_manager.reserve_slot():
                 self._stream_watch_events(watches.start_watch(watch_manager.get_cache(), query, matches))
+        elif configmap_query.name:
+            self._send_json(HTTPStatus.OK, watch_manager.get_configmap(configmap_query))
         else:
-            self._send_json(
-                HTTPStatus.OK,
-                watch_manager.get_configmap(configmap_query)
-                if configmap_query.name
-                else watch_manager.list_configmaps(query, matches),
-            )
+            self._send_json(HTTPStatus.OK, watch_manager.list_configmaps(query, matches))
 
     def _handle_exec(self, path: str, query: dict[str, str], body: Any) -> None:
         """Run a command in a pod, and switch the connection over to its streams."""
         owner = self.server.owner
         release = owner.objects.layout.release
+        # "command" is repeated for each argument, but ``query`` keeps only the last value.
         argv = parse_qs(urlsplit(self.path).query, keep_blank_values=True).get("command", [])
         command, is_container_running = exec_target.resolve_exec_target(
             self._require_quorum(), path, query.get("container", ""), argv
@@ -265,6 +269,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
         )
 
     def _serve_resource(self, path: str, query: dict[str, str]) -> None:
+        """Respond with the object that the path names, or with a list if it names a collection."""
         resource, name, _ = _resolve_path(path, self.server.owner.objects.layout.release)
         if resource.name in self.server.owner.forbidden:
             raise _make_list_forbidden_error(resource)
@@ -290,6 +295,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
         self._send_json(HTTPStatus.OK, document)
 
     def _handle_write(self, path: str, query: dict[str, str], body: Any) -> None:
+        """Respond to a POST, PUT, PATCH or DELETE request."""
         samples.refuse_creation(path)
         if configmaps.parse_configmap_path(path):
             raise make_not_allowed_error()
@@ -297,7 +303,8 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             self._send_json(HTTPStatus.CREATED, admission.review_access(self._account, body))
             return
         resource, name, subresource = _resolve_path(path, self.server.owner.objects.layout.release)
-        objects, dry_run = self._require_quorum(), query.get("dryRun") == "All"
+        objects = self._require_quorum()
+        dry_run = query.get("dryRun") == "All"
         if self.command == "DELETE" and isinstance(body, dict):
             dry_run = body.get("dryRun") == ["All"]  # as in the real server, a body replaces the query
         if resource.kind == "Pod" and self._try_pod_write(objects, path, name, body, dry_run=dry_run):
@@ -324,7 +331,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
 
     def _try_pod_write(self, objects: LabObjects, path: str, name: str, body: Any, *, dry_run: bool) -> bool:
         """Create or delete a client's pod. Return False if the request is for something else."""
-        namespace = path.split("/")[4]
+        namespace = path.split("/")[4]  # /api/v1/namespaces/NAMESPACE/pods
         if self.command == "POST" and not name and namespace in admission.NAMESPACES:
             created = admission.create_pod(objects, namespace, body, dry_run=dry_run)
             self._send_json(HTTPStatus.CREATED, {"kind": "Pod", "apiVersion": "v1", **created})
@@ -337,7 +344,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
         return False
 
     def _require_quorum(self) -> LabObjects:
-        """Wait for etcd to have quorum and return the lab's objects. Raises ApiRefusal on timeout."""
+        """Wait for etcd to have quorum and return the lab's objects. Raises LabApiError on timeout."""
         objects = self.server.owner.objects
         if not objects.monitor.wait_for_quorum(ETCD_TIMEOUT):
             text = "etcdserver: request timed out"
@@ -345,7 +352,10 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
         return objects
 
     def _stream_watch_events(self, events: Iterator[Document | None]) -> None:
-        """Send the events of a watch, each as one line in its own chunk."""
+        """Send the events of a watch, each as one line in its own chunk.
+
+        An event of None means that the watch is idle, which is the time to check for a disconnect.
+        """
         self.send_response(HTTPStatus.OK)
         self.send_header("Content-Type", "application/json")
         self.send_header("Transfer-Encoding", "chunked")
@@ -357,7 +367,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             elif _has_client_disconnected(self.connection):
                 self.close_connection = True
                 return
-        self.wfile.write(b"0\r\n\r\n")
+        self.wfile.write(b"0\r\n\r\n")  # the empty chunk ends the response
 
     def _send_json(
         self, code: HTTPStatus, document: dict[str, Any], headers: Mapping[str, str] | None = None
@@ -398,14 +408,15 @@ def _make_list_forbidden_error(resource: ServedResource) -> LabApiError:
 
 
 def _resolve_path(path: str, release: LabRelease) -> tuple[ServedResource, str, str]:
-    """Return the resource, object name and subresource that a path refers to. Raises ApiRefusal."""
+    """Return the resource, object name and subresource that a path refers to. Raises LabApiError."""
     parent, _, last = path.rpartition("/")
-    grandparent, _, name = parent.rpartition("/")
-    for collection, name_and_subresource in (
-        (path, ("", "")),
-        (parent, (last, "")),
-        (grandparent, (name, last)),
+    grandparent, _, second_last = parent.rpartition("/")
+    for collection, name, subresource in (
+        (path, "", ""),  # /nodes
+        (parent, last, ""),  # /nodes/NAME
+        (grandparent, second_last, last),  # /nodes/NAME/SUBRESOURCE
     ):
-        if collection in RESOURCES_BY_PATH and RESOURCES_BY_PATH[collection].is_served(release):
-            return RESOURCES_BY_PATH[collection], *name_and_subresource
+        resource = RESOURCES_BY_PATH.get(collection)
+        if resource is not None and resource.is_served(release):
+            return resource, name, subresource
     raise make_unknown_path_error()

@@ -52,7 +52,9 @@ class WatchCache:
     def apply_changes(self, changes: Iterable[KeyChange]) -> None:
         """Add changes from etcd. They must arrive in order, and in whole revisions."""
         with self._changed:
-            for change in filter(lambda candidate: configmaps.is_configmap_key(candidate.key), changes):
+            for change in changes:
+                if not configmaps.is_configmap_key(change.key):
+                    continue
                 self._events.append(self._apply_change(change))
                 self.revision = change.revision
             while len(self._events) > self._max_events:
@@ -60,6 +62,7 @@ class WatchCache:
             self._changed.notify_all()
 
     def _apply_change(self, change: KeyChange) -> CachedWatchEvent:
+        """Update the cached object, and return the event to send to watches."""
         previous = self._objects.pop(change.key, None)
         if change.value is not None:
             current = configmaps.build_configmap(change.key, change.value, change.revision)
@@ -84,7 +87,7 @@ class WatchCache:
     def wait_for_events(self, after_revision: int, timeout: float) -> list[CachedWatchEvent]:
         """Return the events after a revision, waiting at most ``timeout`` seconds for one.
 
-        Raises ApiRefusal if those events are no longer cached.
+        Raises LabApiError if those events are no longer cached.
         """
         deadline = time.monotonic() + timeout
         with self._changed:
@@ -119,7 +122,7 @@ class WatchCacheUpdater:
             self._changed.notify_all()
 
     def wait_for_cache(self, timeout: float) -> WatchCache:
-        """Return the current cache. Raises ApiRefusal if etcd has not been listed within ``timeout``."""
+        """Return the current cache. Raises LabApiError if etcd has not been listed within ``timeout``."""
         with self._changed:
             self._changed.wait_for(lambda: self._cache is not None or self._stopping.is_set(), timeout)
             if self._cache is None or self._stopping.is_set():
@@ -146,6 +149,7 @@ class WatchCacheUpdater:
             if response is None:
                 continue
             if response.cancel_reason:
+                # Changes may have been missed, so the next attempt lists etcd again.
                 with self._changed:
                     self._cache = None
                 cache.close()

@@ -49,7 +49,7 @@ class WatchManager:
             updater.close()
 
     def get_cache(self) -> WatchCache:
-        """Return the current cache. Raises ApiRefusal."""
+        """Return the current cache. Raises LabApiError."""
         updater = self._updater
         if updater is None:
             raise make_retry_later_error("apiserver is shutting down")
@@ -57,7 +57,7 @@ class WatchManager:
 
     @contextlib.contextmanager
     def reserve_slot(self) -> Iterator[None]:
-        """Reserve capacity for one more watch. Raises ApiRefusal if there is none."""
+        """Reserve capacity for one more watch. Raises LabApiError if there is none."""
         if not self._slots.acquire(blocking=False):
             raise make_retry_later_error("Too many requests, please try again later.")
         try:
@@ -66,25 +66,29 @@ class WatchManager:
             self._slots.release()
 
     def get_configmap(self, configmap_query: ConfigMapQuery) -> Document:
-        """Return the current object from etcd. Raises ApiRefusal."""
+        """Return the current object from etcd. Raises LabApiError."""
         items, _ = self._read_from_etcd()
-        for item in filter(configmap_query.matches, items):
-            return {"kind": KIND, "apiVersion": VERSION, **item}
+        for item in items:
+            if configmap_query.matches(item):
+                return {"kind": KIND, "apiVersion": VERSION, **item}
         raise make_not_found_error("configmaps", configmap_query.name)
 
     def list_configmaps(self, query: dict[str, str], matches: ObjectFilter) -> Document:
         """Return a list that is at least as recent as the query's ``resourceVersion``.
 
-        Without a resourceVersion, return the current list from etcd. Raises ApiRefusal.
+        Without a resourceVersion, return the current list from etcd. Raises LabApiError.
         """
         if query.get("resourceVersionMatch") == "Exact":
             raise make_bad_request_error(
                 "resourceVersionMatch: Forbidden: this lab cannot list at an exact revision"
             )
         min_revision = _parse_int_parameter(query, "resourceVersion")
-        items, revision = ([], -1) if min_revision is None else self.get_cache().list_objects()
-        if revision < (min_revision or 0):
-            items, revision = self._wait_for_revision(min_revision or 0)
+        if min_revision is None:
+            items, revision = self._wait_for_revision(0)  # any revision will do
+        else:
+            items, revision = self.get_cache().list_objects()
+            if revision < min_revision:
+                items, revision = self._wait_for_revision(min_revision)
         return {
             "kind": f"{KIND}List",
             "apiVersion": VERSION,
@@ -93,6 +97,7 @@ class WatchManager:
         }
 
     def _wait_for_revision(self, min_revision: int) -> tuple[list[Document], int]:
+        """Read from etcd until it has reached ``min_revision``. Return the ConfigMaps and their revision."""
         deadline = time.monotonic() + REVISION_WAIT_TIMEOUT
         while True:
             items, revision = self._read_from_etcd()
@@ -106,6 +111,7 @@ class WatchManager:
             time.sleep(_RETRY_INTERVAL)
 
     def _read_from_etcd(self) -> tuple[list[Document], int]:
+        """Return all ConfigMaps and etcd's revision, from the first healthy member that responds."""
         monitor = self._objects.monitor
         monitor.wait_for_quorum(REVISION_WAIT_TIMEOUT)
         error: OSError | str = "request timed out"
@@ -113,9 +119,8 @@ class WatchManager:
             if monitor.is_healthy(node.name):
                 try:
                     response = configmaps.fetch_configmaps(monitor, node)
-                    return list(configmaps.parse_range_response(response).values()), int(
-                        response["header"]["revision"]
-                    )
+                    items = list(configmaps.parse_range_response(response).values())
+                    return items, int(response["header"]["revision"])
                 except OSError as exc:
                     error = exc
         raise LabApiError(HTTPStatus.INTERNAL_SERVER_ERROR, "InternalError", f"etcdserver: {error}")
@@ -125,24 +130,24 @@ def start_watch(cache: WatchCache, query: dict[str, str], matches: ObjectFilter)
     """Return the events of a watch in order, until it times out or the cache is closed.
 
     The iterator also yields None at regular intervals, even without events. An invalid query raises
-    ApiRefusal immediately. Other errors are sent as events, as in the real server.
+    LabApiError immediately. Other errors are sent as events, as in the real server.
     """
     if "sendInitialEvents" in query:
         reason = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"
         text = f"ListOptions.meta.k8s.io is invalid: sendInitialEvents: Forbidden: {reason}"
         raise LabApiError(HTTPStatus.UNPROCESSABLE_ENTITY, "Invalid", text)
-    start_revision, timeout = (
-        _parse_int_parameter(query, "resourceVersion"),
-        _parse_int_parameter(query, "timeoutSeconds"),
-    )
-    return _stream_events(
-        cache, start_revision or 0, time.monotonic() + (timeout or _DEFAULT_WATCH_SECONDS), matches
-    )
+    start_revision = _parse_int_parameter(query, "resourceVersion") or 0
+    timeout = _parse_int_parameter(query, "timeoutSeconds") or _DEFAULT_WATCH_SECONDS
+    return _stream_events(cache, start_revision, time.monotonic() + timeout, matches)
 
 
 def _stream_events(
     cache: WatchCache, last_revision: int, deadline: float, matches: ObjectFilter
 ) -> Iterator[Document | None]:
+    """Yield the matching events after ``last_revision``, and None after each wait for more.
+
+    If ``last_revision`` is 0, start with an ADDED event for each existing object.
+    """
     if not last_revision:
         items, last_revision = cache.list_objects()
         yield from (_build_event("ADDED", item) for item in items if matches(item))
@@ -153,7 +158,8 @@ def _stream_events(
             yield {"type": "ERROR", "object": exc.to_document()}
             return
         yield from (_build_event(event.type, event.object) for event in events if matches(event.object))
-        last_revision = events[-1].revision if events else last_revision
+        if events:
+            last_revision = events[-1].revision
         yield None
 
 

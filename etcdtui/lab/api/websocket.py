@@ -27,7 +27,7 @@ def is_websocket_request(headers: Message) -> bool:
 def accept_handshake(headers: Message, supported: tuple[str, ...]) -> tuple[str, dict[str, str]]:
     """Return the first of the client's subprotocols that is supported, and the response headers.
 
-    Raises ApiRefusal if none is supported.
+    Raises LabApiError if none is supported.
     """
     requested = [protocol.strip() for protocol in headers.get("Sec-WebSocket-Protocol", "").split(",")]
     chosen = next((protocol for protocol in requested if protocol in supported), None)
@@ -63,7 +63,9 @@ class MessageChannel:
 
     def get_poll_mask(self, *, reading: bool) -> int:
         """Return the events to poll for. With ``reading`` False, the client's input is not polled."""
-        return (select.POLLIN if reading else _HUNG_UP) | (select.POLLOUT if self._send_queue else 0)
+        read_mask = select.POLLIN if reading else _HUNG_UP
+        write_mask = select.POLLOUT if self._send_queue else 0
+        return read_mask | write_mask
 
     def receive_messages(self) -> list[bytes]:
         """Return the messages that have arrived, without waiting."""
@@ -86,7 +88,7 @@ class MessageChannel:
                             messages.append(bytes(self._message))
                             self._message.clear()
         except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
-            pass
+            pass  # nothing more has arrived
         except (OSError, ValueError, ParseFailed):
             self.is_disconnected = True
         return messages
@@ -104,7 +106,7 @@ class MessageChannel:
                 if not self._send_queue[0]:
                     self._send_queue.popleft()
         except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
-            pass
+            pass  # the client accepts no more for now
         except OSError:
             self.is_disconnected = True
             self._send_queue.clear()

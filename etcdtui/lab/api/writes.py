@@ -32,7 +32,7 @@ _WRITABLE_METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
 
 
 def get_object(objects: LabObjects, resource: ServedResource, name: str) -> Document:
-    """Return one object as clients see it. Raises ApiRefusal."""
+    """Return one object as clients see it. Raises LabApiError."""
     for item in resource.list_objects(objects):
         if item["metadata"]["name"] == name:
             return item
@@ -40,7 +40,7 @@ def get_object(objects: LabObjects, resource: ServedResource, name: str) -> Docu
 
 
 def create_object(objects: LabObjects, resource: ServedResource, body: Any, *, dry_run: bool) -> Document:
-    """Handle a POST. Raises ApiRefusal."""
+    """Handle a POST. Raises LabApiError."""
     _require_verb(resource, "create")
     document = _parse_object(resource, body)
     meta = document["metadata"]
@@ -76,7 +76,7 @@ def update_object(
     *,
     dry_run: bool,
 ) -> Document:
-    """Handle a PATCH or PUT of an object or its subresource. Raises ApiRefusal.
+    """Handle a PATCH or PUT of an object or its subresource. Raises LabApiError.
 
     ``patch_type`` is the media type of a PATCH, or None for a PUT.
     """
@@ -87,13 +87,12 @@ def update_object(
     attempts = _MAX_PATCH_ATTEMPTS if patch_type is not None else 1
     for attempts_left in reversed(range(attempts)):
         before = get_object(objects, resource, name)
-        after = (
-            _parse_object(resource, body)
-            if patch_type is None
-            else _patch_object(resource, before, body, patch_type)
-        )
+        if patch_type is None:
+            after = _parse_object(resource, body)
+        else:
+            after = _patch_object(resource, before, body, patch_type)
         _check_identity(resource, before["metadata"], after["metadata"])
-        if subresource:
+        if subresource:  # the only one is the approval of a CSR
             _check_approval(resource, name, after)
         else:
             resource.validate(after)
@@ -101,7 +100,8 @@ def update_object(
             _apply_update, resource, before, resource.prepare_for_storage(after), subresource
         )
         if dry_run:
-            return {**before, **apply_update(objects.store.find(resource.name, name) or before)}
+            stored = objects.store.find(resource.name, name) or before
+            return {**before, **apply_update(stored)}
         try:
             objects.store.update(resource.name, name, apply_update)
         except LabApiError as exc:
@@ -116,8 +116,12 @@ def update_object(
 def _apply_update(
     resource: ServedResource, before: Document, after: Document, subresource: str, stored: Document
 ) -> Document:
-    """Return ``stored`` with its writable parts replaced by those of ``after``."""
-    meta, name = after["metadata"], stored["metadata"]["name"]
+    """Return ``stored`` with its writable parts replaced by those of ``after``.
+
+    Raises LabApiError if the object has changed since ``before`` was read.
+    """
+    meta = after["metadata"]
+    name = stored["metadata"]["name"]
     if stored["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"]:
         raise make_conflict_error(resource.name, name, _MODIFIED_MESSAGE)
     if subresource:
@@ -131,6 +135,7 @@ def _apply_update(
 
 
 def _check_identity(resource: ServedResource, before: Document, after: Document) -> None:
+    """Raise LabApiError if the new metadata has a different name, resourceVersion or UID than the old."""
     name = before["name"]
     if after.get("name") != name:
         text = f"the name of the object ({after.get('name')}) does not match the name on the URL ({name})"
@@ -144,13 +149,14 @@ def _check_identity(resource: ServedResource, before: Document, after: Document)
 def delete_object(
     objects: LabObjects, resource: ServedResource, name: str, body: Any, *, dry_run: bool
 ) -> Document:
-    """Handle a DELETE. Return the object itself if finalizers keep it in place. Raises ApiRefusal."""
+    """Handle a DELETE. Return the object itself if finalizers keep it in place. Raises LabApiError."""
     _require_verb(resource, "delete")
     current = get_object(objects, resource, name)
-    preconditions = (body.get("preconditions") or {}) if isinstance(body, dict) else {}
+    delete_options = body if isinstance(body, dict) else {}
+    preconditions = delete_options.get("preconditions") or {}
     for key, value in preconditions.items():
-        if current["metadata"].get(key) != value:
-            actual = current["metadata"].get(key)
+        actual = current["metadata"].get(key)
+        if actual != value:
             reason = f"Precondition failed: {key} in precondition: {value}, {key} in object meta: {actual}"
             raise make_conflict_error(resource.name, name, reason)
     if current["metadata"].get("finalizers"):
@@ -175,6 +181,7 @@ def _require_verb(resource: ServedResource, verb: str) -> None:
 
 
 def _parse_object(resource: ServedResource, body: Any) -> Document:
+    """Return a copy of the body. Raises LabApiError unless it is an object of the resource's kind."""
     if not isinstance(body, dict) or not isinstance(body.get("metadata"), dict):
         raise make_bad_request_error(f"the object provided is unrecognized: expected a {resource.kind}")
     if (
@@ -213,6 +220,7 @@ def apply_merge_patch(document: Any, patch: Any) -> Any:
 
 
 def _check_approval(resource: ServedResource, name: str, after: Document) -> None:
+    """Raise LabApiError unless the conditions of a CSR are a valid approval or denial."""
     conditions = (after.get("status") or {}).get("conditions")
     if not isinstance(conditions, list):
         raise make_invalid_error(resource.kind, name, "status.conditions: Required value")

@@ -47,16 +47,14 @@ def perform_action(lab: LabSupervisor, name: str, node: str | None) -> str:
 
 
 def _call_with_target(lab: LabSupervisor, action: LabAction, node: str | None) -> str:
+    """Call an action with the argument that its target requires: none, a name or a host."""
     if node is None or action.target is ActionTarget.LAB:
         return action.run(lab)
     if action.target in (ActionTarget.NAME, ActionTarget.NAMESPACE):
         return action.run(lab, node)
-    host = (
-        lab.fleet.get_running_host(node)
-        if action.target is ActionTarget.RUNNING_HOST
-        else lab.fleet.get_host(node)
-    )
-    return action.run(lab, host)
+    if action.target is ActionTarget.RUNNING_HOST:
+        return action.run(lab, lab.fleet.get_running_host(node))
+    return action.run(lab, lab.fleet.get_host(node))
 
 
 def validate_action(name: str, node: str | None) -> LabAction:

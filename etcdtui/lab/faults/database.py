@@ -9,12 +9,14 @@ from etcdtui.errors import NotAllowed
 from etcdtui.lab import paths
 from etcdtui.lab.action_registry import ActionTarget, register_action
 from etcdtui.lab.faults.http_ports import rewrite_etcd_manifest
+from etcdtui.lab.hosts.fleet import LabHost
 from etcdtui.lab.members import encode_base64
 from etcdtui.lab.supervisor import LabSupervisor
 
 MIB = 1 << 20
 CHURN_MIB = 48  # written to the same few keys
 CHURN_KEY_COUNT = 4
+_MAX_FILL_WRITES = 3 * CHURN_MIB  # of one MiB each; far more than the quota leaves space for
 _KEY_TEMPLATE = "/kubernetes.io/events/shop-production/restarted-{:02d}"
 _STALLED_WRITE_TIMEOUT = 30.0  # seconds without a successful write before filling gives up
 _RESTART_TIMEOUT = 45.0  # seconds for a member to come back with a new quota
@@ -35,22 +37,25 @@ def fill_database(lab: LabSupervisor) -> str:
     """Fill the database up to its quota, so that all writes fail."""
     size = max(_read_database_size(lab, name) for name in _list_node_names(lab))
     _restart_with_quota(lab, str(size + CHURN_MIB * MIB))
-    write_count, deadline = 0, time.monotonic() + _STALLED_WRITE_TIMEOUT
-    while write_count < 3 * CHURN_MIB and time.monotonic() < deadline:
+    write_count = 0
+    deadline = time.monotonic() + _STALLED_WRITE_TIMEOUT
+    while write_count < _MAX_FILL_WRITES and time.monotonic() < deadline:
         try:
             _write_one_mib(lab, write_count)
-            write_count, deadline = write_count + 1, time.monotonic() + _STALLED_WRITE_TIMEOUT
+            write_count += 1
+            deadline = time.monotonic() + _STALLED_WRITE_TIMEOUT
         except OSError as exc:
             if "database space exceeded" in str(exc):
                 return "The database has reached its quota."
-            time.sleep(0.2)  # during an election
+            time.sleep(0.2)  # writes also fail during an election, so try again
     raise NotAllowed("Could not fill the database up to its quota.")
 
 
 @register_action("tight-quota", ActionTarget.LAB)
 def tighten_quota(lab: LabSupervisor) -> str:
     """Set the quota to half the database size: the next write raises NOSPACE until keys are deleted."""
-    _restart_with_quota(lab, str(min(_read_database_size(lab, name) for name in _list_node_names(lab)) // 2))
+    smallest_size = min(_read_database_size(lab, name) for name in _list_node_names(lab))
+    _restart_with_quota(lab, str(smallest_size // 2))
     return "The database is over its quota."
 
 
@@ -69,19 +74,25 @@ def _restart_with_quota(lab: LabSupervisor, quota: str) -> None:
             quota_file.write_text(quota)
         else:
             quota_file.unlink(missing_ok=True)
-        old_pid, name = host.kubelet.pid, host.node.name
+        old_pid = host.kubelet.pid
         rewrite_etcd_manifest(lab, host)
-        deadline, restarted_at = time.monotonic() + _RESTART_TIMEOUT, 0.0
-        while (
-            not restarted_at
-            or lab.monitor.get_last_result(name).at <= restarted_at
-            or not lab.monitor.is_healthy(name)
-        ):
-            if not restarted_at and host.kubelet.pid not in (None, old_pid):
+        _wait_for_restart(lab, host, old_pid)
+
+
+def _wait_for_restart(lab: LabSupervisor, host: LabHost, old_pid: int | None) -> None:
+    """Wait until etcd has a new process, and a later health check has passed. Raises NotAllowed."""
+    name = host.node.name
+    deadline = time.monotonic() + _RESTART_TIMEOUT
+    restarted_at: float | None = None
+    while True:
+        if restarted_at is None:
+            if host.kubelet.pid not in (None, old_pid):
                 restarted_at = time.monotonic()
-            if time.monotonic() > deadline:
-                raise NotAllowed(f"etcd on {name} did not come back.")
-            time.sleep(0.1)
+        elif lab.monitor.get_last_result(name).at > restarted_at and lab.monitor.is_healthy(name):
+            return
+        if time.monotonic() > deadline:
+            raise NotAllowed(f"etcd on {name} did not come back.")
+        time.sleep(0.1)
 
 
 def _list_node_names(lab: LabSupervisor) -> list[str]:

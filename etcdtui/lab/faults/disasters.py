@@ -23,10 +23,8 @@ _ADD_MEMBER_TIMEOUT = 20.0
 _CLOCK_OFFSET_SECONDS = 90  # added by clock-off
 # The loop in which cluster-restore.sh restarts the other static pods, and its variant in late 4.x
 # releases, which iterates over a list that is never filled.
-LOOP_OVER_ALL_PODS, LOOP_OVER_NO_PODS = (
-    "for pod in ${OTHER_PODS}; do",
-    'for pod in "${STATIC_POD_LIST[@]}"; do',
-)
+LOOP_OVER_ALL_PODS = "for pod in ${OTHER_PODS}; do"
+LOOP_OVER_NO_PODS = 'for pod in "${STATIC_POD_LIST[@]}"; do'
 # Edits that make the script fail after it has started the restored etcd. It then finds no other pod in the
 # backup, as happens with a tar that does not match patterns by default. The variant of the script that
 # restores only etcd simply exits with an error.
@@ -54,10 +52,11 @@ def power_on(lab: LabSupervisor, host: LabHost) -> str:
 def break_quorum(lab: LabSupervisor) -> str:
     """Power off the last nodes, just enough of them to lose quorum."""
     hosts = [host for host in lab.fleet.hosts if host.power is PowerState.ON]
-    survivor_count = len(lab.operator.get_layout().nodes) // 2
-    for host in hosts[survivor_count:]:
-        lab.fleet.power_off(host.node.name)
-    return f"Powered off: {', '.join(host.node.name for host in hosts[survivor_count:]) or 'none'}."
+    survivor_count = len(lab.operator.get_layout().nodes) // 2  # one fewer than a quorum
+    names_to_power_off = [host.node.name for host in hosts[survivor_count:]]
+    for name in names_to_power_off:
+        lab.fleet.power_off(name)
+    return f"Powered off: {', '.join(names_to_power_off) or 'none'}."
 
 
 @register_action("quorum-back", ActionTarget.LAB)
@@ -186,11 +185,13 @@ def delete_namespace(lab: LabSupervisor) -> str:
 @register_action("damage-data", ActionTarget.RUNNING_HOST)
 def damage_data(lab: LabSupervisor, host: LabHost) -> str:
     """Corrupt etcd's database on a node, so that etcd crashes on every start."""
-    database, saved_copy = host.node.local_path(paths.DATABASE_FILE), get_marker_path(host.node, "sound-db")
+    database = host.node.local_path(paths.DATABASE_FILE)
+    saved_copy = get_marker_path(host.node, "sound-db")
     if not database.is_file():
         raise NotAllowed(f"{host.node.name} has no etcd data to damage.")
     host.kubelet.set_stopped(True)
-    if not is_damaged(host):  # a copy from before a replacement belongs to another member
+    # Overwrite any earlier copy: if the member has been replaced since, that copy is the old member's.
+    if not is_damaged(host):
         shutil.copy2(database, saved_copy)
     with database.open("r+b") as file:
         # Overwrite both meta pages, because one would be enough to open the database.
@@ -209,7 +210,8 @@ def is_damaged(host: LabHost) -> bool:
 @register_action("repair-data", ActionTarget.RUNNING_HOST)
 def repair_data(lab: LabSupervisor, host: LabHost) -> str:
     """Undo damage-data, unless the data has been removed since."""
-    database, saved_copy = host.node.local_path(paths.DATABASE_FILE), get_marker_path(host.node, "sound-db")
+    database = host.node.local_path(paths.DATABASE_FILE)
+    saved_copy = get_marker_path(host.node, "sound-db")
     if not saved_copy.exists() or not database.exists():
         raise NotAllowed(f"The etcd data on {host.node.name} was not damaged, or has been removed.")
     host.kubelet.set_stopped(True)
@@ -221,10 +223,8 @@ def repair_data(lab: LabSupervisor, host: LabHost) -> str:
 @register_action("wipe-data", ActionTarget.RUNNING_HOST)
 def wipe_data(lab: LabSupervisor, host: LabHost) -> str:
     """Empty etcd's data directory on a node; the member stays in the member list."""
-    member_dir, saved_copy = (
-        host.node.local_path(f"{paths.DATA_DIR}/member"),
-        get_marker_path(host.node, "wiped-member"),
-    )
+    member_dir = host.node.local_path(f"{paths.DATA_DIR}/member")
+    saved_copy = get_marker_path(host.node, "wiped-member")
     if not member_dir.is_dir():
         raise NotAllowed(f"{host.node.name} has no etcd data to wipe.")
     host.kubelet.set_stopped(True)
@@ -237,10 +237,8 @@ def wipe_data(lab: LabSupervisor, host: LabHost) -> str:
 @register_action("unwipe-data", ActionTarget.RUNNING_HOST)
 def unwipe_data(lab: LabSupervisor, host: LabHost) -> str:
     """Undo wipe-data, unless etcd has started with new data since."""
-    member_dir, saved_copy = (
-        host.node.local_path(f"{paths.DATA_DIR}/member"),
-        get_marker_path(host.node, "wiped-member"),
-    )
+    member_dir = host.node.local_path(f"{paths.DATA_DIR}/member")
+    saved_copy = get_marker_path(host.node, "wiped-member")
     if not saved_copy.is_dir():
         raise NotAllowed(f"The etcd data on {host.node.name} was not wiped.")
     host.kubelet.set_stopped(True)
@@ -261,6 +259,7 @@ def skew_clock(lab: LabSupervisor, host: LabHost) -> str:
 @register_action("clock-right", ActionTarget.RUNNING_HOST)
 def correct_clock(lab: LabSupervisor, host: LabHost) -> str:
     """Undo clock-off."""
+    # Without the lab's wrapper, the host uses this machine's date command again.
     with contextlib.suppress(FileNotFoundError):
         host.node.local_path(f"{paths.BIN_DIR}/date").unlink()
     return f"The clock of {host.node.name} is correct again."

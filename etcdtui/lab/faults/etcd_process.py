@@ -101,10 +101,9 @@ def move_manifest_back(lab: LabSupervisor, host: LabHost) -> str:
 
 def _get_manifest_paths(host: LabHost) -> tuple[Path, Path]:
     """Return the manifest's regular path and the path that users move it to."""
-    name = "etcd-pod.yaml"
-    return host.node.local_path(f"{paths.MANIFESTS_DIR}/{name}"), host.node.local_path(
-        f"{paths.HOME_DIR}/{name}"
-    )
+    active_path = host.node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml")
+    moved_path = host.node.local_path(f"{paths.HOME_DIR}/etcd-pod.yaml")
+    return active_path, moved_path
 
 
 @register_action("hang-start", ActionTarget.RUNNING_HOST)
@@ -141,10 +140,12 @@ def disable_slow_start(lab: LabSupervisor, host: LabHost) -> str:
 def _has_script_started_etcd(host: LabHost) -> bool:
     """Return whether the log shows that the start script has got as far as running etcd."""
     lines = host.kubelet.read_log_tail("etcd", "etcd").splitlines()
+    # "+ exec" is the shell's trace of the command that starts etcd, and etcd's own log lines are JSON.
     return any(line.startswith(("+ exec ", "{")) for line in lines)
 
 
 def _signal_etcd(host: LabHost, signum: int) -> None:
+    """Send a signal to etcd if it is running. Raises NotAllowed for SIGSTOP if it is not."""
     pid = host.kubelet.pid
     if pid is None and signum == signal.SIGSTOP:
         raise NotAllowed(

@@ -35,10 +35,13 @@ def heal_lab(lab: LabSupervisor) -> str:
 
 
 def _wait_for_members(lab: LabSupervisor) -> None:
+    """Wait until all members are healthy. Raises NotAllowed on timeout."""
     deadline = time.monotonic() + HEALTHY_TIMEOUT
-    while unhealthy := [
-        node.name for node in lab.operator.get_layout().nodes if not lab.monitor.is_healthy(node.name)
-    ]:
+    while True:
+        nodes = lab.operator.get_layout().nodes
+        unhealthy = [node.name for node in nodes if not lab.monitor.is_healthy(node.name)]
+        if not unhealthy:
+            return
         if time.monotonic() > deadline:
             raise NotAllowed(
                 f"The faults were undone, but {unhealthy[0]} is not healthy.",

@@ -13,7 +13,8 @@ from etcdtui.lab.supervisor import LabSupervisor
 def split_http_port(lab: LabSupervisor, host: LabHost) -> str:
     """Make etcd on a node serve HTTP on a separate port, as in OpenShift 4.23 and later."""
     _remove_http_port(host)
-    host.node.local_path(paths.HTTP_PORT_MARKER).write_text(str(paths.find_free_ports(1)[0]))
+    (port,) = paths.find_free_ports(1)
+    host.node.local_path(paths.HTTP_PORT_MARKER).write_text(str(port))
     return _apply_http_port(lab, host)
 
 

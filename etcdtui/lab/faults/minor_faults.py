@@ -157,20 +157,20 @@ def finish_operator_rollout(lab: LabSupervisor) -> str:
 @register_action("no-script", ActionTarget.RUNNING_HOST)
 def remove_backup_script(lab: LabSupervisor, host: LabHost) -> str:
     """Remove cluster-backup.sh from a node."""
+    script = host.node.local_path(f"{paths.BIN_DIR}/cluster-backup.sh")
+    saved_copy = get_marker_path(host.node, "cluster-backup.sh")
     with contextlib.suppress(FileNotFoundError):
-        host.node.local_path(f"{paths.BIN_DIR}/cluster-backup.sh").rename(
-            get_marker_path(host.node, "cluster-backup.sh")
-        )
+        script.rename(saved_copy)
     return f"{host.node.name} has no cluster-backup.sh."
 
 
 @register_action("script", ActionTarget.RUNNING_HOST)
 def restore_backup_script(lab: LabSupervisor, host: LabHost) -> str:
     """Undo no-script."""
+    script = host.node.local_path(f"{paths.BIN_DIR}/cluster-backup.sh")
+    saved_copy = get_marker_path(host.node, "cluster-backup.sh")
     with contextlib.suppress(FileNotFoundError):
-        get_marker_path(host.node, "cluster-backup.sh").rename(
-            host.node.local_path(f"{paths.BIN_DIR}/cluster-backup.sh")
-        )
+        saved_copy.rename(script)
     return f"{host.node.name} has cluster-backup.sh again."
 
 

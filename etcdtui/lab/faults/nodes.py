@@ -44,10 +44,11 @@ def set_topology(lab: LabSupervisor, name: str) -> str:
         )
     lab.machines.topology = name
     if name == "HighlyAvailableArbiter":
-        make_arbiter(lab, lab.fleet.get_host(lab.layout.nodes[-1].name))
+        last_node = lab.layout.nodes[-1]
+        make_arbiter(lab, lab.fleet.get_host(last_node.name))
     for node in lab.layout.nodes:
         corosync = node.local_path("/etc/corosync/corosync.conf")
-        if name == "DualReplica":
+        if name == "DualReplica":  # Two Nodes with Fencing (TNF), which uses Corosync
             corosync.parent.mkdir(parents=True, exist_ok=True)
             corosync.write_text("totem {\n    cluster_name: TNF\n}\n")
         else:
@@ -156,10 +157,12 @@ def _annotate_and_cordon(
     def apply_changes(node: Document) -> Document:
         meta = node["metadata"]
         spec = {key: value for key, value in node["spec"].items() if key != "unschedulable"}
+        if cordoned:
+            spec["unschedulable"] = True
         return {
             **node,
             "metadata": {**meta, "annotations": meta.get("annotations", {}) | new_annotations},
-            "spec": {**spec, **({"unschedulable": True} if cordoned else {})},
+            "spec": spec,
         }
 
     _update_node(store, name, apply_changes)

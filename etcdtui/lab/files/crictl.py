@@ -24,6 +24,7 @@ def report_fatal(text: str) -> int:
 
 
 def main(root: str, system_path: str, image: str, args: list[str]) -> int:
+    """Run a crictl subcommand on the host whose ``/`` is at ``root``, and return its exit code."""
     if os.environ.get("LAB_SUDO") != "yes":
         return report_fatal(
             "validate service connection: validate CRI v1 runtime API for endpoint "
@@ -36,7 +37,7 @@ def main(root: str, system_path: str, image: str, args: list[str]) -> int:
         containers = []
     if not args:
         return report_fatal("no command given")
-    subcommand, rest = args[0], args[1:]
+    subcommand, *rest = args
     if subcommand == "ps":
         return run_ps(containers, rest)
     if subcommand in ("exec", "logs", "inspect"):
@@ -50,11 +51,16 @@ def main(root: str, system_path: str, image: str, args: list[str]) -> int:
 
 
 def run_ps(containers: list[ContainerRecord], rest: list[str]) -> int:
-    show_all, quiet, output_format, state = False, False, "table", ""
+    """Print the containers that match the options, as IDs, as JSON or as a table."""
+    show_all = quiet = False
+    output_format = "table"
+    state = ""
     filters: list[Callable[[ContainerRecord], bool]] = []
     args = iter(rest)
     for arg in args:
-        arg, has_value, value = arg.partition("=") if arg.startswith("--") else (arg, "", "")
+        equals_sign = value = ""
+        if arg.startswith("--"):
+            arg, equals_sign, value = arg.partition("=")
         if arg in ("-a", "--all"):
             show_all = True
         elif arg in ("-q", "--quiet"):
@@ -62,7 +68,8 @@ def run_ps(containers: list[ContainerRecord], rest: list[str]) -> int:
         elif arg in ("-qa", "-aq"):
             show_all = quiet = True
         elif arg in ("-o", "--output", "--name", "--label", "--state", "-s"):
-            value = value if has_value else next(args, "")
+            if not equals_sign:
+                value = next(args, "")
             if arg in ("-o", "--output"):
                 output_format = value
             elif arg in ("--state", "-s"):
@@ -129,7 +136,9 @@ def get_exit_reason(container: ContainerRecord) -> str:
 
 def run_stop(containers: list[ContainerRecord], rest: list[str]) -> int:
     """Terminate containers, and kill them after the timeout."""
-    timeout, ids, args = 0.0, [], iter(rest)
+    timeout = 0.0
+    ids: list[str] = []
+    args = iter(rest)
     for arg in args:
         name, _, value = arg.partition("=")
         if name in ("-t", "--timeout"):
@@ -142,10 +151,11 @@ def run_stop(containers: list[ContainerRecord], rest: list[str]) -> int:
         matching = [entry for entry in containers if entry["id"].startswith(container_id)]
         if len(matching) != 1:
             return report_fatal(f'stopping the container "{container_id}": rpc error: code = NotFound')
-        pid = matching[0]["pid"] if matching[0]["state"] == "running" else None
+        container = matching[0]
+        pid = container["pid"] if container["state"] == "running" else None
         if pid and try_signal_group(pid, signal.SIGTERM):
             deadline = time.monotonic() + timeout
-            while time.monotonic() < deadline and try_signal_group(pid, 0):
+            while time.monotonic() < deadline and try_signal_group(pid, 0):  # 0 only tests for existence
                 time.sleep(0.05)
             try_signal_group(pid, signal.SIGKILL)
         print(container_id)
@@ -172,10 +182,10 @@ def run_container_command(
         if option in ("--tail", "--timeout") and rest:
             tail = rest.pop(0)
         elif option.startswith("--tail="):
-            tail = option.partition("=")[2]
+            tail = option.removeprefix("--tail=")
     if not rest:
         return report_fatal("ID cannot be empty")
-    container_id, args = rest[0], rest[1:]
+    container_id, *args = rest
     matching = [entry for entry in containers if container_id and entry["id"].startswith(container_id)]
     if len(matching) != 1:
         return report_fatal(
@@ -184,21 +194,30 @@ def run_container_command(
         )
     container = matching[0]
     if subcommand == "inspect":
-        status = {
-            **build_container_json(container),
-            "startedAt": container["started_at"],
-            "finishedAt": container["finished_at"] or "0001-01-01T00:00:00Z",
-            "exitCode": container["exit_code"] or 0,
-            "reason": get_exit_reason(container),
-            "message": container["message"] if container["exit_code"] else "",
-            "logPath": container["log"],
-        }
-        print(json.dumps({"status": status, "info": {"pid": container["pid"] or 0}}, indent=2))
-        return 0
+        return run_inspect(container)
     if subcommand == "logs":
         if not os.path.exists(container["log"]):
             return 0
-        os.execvp("tail", ["tail", "-n", tail or "+1", container["log"]])
+        os.execvp("tail", ["tail", "-n", tail or "+1", container["log"]])  # "+1" prints the whole file
+    return run_exec(container, args, system_path, image)
+
+
+def run_inspect(container: ContainerRecord) -> int:
+    status = {
+        **build_container_json(container),
+        "startedAt": container["started_at"],
+        "finishedAt": container["finished_at"] or "0001-01-01T00:00:00Z",
+        "exitCode": container["exit_code"] or 0,
+        "reason": get_exit_reason(container),
+        "message": container["message"] if container["exit_code"] else "",
+        "logPath": container["log"],
+    }
+    print(json.dumps({"status": status, "info": {"pid": container["pid"] or 0}}, indent=2))
+    return 0
+
+
+def run_exec(container: ContainerRecord, args: list[str], system_path: str, image: str) -> int:
+    """Replace this process with a command in the container's environment. Return only on failure."""
     if container["state"] != "running":
         return report_fatal(
             f"execing command in container: rpc error: code = Unknown desc = container {container['id']} "
@@ -221,8 +240,10 @@ def run_container_command(
 
 
 def translate_mount_paths(text: str, mounts: dict[str, str]) -> str:
+    """Return ``text`` with all paths inside the container replaced by local ones."""
     if not mounts:
         return text
+    # Try the longest mount points first, and match only whole components at the start of a path.
     mount_points = "|".join(re.escape(path) for path in sorted(mounts, key=len, reverse=True))
     return re.sub(rf"(?<![\w./-])({mount_points})(?![\w.-])", lambda match: mounts[match.group(1)], text)
 

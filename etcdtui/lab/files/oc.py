@@ -35,23 +35,26 @@ PATH_BY_KIND = {
 
 
 def main(kubeconfig: str, args: list[str]) -> int:
+    """Parse the arguments, run the oc command, and return its exit code."""
     kubeconfig = os.environ.get("KUBECONFIG") or kubeconfig
-    positional, output_format, namespace = [], "name", "openshift-etcd"
+    positional: list[str] = []
+    output_format = "name"
+    namespace = "openshift-etcd"
     options: dict[str, str] = {}
     rest = iter(args)
     for arg in rest:
         if arg in ("-o", "--output"):
             output_format = next(rest, "")
         elif arg.startswith("-o"):
-            output_format = arg[2:].lstrip("=")
+            output_format = arg.removeprefix("-o").lstrip("=")
         elif arg in ("-n", "--namespace"):
             namespace = next(rest, "")
         elif arg.startswith("--kubeconfig="):
-            kubeconfig = arg.partition("=")[2]
+            kubeconfig = arg.removeprefix("--kubeconfig=")
         elif arg == "--kubeconfig":
             kubeconfig = next(rest, "")
         elif arg.startswith("--"):
-            name, _, value = arg[2:].partition("=")
+            name, _, value = arg.removeprefix("--").partition("=")
             options[name] = value
         else:
             positional.append(arg)
@@ -63,11 +66,19 @@ def main(kubeconfig: str, args: list[str]) -> int:
     if len(positional) < 2 or positional[0] != "get" or positional[1].split("/")[0] not in PATH_BY_KIND:
         print(f"error: this lab's oc only supports: oc get {'|'.join(PATH_BY_KIND)}", file=sys.stderr)
         return 1
-    kind, _, name = positional[1].partition("/")
+    kind, _, name = positional[1].partition("/")  # KIND/NAME
+    if not name and len(positional) > 2:  # KIND NAME
+        name = positional[2]
     path = PATH_BY_KIND[kind].format(namespace=namespace)
-    name = name or (positional[2] if len(positional) > 2 else "")
+    if name:
+        path = f"{path}/{name}"
+    return print_objects(kubeconfig, path, output_format)
+
+
+def print_objects(kubeconfig: str, path: str, output_format: str) -> int:
+    """Fetch an object or a list, print it in the requested format, and return the exit code."""
     try:
-        response = fetch_json(kubeconfig, f"{path}/{name}" if name else path)
+        response = fetch_json(kubeconfig, path)
     except urllib.error.HTTPError as exc:
         print(f"Error from server: {json.load(exc).get('message', exc)}", file=sys.stderr)
         return 1
@@ -77,7 +88,8 @@ def main(kubeconfig: str, args: list[str]) -> int:
     if output_format == "json":
         print(json.dumps(response, indent=4))
     elif output_format.startswith("jsonpath="):
-        print(" ".join(evaluate_jsonpath(response, output_format.partition("=")[2].strip("'"))), end="")
+        template = output_format.removeprefix("jsonpath=").strip("'")
+        print(" ".join(evaluate_jsonpath(response, template)), end="")
     else:
         for item in response.get("items", [response]):
             print(item["metadata"]["name"])
@@ -97,7 +109,9 @@ def wait_for_stable(kubeconfig: str, period: float, timeout: float) -> int:
 
     An operator is stable if it is available, not progressing and not degraded.
     """
-    deadline, stable_since, last_printed = time.monotonic() + timeout, None, ""
+    deadline = time.monotonic() + timeout
+    stable_since: float | None = None
+    last_printed = ""
     while True:
         try:
             unstable = [
@@ -108,7 +122,10 @@ def wait_for_stable(kubeconfig: str, period: float, timeout: float) -> int:
         except (OSError, ValueError, KeyError) as exc:
             unstable = [f"clusteroperators are not yet reported: {exc}"]
         now = time.monotonic()
-        stable_since = None if unstable else stable_since or now
+        if unstable:
+            stable_since = None
+        elif stable_since is None:
+            stable_since = now
         state = "\n".join(unstable) or "All clusteroperators are stable"
         if state != last_printed:
             last_printed = state
@@ -151,6 +168,7 @@ def fetch_json(kubeconfig: str, path: str) -> Any:
 
 
 def fetch_bytes(kubeconfig: str, path: str) -> bytes:
+    """Send a GET request with the kubeconfig's first cluster and user, bypassing any proxy."""
     with open(kubeconfig, encoding="utf-8") as file:
         config = json.load(file)
     cluster = config["clusters"][0]["cluster"]
@@ -171,6 +189,7 @@ def fetch_bytes(kubeconfig: str, path: str) -> bytes:
 def evaluate_jsonpath(document: Any, template: str) -> list[str]:
     """Return the values that a template such as {.a.b[?(@.type=="X")].c} selects."""
     values = [document]
+    # Each part is a field (.name), a filter ([?(@.key=="value")]) or a wildcard ([*]).
     for part in re.findall(r"\.(\w+)|\[\?\(@\.(\w+)==\"([^\"]*)\"\)\]|\[(\*)\]", template):
         field, key, value, wildcard = part
         if field:

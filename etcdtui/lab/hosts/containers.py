@@ -31,12 +31,13 @@ def prepare_container_command(
     host: LabHost, container: ContainerState, container_argv: Sequence[str]
 ) -> ContainerCommand:
     """Return the local command that runs ``container_argv`` in a container of a static pod."""
-    node, base_environment = host.node, host.kubelet.environment
+    node = host.node
+    base_environment = host.kubelet.environment
     environment = {
         **base_environment,
         **container.env,
         "PATH": f"{node.local_path(paths.CONTAINER_TOOLS_DIR)}:{base_environment['PATH']}",
-        # Identifies the host's processes when its power is cut.
+        # When the host's power is cut, the lab recognizes its processes by this path.
         "HOME": str(node.local_path("/root")),
     }
     argv = tuple(translate_mount_paths(word, container.mounts) for word in container_argv)

@@ -13,6 +13,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from itertools import pairwise
 
 from etcdtui.child_processes import processes
 from etcdtui.lab import paths
@@ -60,7 +61,8 @@ class LabDebugPod:
             return "Pending"
         if self.is_running:
             return "Running"
-        return "Succeeded" if self.process.poll() == 0 and not self.failure_reason else "Failed"
+        succeeded = self.process.poll() == 0 and not self.failure_reason
+        return "Succeeded" if succeeded else "Failed"
 
 
 class DebugPodRegistry:
@@ -75,8 +77,10 @@ class DebugPodRegistry:
     def add(self, namespace: str, document: Document, host: LabHost) -> None:
         """Run the pod's container on the host, unless its kubelet is down."""
         spec = document["spec"]
-        container = spec["containers"][0]
-        argv = [*(container.get("command") or ["sleep", "infinity"]), *(container.get("args") or [])]
+        container = spec["containers"][0]  # the lab's pods have exactly one
+        entrypoint = container.get("command") or ["sleep", "infinity"]
+        args = container.get("args") or []
+        argv = [*entrypoint, *args]
         process = None
         if host.power is PowerState.ON and host.serving:
             command = _translate_command(host, document["metadata"]["uid"], argv)
@@ -122,19 +126,21 @@ def prepare_pod_command(pod: LabDebugPod, argv: Sequence[str]) -> tuple[Containe
 
 
 def _translate_command(host: LabHost, uid: str, argv: Sequence[str]) -> ContainerCommand:
-    node, base_environment = host.node, dict(host.kubelet.environment)
+    """Return the local command that stands in for ``argv`` in a debug pod, simulating ``chroot /host``."""
+    node = host.node
+    base_environment = dict(host.kubelet.environment)
     mounts = {f"{_HOST_MOUNT}{directory}": str(node.local_path(directory)) for directory in _HOST_DIRECTORIES}
     mounts["/tmp"] = str(node.local_path("/tmp"))
     environment = {**base_environment, POD_ENV_VAR: uid, "HOME": str(node.local_path("/root"))}
-    for index, arg in enumerate(argv):
-        if arg == "chroot" and tuple(argv[index + 1 : index + 2]) == (_HOST_MOUNT,):
+    for index, (arg, next_arg) in enumerate(pairwise(argv)):
+        if arg == "chroot" and next_arg == _HOST_MOUNT:
             # The rest of the command runs as root on the host.
             mounts = {directory: str(node.local_path(directory)) for directory in _HOST_DIRECTORIES}
             environment |= {
                 "LAB_SUDO": "yes",
                 "PATH": f"{node.local_path(paths.BIN_DIR)}:{_strip_etcd_image(base_environment['PATH'])}",
             }
-            argv = [*argv[:index], *argv[index + 2 :]]
+            argv = [*argv[:index], *argv[index + 2 :]]  # without "chroot /host"
             break
     return ContainerCommand(
         tuple(translate_mount_paths(arg, mounts) for arg in argv), environment, node.root, mounts
@@ -147,6 +153,7 @@ def _strip_etcd_image(path: str) -> str:
 
 
 def _fail_if_lost_or_expired(pod: LabDebugPod) -> None:
+    """Fail and kill a running pod if its host has lost power or its active deadline has passed."""
     if pod.host.power is not PowerState.ON and pod.is_running:
         pod.failure_reason = "NodeLost"
         _kill_pod(pod)
@@ -166,10 +173,12 @@ def _kill_pod(pod: LabDebugPod) -> None:
 
 
 def _build_pod_document(pod: LabDebugPod) -> Document:
+    """Return the pod as the API shows it, with its current status."""
     _fail_if_lost_or_expired(pod)
     if pod.process is None:
         return {**pod.document, "status": {"phase": pod.phase}}
-    spec, created_at = pod.document["spec"], pod.document["metadata"]["creationTimestamp"]
+    spec = pod.document["spec"]
+    created_at = pod.document["metadata"]["creationTimestamp"]
     terminated = {"exitCode": pod.process.poll(), "startedAt": created_at, "finishedAt": format_now()}
     state = {"running": {"startedAt": created_at}} if pod.is_running else {"terminated": terminated}
     container = spec["containers"][0]["name"]
@@ -187,7 +196,9 @@ def _build_pod_document(pod: LabDebugPod) -> Document:
             }
         ],
     }
-    return {**pod.document, "status": status | ({"reason": pod.failure_reason} if pod.failure_reason else {})}
+    if pod.failure_reason:
+        status["reason"] = pod.failure_reason
+    return {**pod.document, "status": status}
 
 
 def generate_name_suffix() -> str:

@@ -55,11 +55,13 @@ class LabHost:
 
     def record_change(self) -> None:
         """Record that the state of this host has just changed."""
-        self.changed_at, self.changed_at_monotonic = format_now(), time.monotonic()
+        self.changed_at = format_now()
+        self.changed_at_monotonic = time.monotonic()
 
     def is_unreachable_for(self, seconds: float) -> bool:
         """Return whether the kubelet has been unreachable for at least this many seconds."""
         if self.power is PowerState.ON and self.registered:
+            # On such a host the kubelet is unreachable only while its unit is stopped.
             stopped_at = self.kubelet.stopped_at
             return stopped_at is not None and time.time() - stopped_at >= seconds
         return time.monotonic() - self.changed_at_monotonic >= seconds
@@ -67,8 +69,11 @@ class LabHost:
     @property
     def unreachable_since(self) -> str:
         """When an unreachable kubelet last reported its status."""
-        stopped_at = self.kubelet.stopped_at if self.power is PowerState.ON and self.registered else None
-        return self.changed_at if stopped_at is None else format_timestamp(stopped_at)
+        if self.power is PowerState.ON and self.registered:
+            stopped_at = self.kubelet.stopped_at
+            if stopped_at is not None:
+                return format_timestamp(stopped_at)
+        return self.changed_at
 
     @property
     def is_ready(self) -> bool:
@@ -90,7 +95,10 @@ class Fleet:
         reaper: Reaper,
         port_release_seconds: float = 0.0,
     ) -> None:
-        self._layout, self._system_path, self._monitor, self._reaper = layout, system_path, monitor, reaper
+        self._layout = layout
+        self._system_path = system_path
+        self._monitor = monitor
+        self._reaper = reaper
         self._port_release_seconds = port_release_seconds
         self._ssh_kind, self._may_fall_back = _choose_ssh_server(ssh)
         self._lock = threading.RLock()
@@ -203,7 +211,8 @@ class Fleet:
             if existing is not None and existing.power is not PowerState.DESTROYED:
                 raise NotAllowed(f"The node {node.name} already exists and is {existing.power.value}.")
             for other in self._hosts.values():
-                if set(other.node.ports) & set(node.ports):
+                shares_address = bool(set(other.node.ports) & set(node.ports))  # an address is a set of ports
+                if shares_address:
                     if other.power is not PowerState.DESTROYED:
                         raise NotAllowed(f"{other.node.name} uses that address and is {other.power.value}.")
                     _close_black_hole(other)
@@ -287,6 +296,7 @@ def _get_recovery_action(host: LabHost) -> str:
 
 
 def _get_node_sort_key(node: LabNode) -> tuple[int, str]:
+    """Sort by the number in the name, so that masternode10 follows masternode9."""
     digits = "".join(filter(str.isdigit, node.name))
     return int(digits or 0), node.name
 

@@ -30,6 +30,7 @@ SYNC_INTERVAL = 0.2
 RESTART_BACKOFF_SECONDS = (1.0, 2.0, 4.0, 8.0, 10.0)
 _STARTED_MARKER = "kubelet-started"  # systemctl writes this marker too
 _BACKOFF_RESET_SECONDS = 20.0  # a container that ran this long is restarted without a delay
+_MAX_REMOVED_CONTAINERS = 20  # containers of removed pods that crictl still lists
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,7 +136,9 @@ class Kubelet:
             else:
                 self._start_unit()
             if self._etcd is not None:
-                self._etcd.next_start, self._etcd.failures = 0.0, 0
+                # Clear the restart backoff.
+                self._etcd.next_start = 0.0
+                self._etcd.failures = 0
             self._sync()
 
     def restart(self, hang_seconds: float = 0.0) -> None:
@@ -152,8 +155,14 @@ class Kubelet:
     def start_installer(self) -> None:
         """Show a running container of the etcd operator's installer pod."""
         with self._lock:
+            pod, container = _INSTALLER_KEY
             self._states[_INSTALLER_KEY] = ContainerState(
-                secrets.token_hex(32), *_INSTALLER_KEY, "openshift-etcd", "localhost/operator:lab", "running"
+                id=secrets.token_hex(32),
+                name=container,
+                pod=pod,
+                namespace="openshift-etcd",
+                image="localhost/operator:lab",
+                state="running",
             )
             self._publish_state()
 
@@ -187,11 +196,13 @@ class Kubelet:
 
     def get_pods(self) -> dict[str, ParsedStaticPod]:
         """Return the static pods by name."""
-        return self._published[0]
+        pods, _states = self._published
+        return pods
 
     def list_containers(self, pod: str) -> list[ContainerState]:
         """Return the containers of a pod in the order of its manifest."""
-        return [state for state in self._published[1] if state.pod == pod]
+        _pods, states = self._published
+        return [state for state in states if state.pod == pod]
 
     def read_log_tail(self, pod: str, container: str) -> str:
         """Return the end of a container's log."""
@@ -208,16 +219,10 @@ class Kubelet:
                 self._sync()
 
     def _sync(self) -> None:
+        """Start, stop or restart etcd to match the manifests, and publish the state of all containers."""
         self._read_manifests()
         etcd = self._etcd
-        pod = next(
-            (
-                candidate
-                for candidate in self._pods.values()
-                if any(_is_etcd_container(candidate, container) for container in candidate.containers)
-            ),
-            None,
-        )
+        pod = self._find_etcd_pod()
         if etcd is not None and (pod is None or pod.manifest != etcd.pod.manifest):
             self._stop_process(etcd.pod.grace_seconds)
             etcd = self._etcd = None
@@ -228,7 +233,14 @@ class Kubelet:
             self._keep_running(etcd)
         self._publish_state()
 
+    def _find_etcd_pod(self) -> ParsedStaticPod | None:
+        for pod in self._pods.values():
+            if any(_is_etcd_container(pod, container) for container in pod.containers):
+                return pod
+        return None
+
     def _read_manifests(self) -> None:
+        """Parse the manifests if any has changed, and add, replace or remove pods to match them."""
         signatures: dict[Path, tuple[int, int, int]] = {}
         for path in sorted(self.node.local_path(paths.MANIFESTS_DIR).glob("*.yaml")):
             with contextlib.suppress(OSError):
@@ -253,28 +265,32 @@ class Kubelet:
         self._pods = pods
 
     def _make_initial_state(self, pod: ParsedStaticPod, container: StaticPodContainer) -> ContainerState:
+        """Return the state of a new container. All but etcd's count as running from the start."""
         pod_dir = f"{pod.namespace}_{pod.name}-{self.node.name}_{pod.uid}"
+        is_etcd = _is_etcd_container(pod, container)
         return ContainerState(
             id=secrets.token_hex(32),
             name=container.name,
             pod=pod.name,
             namespace=pod.namespace,
             image=container.image,
-            state="exited" if _is_etcd_container(pod, container) else "running",
-            started_at="" if _is_etcd_container(pod, container) else _format_time_ago(),
+            state="exited" if is_etcd else "running",
+            started_at="" if is_etcd else _format_time_ago(),
             log=str(self.node.local_path(f"/var/log/pods/{pod_dir}/{container.name}/0.log")),
             env=container.env,
             mounts=container.mounts,
         )
 
     def _remove_pod(self, pod: str) -> None:
-        for key in [key for key in self._states if key[0] == pod]:
+        """Mark the containers of a pod as exited, and move them to the list of removed containers."""
+        pod_keys = [(pod_name, container) for pod_name, container in self._states if pod_name == pod]
+        for key in pod_keys:
             state = self._states.pop(key)
             self._previous_containers.pop(key, None)
             removed = replace(
                 state, state="exited", pid=None, finished_at=_format_time_ago(), exit_code=0, waiting=""
             )
-            self._removed_containers = [*self._removed_containers[-19:], removed]
+            self._removed_containers = [*self._removed_containers, removed][-_MAX_REMOVED_CONTAINERS:]
 
     def _keep_running(self, etcd: _EtcdContainer) -> None:
         now = time.monotonic()
@@ -284,12 +300,15 @@ class Kubelet:
             self._start_process(etcd, now)
 
     def _start_process(self, etcd: _EtcdContainer, now: float) -> None:
+        """Start etcd's process as a new instance of its container, with a new log file."""
         key = (etcd.pod.name, etcd.spec.name)
         state = self._states[key]
-        restarts = state.restarts + (1 if state.started_at else 0)
+        is_restart = bool(state.started_at)
+        restarts = state.restarts + 1 if is_restart else state.restarts
         log = Path(state.log).with_name(f"{restarts}.log")
-        if state.started_at:
-            # Like the real kubelet, keep the last exited container and its log.
+        if is_restart:
+            # Like the real kubelet, keep the last exited container and its log, and delete the log before
+            # that.
             self._previous_containers[key] = state
             log.with_name(f"{restarts - 2}.log").unlink(missing_ok=True)
         self.node.local_path(paths.DATA_DIR).mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -321,14 +340,17 @@ class Kubelet:
 
     def _get_start_variables(self, restarts: int, now: float) -> dict[str, str]:
         """Return the environment variables for the script in ``etcd_start``."""
-        exited_at = self._etcd_exited_at
-        seconds_left = 0 if exited_at is None else max(0, round(exited_at + self.port_release_seconds - now))
+        seconds_left = 0  # until etcd's ports are released
+        if self._etcd_exited_at is not None:
+            seconds_left = max(0, round(self._etcd_exited_at + self.port_release_seconds - now))
         return {"LAB_RESTARTS": str(restarts), "LAB_PORTS_TAKEN": str(seconds_left)}
 
     def _handle_crash(self, etcd: _EtcdContainer, process: subprocess.Popen[bytes], now: float) -> None:
+        """Record that etcd has exited by itself, and schedule its restart with a growing backoff."""
         if now - etcd.started_at > _BACKOFF_RESET_SECONDS:
             etcd.failures = 0
-        etcd.next_start = now + RESTART_BACKOFF_SECONDS[min(etcd.failures, len(RESTART_BACKOFF_SECONDS) - 1)]
+        backoff_index = min(etcd.failures, len(RESTART_BACKOFF_SECONDS) - 1)
+        etcd.next_start = now + RESTART_BACKOFF_SECONDS[backoff_index]
         etcd.failures += 1
         etcd.process = None
         self._record_exit(etcd, process, "CrashLoopBackOff")
@@ -342,11 +364,14 @@ class Kubelet:
         self._record_exit(etcd, process, "")
 
     def _record_exit(self, etcd: _EtcdContainer, process: subprocess.Popen[bytes], waiting: str) -> None:
+        """Clean up after etcd's process, and mark its container as exited."""
         processes.signal_group(process.pid, signal.SIGKILL)
         self._reaper.unregister_process(process.pid)
         self.database_lock.release()  # all processes of a container exit with it
         self._etcd_exited_at = time.monotonic()
+        # A negative code is the signal that killed the process. Containers report that as 128 + signal.
         code = process.returncode
+        exit_code = 128 - code if code < 0 else code
         key = (etcd.pod.name, etcd.spec.name)
         if key in self._states:
             self._states[key] = replace(
@@ -354,15 +379,17 @@ class Kubelet:
                 state="exited",
                 pid=None,
                 finished_at=_format_time_ago(),
-                exit_code=128 - code if code < 0 else code,
+                exit_code=exit_code,
                 waiting=waiting,
                 message=_read_last_lines(Path(self._states[key].log)),
             )
 
     def _publish_state(self) -> None:
+        """Publish the state for other threads, and write it to the host's files if it has changed."""
         states = tuple(self._states.values())
         previous = dict(self._previous_containers)
-        self._published, self._published_previous = (dict(self._pods), states), previous
+        self._published = (dict(self._pods), states)
+        self._published_previous = previous
         # Sort the newest first, as crictl does.
         all_states = tuple(
             sorted((*states, *previous.values(), *self._removed_containers), key=lambda state: -state.created)
@@ -394,4 +421,5 @@ def _read_last_lines(log: Path) -> str:
 
 
 def _format_time_ago(seconds: float = 0.0) -> str:
+    """Return the timestamp of ``seconds`` ago, which by default is now."""
     return format_timestamp(time.time() - seconds)

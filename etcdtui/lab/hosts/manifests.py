@@ -182,33 +182,33 @@ def build_etcd_pod(layout: LabLayout, node: LabNode, revision: int, *, new_clust
         "cert-dir": paths.HOST_CERTIFICATES_DIR,
     }
     commands = {"etcd": _format_start_script(node, etcd_start.START_SCRIPT_TEMPLATE), **_SIDECAR_COMMANDS}
-    containers = [
-        _build_container(
-            name, ["/bin/sh", "-c", commands[name]], etcd_variables if name == "etcd" else shared, mounts
-        )
-        for name in layout.release.containers
-    ]
+    containers = []
+    for name in layout.release.containers:
+        variables = etcd_variables if name == "etcd" else shared
+        containers.append(_build_container(name, ["/bin/sh", "-c", commands[name]], variables, mounts))
     return _build_pod(containers, host_paths, revision)
 
 
 def build_restore_pods(layout: LabLayout, node: LabNode, revision: int) -> dict[str, dict[str, Any]]:
     """Build the restore pods that are prepared on a host, by file name."""
     pods = {"pod": build_restore_pod(layout, node, revision)}
-    if "only" in layout.release.features:
-        pods["quorum-restore-pod"] = _build_single_member_pod(
-            layout, node, revision, _format_start_script(node, _QUORUM_RESTORE_SCRIPT, arguments=' "$@"')
-        )
+    if "only" in layout.release.features:  # releases whose restore starts only etcd
+        script = _format_start_script(node, _QUORUM_RESTORE_SCRIPT, arguments=' "$@"')
+        pods["quorum-restore-pod"] = _build_single_member_pod(layout, node, revision, script)
     return pods
 
 
 def build_restore_pod(layout: LabLayout, node: LabNode, revision: int) -> dict[str, Any]:
-    """Build the pod that cluster-restore.sh puts in place of etcd's: one member, old data, no etcdctl."""
-    return _build_single_member_pod(
-        layout, node, revision, _format_start_script(node, _RESTORE_SCRIPT, bump=layout.release.revision_bump)
-    )
+    """Build the pod that cluster-restore.sh installs in place of etcd's.
+
+    It restores the snapshot as a cluster of one member, and has no etcdctl container.
+    """
+    script = _format_start_script(node, _RESTORE_SCRIPT, bump=layout.release.revision_bump)
+    return _build_single_member_pod(layout, node, revision, script)
 
 
 def _build_single_member_pod(layout: LabLayout, node: LabNode, revision: int, script: str) -> dict[str, Any]:
+    """Build a restore pod whose etcd container runs ``script``."""
     mounts = {
         "cert-dir": paths.POD_CERTIFICATES_DIR,
         "data-dir": paths.DATA_DIR,
@@ -218,7 +218,7 @@ def _build_single_member_pod(layout: LabLayout, node: LabNode, revision: int, sc
     shared = get_shared_variables(layout, node)
     etcd_variables = {**shared, "ETCD_INITIAL_CLUSTER_STATE": "existing"}
     containers = [_build_container("etcd", ["/bin/sh", "-c", script], etcd_variables, mounts)]
-    if "only" in layout.release.features:
+    if "only" in layout.release.features:  # releases whose restore starts only etcd
         command = ["/bin/sh", "-c", _SIDECAR_COMMANDS["etcd-readyz"]]
         containers.append(
             _build_container("etcd-readyz", command, shared, {"cert-dir": paths.POD_CERTIFICATES_DIR})
@@ -227,6 +227,10 @@ def _build_single_member_pod(layout: LabLayout, node: LabNode, revision: int, sc
 
 
 def _format_start_script(node: LabNode, preamble: str, *, bump: int = 0, arguments: str = "") -> str:
+    """Return the script of etcd's container: ``preamble``, then the command that starts etcd.
+
+    ``bump`` is the amount by which a restore raises the revision, and ``arguments`` are added to etcd's.
+    """
     if node.http_port != node.client_port:
         preamble = _HTTP_PORT_SCRIPT + preamble
         arguments += " $http"

@@ -54,7 +54,7 @@ def parse_manifest(text: str, root: Path) -> ParsedStaticPod:
             name=str(meta["name"]),
             namespace=str(meta.get("namespace", "default")),
             labels={str(key): str(value) for key, value in (meta.get("labels") or {}).items()},
-            containers=tuple(_parse_container(spec, volumes, root) for spec in spec["containers"]),
+            containers=tuple(_parse_container(container, volumes, root) for container in spec["containers"]),
             grace_seconds=float(spec.get("terminationGracePeriodSeconds", 30)),
             manifest=text,
         )
@@ -66,17 +66,21 @@ def translate_mount_paths(text: str, mounts: Mapping[str, str]) -> str:
     """Return ``text`` with all paths inside the pod replaced by local ones."""
     if not mounts:
         return text
+    # Try the longest mount points first, and match only whole components at the start of a path.
     mount_points = "|".join(re.escape(path) for path in sorted(mounts, key=len, reverse=True))
     return re.sub(rf"(?<![\w./-])({mount_points})(?![\w.-])", lambda match: mounts[match.group(1)], text)
 
 
 def _parse_container(spec: dict[str, Any], volumes: Mapping[str, str], root: Path) -> StaticPodContainer:
+    """Parse a container's spec, and translate the paths in its command and environment to local ones."""
     mounts = {
         mount["mountPath"].rstrip("/"): str(root) + volumes[mount["name"]]
         for mount in spec.get("volumeMounts") or []
         if mount["name"] in volumes
     }
-    argv = [*(spec.get("command") or []), *(spec.get("args") or [])]
+    command = spec.get("command") or []
+    args = spec.get("args") or []
+    argv = [*command, *args]
     return StaticPodContainer(
         name=str(spec["name"]),
         image=str(spec.get("image", "")),

@@ -24,6 +24,7 @@ class PortBlackHole:
                 self._block_port(port)
 
     def _block_port(self, port: int) -> None:
+        """Listen on a port, and fill its queue with connections that are never accepted."""
         listener = socket.socket()
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -43,7 +44,7 @@ class PortBlackHole:
     def close(self) -> None:
         """Release the ports."""
         for open_socket in self._sockets:
-            # A lingering connection would block the port for its owner.
+            # Close without lingering (SO_LINGER on, 0 s), or the port would stay blocked for its owner.
             with contextlib.suppress(OSError):
                 open_socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\x01\0\0\0\0\0\0\0")
             open_socket.close()

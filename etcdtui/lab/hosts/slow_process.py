@@ -49,6 +49,8 @@ class DelayInjector:
             thread.join()
 
     def _start_loop(self, inject_delay: Callable[[int], None]) -> None:
+        """Start a thread that calls ``inject_delay`` with etcd's process ID over and over, until stopped."""
+
         def loop() -> None:
             while not self._stop_requested.wait(RUN_SECONDS):
                 if (pid := self._kubelet.pid) is not None:
@@ -65,6 +67,7 @@ class DelayInjector:
         processes.signal_group(pid, signal.SIGCONT)
 
     def _delay_with_strace(self, pid: int) -> None:
+        """Keep strace attached until it exits or a stop is requested."""
         with _attach_strace(pid) as tracer:
             while not self._stop_requested.wait(SYNC_INTERVAL) and tracer.poll() is None:
                 pass

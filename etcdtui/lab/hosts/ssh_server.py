@@ -51,8 +51,9 @@ class LabSshSession(paramiko.ServerInterface):
         return "publickey"
 
     def check_auth_publickey(self, username: str, key: paramiko.PKey) -> int:
-        allowed = Path(self._settings.authorized_keys).read_text(encoding="utf-8").splitlines()
-        authorized_keys = (line.split()[1] for line in allowed if len(line.split()) >= 2)
+        lines = Path(self._settings.authorized_keys).read_text(encoding="utf-8").splitlines()
+        entries = [line.split() for line in lines]  # each is: type, key, optional comment
+        authorized_keys = [fields[1] for fields in entries if len(fields) >= 2]
         if username == self._settings.user and key.get_base64() in authorized_keys:
             return paramiko.common.AUTH_SUCCESSFUL
         return paramiko.common.AUTH_FAILED
@@ -72,7 +73,7 @@ def _reply_then_start_commands(channel: Any, message: Any) -> None:
     # paramiko has no hook that runs after a reply. This call and the table below are the only places where
     # the lab uses its private names.
     paramiko.Channel._handle_request(channel, message)  # type: ignore[attr-defined]
-    channel.transport.server_object.start_accepted()
+    channel.transport.server_object.start_accepted_commands()
 
 
 class DeferredStartTransport(paramiko.Transport):
@@ -113,6 +114,7 @@ def run_command(channel: paramiko.Channel, command: str, settings: SshServerSett
     for thread in outputs:
         thread.join()
     with contextlib.suppress(OSError, EOFError, paramiko.SSHException):
+        # A negative status is the signal that killed the command. Shells report that as 128 + signal.
         channel.send_exit_status(status if status >= 0 else 128 - status)
         channel.shutdown_write()
         channel.close()
@@ -128,11 +130,13 @@ def _pump_out(source: int, send: Callable[[bytes], None]) -> None:
 
 
 def _pump_in(channel: paramiko.Channel, target: int) -> None:
+    """Copy the channel's input to the file descriptor ``target``, then close it."""
     with contextlib.suppress(OSError, EOFError):
         while data := channel.recv(_CHUNK_BYTES):
             view = memoryview(data)
             while view:
-                view = view[os.write(target, view) :]
+                bytes_written = os.write(target, view)
+                view = view[bytes_written:]
     with contextlib.suppress(OSError):
         os.close(target)
 
@@ -148,6 +152,7 @@ def serve_forever(settings: SshServerSettings) -> None:
 
 
 def _serve_connection(connection: socket.socket, key: paramiko.PKey, settings: SshServerSettings) -> None:
+    """Run the SSH protocol on a connection, and accept its channels until it closes."""
     transport = DeferredStartTransport(connection)
     transport.add_server_key(key)
     try:

@@ -26,6 +26,7 @@ from etcdtui.lab.paths import LabLayout, LabNode
 SSH_KINDS = ("auto", "openssh", "builtin")
 NO_SSH = "none"
 """A host without SSH."""
+_START_TIMEOUT = 15  # seconds
 
 
 def find_openssh() -> str | None:
@@ -78,7 +79,8 @@ class LabSshServer:
     def stop(self) -> None:
         """Stop the server and all its sessions."""
         with self._lock:
-            process, self._process, self._frozen_pids = self._process, None, []
+            process, self._process = self._process, None
+            self._frozen_pids = []
             if process is None:
                 return
             pids = processes.list_process_tree([process.pid])
@@ -104,22 +106,25 @@ class LabSshServer:
             self._frozen_pids = []
 
     def _write_keys(self) -> None:
+        """Create the host key, and authorize the operator's key for logins."""
         private, public = generate_ssh_key(f"root@{self.node.name}")
         write_private_file(self._host_key, private)
         write_private_file(self._host_key.with_suffix(".pub"), f"{public}\n".encode(), 0o644)
-        self.host_key_line = f"[{paths.LOOPBACK}]:{self.node.ssh_port} {public.rpartition(' ')[0]}"
+        public_without_comment, _, _ = public.rpartition(" ")
+        self.host_key_line = f"[{paths.LOOPBACK}]:{self.node.ssh_port} {public_without_comment}"
         self._authorized_keys_path = self.node.local_path(f"{paths.HOME_DIR}/.ssh/authorized_keys")
         key = self._layout.operator_key.with_suffix(".pub").read_text(encoding="utf-8")
         write_private_file(self._authorized_keys_path, key.encode())
 
     def _prepare_command(self) -> list[str]:
+        """Write the server's configuration, and return the command that starts it."""
         if self.kind == "openssh":
             config = self.node.local_path("/etc/ssh/sshd_config")
             sshd = find_openssh()
             assert sshd is not None
             # Since 9.8 sshd blocks addresses that disconnect often; here all clients share one.
             write_private_file(config, f"{self._format_sshd_config()}PerSourcePenalties no\n".encode())
-            if "PerSourcePenalties" in _get_config_errors(sshd, config):
+            if "PerSourcePenalties" in _get_config_errors(sshd, config):  # an older sshd rejects the option
                 write_private_file(config, self._format_sshd_config().encode())
             _create_privsep_directory(sshd, config)
             return [sshd, "-D", "-e", "-f", str(config)]
@@ -155,7 +160,7 @@ class LabSshServer:
                 "PrintLastLog no",
                 "UseDNS no",
                 "MaxStartups 100",
-                # As on control plane hosts; creating this key takes the client a tenth of a second.
+                # Control plane hosts do not offer this key exchange, which costs the client 0.1 s.
                 "KexAlgorithms -sntrup*",
                 f"ForceCommand {self.node.local_path('/usr/libexec/lab-session')}",
                 f"SetEnv {variables}",
@@ -163,7 +168,8 @@ class LabSshServer:
         )
 
     def _wait_for_banner(self, process: subprocess.Popen[bytes]) -> None:
-        deadline = time.monotonic() + 15
+        """Wait until the server sends its SSH banner. Raises ConfigError if it exits or takes too long."""
+        deadline = time.monotonic() + _START_TIMEOUT
         while time.monotonic() < deadline and process.poll() is None:
             with (
                 contextlib.suppress(OSError),
@@ -172,11 +178,9 @@ class LabSshServer:
                 if probe.recv(4) == b"SSH-":
                     return
             time.sleep(0.03)
-        log = self._log.read_text(encoding="utf-8", errors="replace").strip().splitlines()
-        raise ConfigError(
-            f"The SSH server on {self.node.name} did not start: {log[-1] if log else 'its log is empty'}",
-            "Try --ssh builtin.",
-        )
+        log_lines = self._log.read_text(encoding="utf-8", errors="replace").strip().splitlines()
+        reason = log_lines[-1] if log_lines else "its log is empty"
+        raise ConfigError(f"The SSH server on {self.node.name} did not start: {reason}", "Try --ssh builtin.")
 
 
 def can_log_in(layout: LabLayout, node: LabNode) -> bool:

@@ -29,11 +29,10 @@ def merge_reports(conditions: Sequence[Document], reports: Iterable[ConditionRep
     by_type = {existing["type"]: existing for existing in conditions}
     for report in reports:
         previous = by_type.get(report.type)
-        since = (
-            previous["lastTransitionTime"]
-            if previous and previous["status"] == str(report.status)
-            else format_now()
-        )
+        if previous and previous["status"] == str(report.status):
+            since = previous["lastTransitionTime"]
+        else:
+            since = format_now()
         by_type[report.type] = build_condition(
             report.type, report.status, report.reason, report.message, since
         )
@@ -46,6 +45,7 @@ def report_error(condition_type: str, message: str) -> ConditionReport:
 
 
 def report_rollout(status: RolloutStatus) -> Iterator[ConditionReport]:
+    """Yield the conditions that describe the progress of a rollout."""
     reason = "AllNodesAtLatestRevision" if status.is_done else ""
     yield ConditionReport("NodeInstallerProgressing", not status.is_done, reason, status.message)
     active = sum(1 for revision in status.current.values() if revision)
@@ -55,6 +55,7 @@ def report_rollout(status: RolloutStatus) -> Iterator[ConditionReport]:
 
 
 def report_members(members: Sequence[LabMember], healthy_ids: Collection[str]) -> Iterator[ConditionReport]:
+    """Yield the conditions that describe unhealthy and unstarted etcd members."""
     unhealthy = [
         member.name
         for member in members
@@ -81,6 +82,7 @@ def report_members(members: Sequence[LabMember], healthy_ids: Collection[str]) -
 
 
 def report_nodes(nodes: Sequence[NodeState], status: RolloutStatus) -> Iterator[ConditionReport]:
+    """Yield the conditions that describe crashing or missing etcd pods, and nodes that are not Ready."""
     crashes = [
         f'pod/etcd-{state.name} container "{container}" is waiting: {reason}: back-off restarting failed '
         f"container={container} pod=etcd-{state.name}_openshift-etcd"
@@ -118,11 +120,9 @@ def summarize_conditions(conditions: Sequence[Document]) -> Iterator[ConditionRe
     by_type = {existing["type"]: existing for existing in conditions}
 
     def quote(condition_type: str) -> str:
-        return (
-            f"{condition_type}: {by_type[condition_type]['message']}"
-            if condition_type in by_type
-            else "All is well"
-        )
+        if condition_type not in by_type:
+            return "All is well"
+        return f"{condition_type}: {by_type[condition_type]['message']}"
 
     true_types = [
         condition_type for condition_type, existing in by_type.items() if existing["status"] == "True"
@@ -131,10 +131,13 @@ def summarize_conditions(conditions: Sequence[Document]) -> Iterator[ConditionRe
     progressing = "NodeInstallerProgressing"
     yield ConditionReport("Available", True, "AsExpected", quote("EtcdMembersAvailable"))
     yield ConditionReport("Progressing", progressing in true_types, "AsExpected", quote(progressing))
-    yield ConditionReport(
-        "Degraded", bool(degraded), "AsExpected", "\n".join(map(quote, degraded or ["EtcdMembersDegraded"]))
-    )
+    # If nothing is degraded, the message is that of EtcdMembersDegraded.
+    quoted_types = degraded or ["EtcdMembersDegraded"]
+    yield ConditionReport("Degraded", bool(degraded), "AsExpected", "\n".join(map(quote, quoted_types)))
 
 
 def get_peer_address(member: LabMember) -> str:
-    return member.peer_url.partition("//")[2].rpartition(":")[0]
+    """Return the host part of the member's peer URL."""
+    _scheme, _, host_and_port = member.peer_url.partition("//")
+    host, _, _port = host_and_port.rpartition(":")
+    return host

@@ -55,7 +55,10 @@ class ControlPlaneOperators:
         pace: LabDelays,
         is_api_up: Callable[[], bool],
     ) -> None:
-        self._fleet, self._store, self._monitor, self._is_api_up = fleet, store, monitor, is_api_up
+        self._fleet = fleet
+        self._store = store
+        self._monitor = monitor
+        self._is_api_up = is_api_up
         self._etcd_pods = EtcdPods(
             fleet, self.get_layout, certificate_secrets, ReadinessProbe(monitor), pace.notice
         )
@@ -87,16 +90,19 @@ class ControlPlaneOperators:
             self._write_status(plural, RolloutStatus(revision, current, None, {"reason": ""}))
 
     def read_resource(self, plural: str) -> Document:
-        """Return an operator's resource as the API shows it. Raises ApiRefusal."""
+        """Return an operator's resource as the API shows it. Raises LabApiError."""
         resource = self._store.find(qualify_operator_resource(plural), "cluster")
         if resource is None:
             raise make_not_found_error(qualify_operator_resource(plural), "cluster")
-        return pretend_rollout(resource) if self.progressing and plural == "etcds" else resource
+        if self.progressing and plural == "etcds":
+            return pretend_rollout(resource)
+        return resource
 
     def read_rollout(self, plural: str) -> RolloutStatus:
         return parse_rollout_status(self.read_resource(plural))
 
     def run(self, stopping: threading.Event) -> None:
+        """Step all four operators at regular intervals, until ``stopping`` is set."""
         while not stopping.wait(STEP_INTERVAL_SECONDS):
             member_ids = frozenset(member.id for member in self._monitor.list_members())
             self._rewind_if_members_returned(member_ids)
@@ -125,14 +131,18 @@ class ControlPlaneOperators:
         self._store.update(qualify_operator_resource(plural), "cluster", update)
 
     def _rewind_if_members_returned(self, member_ids: frozenset[str]) -> None:
-        """Bring back the old objects if an earlier set of members returns after an outage.
+        """Roll the operators' API objects back when a snapshot restore is undone.
 
-        On a real cluster that happens by itself, but the lab's objects are not stored in etcd.
+        A real cluster keeps these objects in etcd, so they return with the old data. The lab keeps them in
+        memory, so every call also saves a checkpoint of them under the current member IDs.
         """
-        if not member_ids:
+        if not member_ids:  # no member has quorum
             self._had_outage = True
             return
-        if self._had_outage and member_ids != self._member_ids and member_ids in self._checkpoints:
+        # A restore changes the member IDs, and undoing it brings the earlier IDs back.
+        members_changed_during_outage = self._had_outage and member_ids != self._member_ids
+        if members_changed_during_outage and member_ids in self._checkpoints:
             self._store.rewind(self._checkpoints[member_ids])
-        self._member_ids, self._had_outage = member_ids, False
+        self._had_outage = False
+        self._member_ids = member_ids
         self._checkpoints[member_ids] = self._store.make_checkpoint(_CHECKPOINTED_RESOURCES)

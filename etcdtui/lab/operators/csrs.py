@@ -64,6 +64,7 @@ def attach_certificate(store: LabObjectStore, name: str, certificate: bytes) -> 
 
 
 def _build_request_pem(node: str, serving: bool) -> bytes:
+    """Build a kubelet's certificate request. A serving request also names the node's addresses."""
     subject = [
         x509.NameAttribute(NameOID.ORGANIZATION_NAME, "system:nodes"),
         x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}"),

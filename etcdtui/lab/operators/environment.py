@@ -17,9 +17,9 @@ Clock = Callable[[], float]  # monotonic seconds
 
 
 class ObjectStore(Protocol):
-    """The objects of the Kubernetes API. Methods raise ApiRefusal and OSError.
+    """The objects of the Kubernetes API. Methods raise LabApiError and OSError.
 
-    An operator keeps everything that it must remember here, so that a restore takes it back in time.
+    An operator keeps all its persistent state here, so that a snapshot restore rolls that state back too.
     """
 
     def find(self, resource: str, name: str) -> Document | None: ...

@@ -53,13 +53,13 @@ class EtcdOperator:
         pace: LabDelays,
         clock: Clock = time.monotonic,
     ) -> None:
-        self._objects, self._etcd, self._pods, self._certificate_secrets = (
-            objects,
-            etcd,
-            pods,
-            certificate_secrets,
-        )
-        self._release, self._pace, self._clock = release, pace, clock
+        self._objects = objects
+        self._etcd = etcd
+        self._pods = pods
+        self._certificate_secrets = certificate_secrets
+        self._release = release
+        self._pace = pace
+        self._clock = clock
         self._election = LeaderElection(objects, pace, clock, uses_lease="lease" in release.features)
         self._rollout = SimulatedRollout(pods, pace, clock)
         self._signer = CertificateSigner(certificate_secrets, pace, clock)
@@ -69,14 +69,18 @@ class EtcdOperator:
 
     def write_initial_status(self, revision: int) -> None:
         """Write the status of a new installation, whose nodes all run ``revision``."""
-        members, nodes = self._etcd.list_members(), self._pods.read_nodes()
+        members = self._etcd.list_members()
+        nodes = self._pods.read_nodes()
         inputs = self._collect_inputs(self._read_resource()["spec"], members, nodes)
         status = RolloutStatus(revision, {state.name: revision for state in nodes}, None, inputs)
         self._publish_revision(status)
         self._write_status(status, self._build_reports(members, nodes, status))
 
     def step(self, *, api_is_up: bool = True) -> None:
-        """Do whatever can be done right now."""
+        """Run one round of the operator.
+
+        A running installer always proceeds. Everything else needs the API, etcd and the operator's Lease.
+        """
         try:
             self._rollout.finish_installer()
             members = self._etcd.list_members()
@@ -88,23 +92,24 @@ class EtcdOperator:
             self._election.note_outage()
 
     def _reconcile(self, members: Sequence[LabMember]) -> None:
-        resource, nodes = self._read_resource(), self._pods.read_nodes()
+        """Advance the rollout, update the status, issue certificates, and add or promote members."""
+        resource = self._read_resource()
+        nodes = self._pods.read_nodes()
         before = parse_rollout_status(resource)
         refusal = quorum_guard.explain_refusal(
             self._release, resource["spec"], members, self._etcd.is_member_healthy
         )
         inputs = self._collect_inputs(resource["spec"], members, nodes)
-        status = self._rollout.step(before, nodes, inputs, lambda status: status.is_done and bool(refusal))
+        # The quorum guard blocks new revisions only between rollouts.
+        status = self._rollout.step(
+            before, nodes, inputs, is_blocked=lambda status: status.is_done and bool(refusal)
+        )
         if status.latest != before.latest:
             self._publish_revision(status)
-        guard_report = conditions.report_error(
-            "RevisionControllerDegraded", refusal if status.is_done else ""
-        )
-        self._write_status(
-            status,
-            self._delay_reports([guard_report, *self._build_reports(members, nodes, status)]),
-            resource,
-        )
+        guard_error = refusal if status.is_done else ""
+        guard_report = conditions.report_error("RevisionControllerDegraded", guard_error)
+        reports = [guard_report, *self._build_reports(members, nodes, status)]
+        self._write_status(status, self._delay_reports(reports), resource)
         self._signer.step([state.node for state in nodes], rollout_done=status.is_done)
         self._scaling.step(members, nodes)
 
@@ -117,6 +122,7 @@ class EtcdOperator:
     def _collect_inputs(
         self, spec: Document, members: Sequence[LabMember], nodes: Sequence[NodeState]
     ) -> Document:
+        """Return what a revision is built from. A change in any of it causes a new revision."""
         certified_nodes, certificates = self._certificate_secrets.summarize_all_certs()
         return {
             "reason": spec.get("forceRedeploymentReason", ""),
@@ -129,6 +135,7 @@ class EtcdOperator:
         }
 
     def _publish_revision(self, status: RolloutStatus) -> None:
+        """Write the ConfigMaps of the latest revision."""
         for name, data in (
             ("etcd-endpoints", status.inputs["voters"]),
             ("revision-status", {"revision": str(status.latest)}),
@@ -153,8 +160,9 @@ class EtcdOperator:
         if self._clock() < self._next_sample_at:
             return []
         self._next_sample_at = self._clock() + self._pace.report
-        previous, self._last_sample = self._last_sample, {report.type: report for report in reports}
-        return [report for report in reports if previous.get(report.type) == report]
+        previous_sample = self._last_sample
+        self._last_sample = {report.type: report for report in reports}
+        return [report for report in reports if previous_sample.get(report.type) == report]
 
     def _write_status(
         self, status: RolloutStatus, reports: Sequence[ConditionReport], resource: Document | None = None
@@ -176,7 +184,8 @@ def build_operator_status(
 def pretend_rollout(resource: Document) -> Document:
     """Return the resource as it would look while the last node is being updated."""
     status = parse_rollout_status(resource)
-    last_node, revision = list(status.current)[-1], status.latest + 1
+    last_node = list(status.current)[-1]
+    revision = status.latest + 1
     current = {**dict.fromkeys(status.current, revision), last_node: status.latest}
     rolling = replace(status, latest=revision, current=current, target=(last_node, revision))
     return {**resource, "status": build_operator_status(rolling, resource["status"]["conditions"])}

@@ -28,12 +28,18 @@ class CompanionPods:
         access: host_files.LabApiCredentials,
         pod: str,
     ) -> None:
-        self._fleet, self._get_layout, self._access, self._pod = fleet, get_layout, access, pod
+        self._fleet = fleet
+        self._get_layout = get_layout
+        self._access = access
+        self._pod = pod
 
     def read_nodes(self) -> tuple[NodeState, ...]:
         hosts = (self._fleet.get_host(node.name) for node in self._get_layout().nodes)
         app = self._pod.removesuffix("-pod")
-        return tuple(NodeState(host.node, _read_revision(host, app), _can_start_pods(host)) for host in hosts)
+        return tuple(
+            NodeState(host.node, pod_revision=_read_revision(host, app), pod_ready=_can_start_pods(host))
+            for host in hosts
+        )
 
     def start_installer(self, node: LabNode) -> bool:
         return _can_start_pods(self._fleet.get_host(node.name))
@@ -54,8 +60,11 @@ class EtcdPods:
         readiness: ReadinessProbe,
         not_ready_seconds: float,
     ) -> None:
-        self._fleet, self._get_layout, self._certificate_secrets = fleet, get_layout, certificate_secrets
-        self._readiness, self._not_ready_seconds = readiness, not_ready_seconds
+        self._fleet = fleet
+        self._get_layout = get_layout
+        self._certificate_secrets = certificate_secrets
+        self._readiness = readiness
+        self._not_ready_seconds = not_ready_seconds
 
     def read_nodes(self) -> tuple[NodeState, ...]:
         return tuple(self._read_node(self._fleet.get_host(node.name)) for node in self._get_layout().nodes)
@@ -63,7 +72,7 @@ class EtcdPods:
     def probe_containers(self) -> None:
         """Probe the containers as their kubelets do, even while no operator is checking them."""
         for host in self._fleet.hosts:
-            self._is_ready(host)
+            self._is_ready(host)  # called so that the probe notes when each container first appears
 
     def _is_ready(self, host: LabHost) -> bool:
         etcd = _find_running_etcd(host)
@@ -80,28 +89,27 @@ class EtcdPods:
         host = self._fleet.get_host(node.name)
         try:
             _require_power(host)
-            layout, pairs = (
-                replace(self._get_layout(), nodes=tuple(all_nodes)),
-                self._certificate_secrets.get_certificates(node),
-            )
+            layout = replace(self._get_layout(), nodes=tuple(all_nodes))
+            certificates = self._certificate_secrets.get_certificates(node)
             host_files.install_etcd(
-                layout, node, self._certificate_secrets.ca_bundle, pairs, revision, new_cluster=False
+                layout, node, self._certificate_secrets.ca_bundle, certificates, revision, new_cluster=False
             )
         finally:
             host.kubelet.stop_installer()
 
     def _read_node(self, host: LabHost) -> NodeState:
+        """Return the state of a host and its etcd pod, as the operator sees it."""
         containers = host.kubelet.list_containers("etcd") if host.is_ready else []
         revision = _read_revision(host, "etcd")
+        # Only the regular pod has an etcdctl container.
         is_restore_pod = bool(containers) and all(container.name != "etcdctl" for container in containers)
+        is_not_ready = host.is_unreachable_for(self._not_ready_seconds)
         return NodeState(
             host.node,
             pod_revision=0 if is_restore_pod else revision,
             pod_ready=self._is_ready(host),
             awaits_member=_find_running_etcd(host) is not None and _is_waiting_for_membership(host),
-            not_ready_since=host.unreachable_since
-            if host.is_unreachable_for(self._not_ready_seconds)
-            else "",
+            not_ready_since=host.unreachable_since if is_not_ready else "",
             waiting_containers=tuple(
                 (container.name, container.waiting) for container in containers if container.waiting
             ),
@@ -135,7 +143,7 @@ def _read_revision(host: LabHost, app: str) -> int | None:
 
 
 def _is_waiting_for_membership(host: LabHost) -> bool:
-    _, not_found_message, later_output = host.kubelet.read_log_tail("etcd", "etcd").rpartition(
-        "not found in member list"
-    )
+    """Return whether etcd's start script is still waiting for its member to appear in the member list."""
+    log_tail = host.kubelet.read_log_tail("etcd", "etcd")
+    _, not_found_message, later_output = log_tail.rpartition("not found in member list")
     return bool(not_found_message) and etcd_start.DISCOVERY_DONE_MESSAGE not in later_output

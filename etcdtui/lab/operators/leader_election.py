@@ -19,7 +19,10 @@ class LeaderElection:
     def __init__(
         self, objects: ObjectStore, pace: LabDelays, clock: Clock, *, uses_lease: bool = True
     ) -> None:
-        self._objects, self._pace, self._clock, self._uses_lease = objects, pace, clock, uses_lease
+        self._objects = objects
+        self._pace = pace
+        self._clock = clock
+        self._uses_lease = uses_lease
         self._outage_started: float | None = None
         self._lease_lost = False
         self._idle_until = 0.0
@@ -27,7 +30,7 @@ class LeaderElection:
         self._transitions = 0
 
     def note_outage(self) -> None:
-        """Record that the API is not responding."""
+        """Record that the API is not responding. If that lasts too long, the operator loses its Lease."""
         now = self._clock()
         if self._outage_started is None:
             self._outage_started = now
@@ -37,11 +40,13 @@ class LeaderElection:
     def renew(self) -> bool:
         """Renew the Lease if it is due, and return whether the operator is the leader.
 
-        Call this while the API is responding. Raises ApiRefusal and OSError.
+        Call this while the API is responding. Raises LabApiError and OSError.
         """
         now = self._clock()
         if self._lease_lost:
-            self._lease_lost, self._outage_started = False, None
+            # The operator has exited, and its successor must wait before it can take over.
+            self._lease_lost = False
+            self._outage_started = None
             self._idle_until = now + self._pace.takeover
             self._transitions += 1
         if now < self._idle_until:

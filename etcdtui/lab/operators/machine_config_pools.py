@@ -8,12 +8,11 @@ from etcdtui.lab.metadata import UUID_NAMESPACE
 from etcdtui.lab.object_store import POOLS, LabObjectStore
 
 _PREFIX = "machineconfiguration.openshift.io"
-CURRENT_CONFIG_ANNOTATION, DESIRED_CONFIG_ANNOTATION, STATE_ANNOTATION = (
-    f"{_PREFIX}/currentConfig",
-    f"{_PREFIX}/desiredConfig",
-    f"{_PREFIX}/state",
-)
-DESIRED_DRAIN_ANNOTATION, LAST_DRAIN_ANNOTATION = f"{_PREFIX}/desiredDrain", f"{_PREFIX}/lastAppliedDrain"
+CURRENT_CONFIG_ANNOTATION = f"{_PREFIX}/currentConfig"
+DESIRED_CONFIG_ANNOTATION = f"{_PREFIX}/desiredConfig"
+STATE_ANNOTATION = f"{_PREFIX}/state"
+DESIRED_DRAIN_ANNOTATION = f"{_PREFIX}/desiredDrain"
+LAST_DRAIN_ANNOTATION = f"{_PREFIX}/lastAppliedDrain"
 _ROLE_LABEL_PREFIX = "node-role.kubernetes.io"
 
 
@@ -36,7 +35,8 @@ def get_up_to_date_annotations(store: LabObjectStore, pool: str) -> dict[str, st
 
 
 def make_config_name(pool: str, seed: str) -> str:
-    return f"rendered-{pool}-{uuid.uuid5(UUID_NAMESPACE, f'{pool}/{seed}').hex}"
+    digest = uuid.uuid5(UUID_NAMESPACE, f"{pool}/{seed}").hex
+    return f"rendered-{pool}-{digest}"
 
 
 def _build_done_annotations(configuration: str) -> dict[str, str]:

@@ -12,7 +12,7 @@ MACHINE_SET_NAME = "cluster"
 
 
 def create_machine_set(store: LabObjectStore, namespace: str, replicas: int) -> None:
-    """Create an active machine set. Raises ApiRefusal if there already is one."""
+    """Create an active machine set. Raises LabApiError if there already is one."""
     store.create(
         MACHINE_SETS,
         {
@@ -27,16 +27,16 @@ def plan_replacement_machine(store: LabObjectStore) -> tuple[str, Document] | No
     machine_set = store.find(MACHINE_SETS, MACHINE_SET_NAME)
     machines = store.list(MACHINES)
     deleting = [machine for machine in machines if "deletionTimestamp" in machine["metadata"]]
-    if (
-        machine_set is None
-        or not deleting
-        or len(machines) - len(deleting) >= machine_set["spec"]["replicas"]
-    ):
+    if machine_set is None or not deleting:
+        return None
+    remaining_count = len(machines) - len(deleting)
+    if remaining_count >= machine_set["spec"]["replicas"]:
         return None
     old_machine = deleting[0]
-    index = re.search(r"(\d+)$", old_machine["metadata"]["name"])
+    index_match = re.search(r"(\d+)$", old_machine["metadata"]["name"])
+    index = index_match[1] if index_match else "0"
     prefix = old_machine["metadata"]["labels"]["machine.openshift.io/cluster-api-cluster"]
-    name = f"{prefix}-master-{secrets.token_hex(3)[:5]}-{index[1] if index else 0}"
+    name = f"{prefix}-master-{secrets.token_hex(3)[:5]}-{index}"
     spec = {
         key: value
         for key, value in old_machine["spec"].items()

@@ -48,13 +48,11 @@ class SimulatedMachineApi:
     def __init__(
         self, fleet: Fleet, store: LabObjectStore, node_joiner: NodeJoiner, layout: LabLayout, pace: LabDelays
     ) -> None:
-        self._fleet, self._store, self._node_joiner, self._layout, self._pace = (
-            fleet,
-            store,
-            node_joiner,
-            layout,
-            pace,
-        )
+        self._fleet = fleet
+        self._store = store
+        self._node_joiner = node_joiner
+        self._layout = layout
+        self._pace = pace
         self.infrastructure_name = f"lab-{layout.identity[:5]}"
         self.platform, self.topology = "AWS", "HighlyAvailable"
         self._states: dict[str, _MachineState] = {}
@@ -67,7 +65,7 @@ class SimulatedMachineApi:
             name = f"{self.infrastructure_name}-master-{number}"
             spec = {**self._build_spec(number), "providerID": _make_provider_id(node.name)}
             self._store.create(MACHINES, self.build_machine(name, spec))
-            self._states[name] = _MachineState(0.0, node.name)
+            self._states[name] = _MachineState(created_at=0.0, node=node.name)
 
     def delete_all_machines(self) -> None:
         """Delete all machines, as if the cluster had been installed on hosts that were created by hand."""
@@ -83,17 +81,16 @@ class SimulatedMachineApi:
 
     def build_host(self, name: str) -> LabHost:
         """Create a host as a technician would. Raises NotAllowed, for example for an invalid name."""
-        number = re.fullmatch(r"masternode([1-9][0-9]?)", name)
-        if number is None:
+        name_match = re.fullmatch(r"masternode([1-9][0-9]?)", name)
+        if name_match is None:
             raise NotAllowed(f"{name!r} is not a valid name for a lab node.", "For example: masternode4")
-        address_source, self._next_address_source = self._next_address_source, None
-        former_node = self._nodes_by_name.get(address_source if address_source is not None else name)
-        node = paths.make_numbered_node(
-            self._layout.directory,
-            int(number[1]),
-            former_node.ports if former_node else None,
-            self._layout.release,
-        )
+        number = int(name_match[1])
+        # Unless set_next_address chose otherwise, reuse the address of a former host with the same name.
+        address_source = name if self._next_address_source is None else self._next_address_source
+        self._next_address_source = None
+        former_node = self._nodes_by_name.get(address_source)
+        ports = former_node.ports if former_node else None
+        node = paths.make_numbered_node(self._layout.directory, number, ports, self._layout.release)
         host = self._fleet.build_host(node)
         self._nodes_by_name[name] = node
         return host
@@ -186,6 +183,7 @@ class SimulatedMachineApi:
             self._store.create(MACHINES, self.build_machine(*replacement))
 
     def _reconcile_machine(self, machine: Document) -> None:
+        """Take the next step for a Machine: delete it, build its host, or record its provider ID."""
         name = machine["metadata"]["name"]
         state = self._states.get(name)
         if state is None:
@@ -208,12 +206,12 @@ class SimulatedMachineApi:
 
     def _choose_node_name(self, machine_name: str) -> str:
         """Return the node name that matches the machine's number, or the next free one if that is taken."""
-        number = re.search(r"(\d+)$", machine_name)
-        name = f"masternode{int(number[1]) + 1}" if number else ""
+        number_match = re.search(r"(\d+)$", machine_name)
+        # Machines are numbered from 0, and nodes from 1.
+        name = f"masternode{int(number_match[1]) + 1}" if number_match else ""
         host = self._fleet.find(name)
-        taken = name in self._store.list_names(NODES) or (
-            host is not None and host.power is not PowerState.DESTROYED
-        )
+        host_exists = host is not None and host.power is not PowerState.DESTROYED
+        taken = name in self._store.list_names(NODES) or host_exists
         # An old Machine may still hold the name. Deleting it would also remove the host and Node of that
         # name.
         claimed = any(other.node == name for other in self._states.values())
@@ -223,6 +221,7 @@ class SimulatedMachineApi:
         return f"masternode{max(numbers) + 1}"
 
     def _reconcile_deletion(self, machine: Document, state: _MachineState) -> None:
+        """Remove a deleted Machine with its host and Node after a delay, unless it has a preDrain hook."""
         name = machine["metadata"]["name"]
         if machine["spec"].get("lifecycleHooks", {}).get("preDrain"):
             return
@@ -265,6 +264,7 @@ def _add_provider_id(machine: Document, node: str) -> Document:
 
 
 def _make_instance_id(node: str) -> str:
+    """Return a made-up AWS instance ID that is always the same for this node."""
     return f"i-0{sum(node.encode()) * 2654435761 % 2**32:08x}"
 
 

@@ -50,6 +50,7 @@ class NodeJoiner:
             host.is_new_install = False
 
     def _advance_host(self, host: LabHost) -> None:
+        """Take a kubelet's next step: request a certificate, get it once approved, or start using it."""
         name = host.node.name
         pending = self._pending.get(name)
         if pending is None or pending.host is not host:
@@ -74,9 +75,14 @@ class NodeJoiner:
         )
 
     def _accept_certificate(self, host: LabHost) -> None:
+        """Start using an issued certificate.
+
+        With the client certificate, which comes first, the kubelet registers and requests its serving
+        certificate.
+        """
         if host.registered:
             if host.is_new_install:
-                return
+                return  # it found the Node of a former host, so it never becomes Ready
             host.serving = True
             del self._pending[host.node.name]
         else:

@@ -24,7 +24,9 @@ def record_revisions(fleet: Fleet, monitor: LabMemberMonitor, stopping: threadin
 
 
 def _write_revision_files(fleet: Fleet, monitor: LabMemberMonitor) -> None:
-    raft_indexes, cluster_id = {}, ""
+    """Collect the raft indexes of the healthy members, and write them on each host that runs etcd-rev."""
+    raft_indexes: dict[str, int] = {}
+    cluster_id = ""
     for host in fleet.hosts:
         if monitor.is_healthy(host.node.name):
             status = monitor.post(host.node.name, "/v3/maintenance/status", {})

@@ -41,7 +41,8 @@ class RolloutStatus:
         return "; ".join(parts)
 
     def to_fields(self) -> Document:
-        targets = dict([self.target] if self.target else [])
+        """Return this status as the fields of an operator's resource."""
+        targets = dict([self.target]) if self.target else {}  # revision by node name
         return {
             "latestAvailableRevision": self.latest,
             "nodeStatuses": [
@@ -70,8 +71,11 @@ def choose_next_node(status: RolloutStatus, nodes: Sequence[NodeState]) -> NodeS
     """Return the outdated node in the worst state. It may be down, in which case the rollout waits for it."""
 
     def rank(state: NodeState) -> tuple[bool, bool, bool, int]:
-        current = status.current[state.name]
-        return state.pod_revision is not None, state.pod_ready, state.pod_revision == current, current
+        # False sorts first, so the order is: no pod, not ready, unexpected revision, oldest revision.
+        current_revision = status.current[state.name]
+        has_pod = state.pod_revision is not None
+        runs_current_revision = state.pod_revision == current_revision
+        return has_pod, state.pod_ready, runs_current_revision, current_revision
 
     outdated = [state for state in nodes if status.current[state.name] != status.latest]
     return min(outdated, key=rank, default=None)
@@ -93,7 +97,9 @@ class SimulatedRollout:
     """
 
     def __init__(self, pods: StaticPods, pace: LabDelays, clock: Clock) -> None:
-        self._pods, self._pace, self._clock = pods, pace, clock
+        self._pods = pods
+        self._pace = pace
+        self._clock = clock
         self._changed_at: float | None = None
         self._installer: _Installer | None = None
         self._installed: set[tuple[LabNode, str]] = set()
@@ -111,8 +117,9 @@ class SimulatedRollout:
         return self._advance_installation(status, nodes)
 
     def finish_installer(self) -> None:
-        """Let a running installer write its manifest once it is due. It needs neither the operator nor the
-        API.
+        """Let a running installer write its manifest once it is due.
+
+        This works even while the operator or the API is down.
         """
         installer = self._installer
         if installer is None or self._clock() - installer.started < self._pace.install:
@@ -122,12 +129,18 @@ class SimulatedRollout:
         self._installed.add((installer.node, installer.revision_uid))
 
     def _sync_node_list(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
+        """Add new nodes to the status at revision 0, and drop the nodes that are gone."""
         current = {state.name: status.current.get(state.name, 0) for state in nodes}
         self._installed = {(node, uid) for node, uid in self._installed if node.name in current}
-        target = status.target if status.target and status.target[0] in current else None
+        target = status.target
+        if target is not None:
+            target_name, _ = target
+            if target_name not in current:
+                target = None
         return replace(status, current=current, target=target)
 
     def _make_revision(self, status: RolloutStatus, inputs: Document, blocked: bool) -> RolloutStatus:
+        """Create a new revision once the inputs have differed from the latest one for the settle delay."""
         if inputs == status.inputs or blocked:
             self._changed_at = None
             return status
@@ -139,18 +152,22 @@ class SimulatedRollout:
         return replace(status, latest=status.latest + 1, inputs=inputs, uid=str(uuid.uuid4()))
 
     def _advance_installation(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
+        """Take the next step of the rollout: choose a node, start its installer, or mark it as updated."""
         if self._installer is not None:
             return status
         if status.target is None:
             next_node = choose_next_node(status, nodes)
-            return replace(status, target=(next_node.name, status.latest)) if next_node else status
+            if next_node is None:
+                return status
+            return replace(status, target=(next_node.name, status.latest))
         name, revision = status.target
         if revision != status.latest:
             return replace(status, target=(name, status.latest))
         state = next(state for state in nodes if state.name == name)
         if (state.node, status.uid) not in self._installed:
             # A revision that is older than the node has neither its name nor its certificates.
-            if name in status.inputs.get("nodes", [name]) and self._pods.start_installer(state.node):
+            revision_covers_node = "nodes" not in status.inputs or name in status.inputs["nodes"]
+            if revision_covers_node and self._pods.start_installer(state.node):
                 all_nodes = tuple(other.node for other in nodes)
                 self._installer = _Installer(state.node, revision, status.uid, all_nodes, self._clock())
             return status

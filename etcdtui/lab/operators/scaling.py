@@ -44,11 +44,13 @@ class MemberScaler:
             )
 
     def _promote(self, members: Sequence[LabMember], learner: LabMember) -> str:
+        """Try to promote a learner. Return an error message, or an empty string."""
         error = self._send_member_request(members, "promote", {"ID": str(int(learner.id, 16))})
         # A learner that is still catching up is not an error.
         return "" if "in sync with leader" in error else error
 
     def _send_member_request(self, members: Sequence[LabMember], verb: str, body: dict[str, object]) -> str:
+        """Send a membership request through a healthy member. Return an error message, or an empty string."""
         healthy = next(filter(self._etcd.is_member_healthy, members), None)
         try:
             if healthy is None:

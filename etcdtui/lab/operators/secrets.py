@@ -64,16 +64,15 @@ class CertificateSecrets:
     def get_certificates(self, node: LabNode) -> dict[str, CertificatePair]:
         """Return the certificates that an installer writes on the node, by kind."""
         data = self._read_all_certs()
-        return {
-            kind: CertificatePair(
-                *(
-                    base64.b64decode(data[f"{_make_secret_name(kind, node)}.{suffix}"])
-                    for suffix in ("crt", "key")
+        certificates = {}
+        for kind in CERTIFICATE_KINDS:
+            name = _make_secret_name(kind, node)
+            if f"{name}.crt" in data:
+                certificates[kind] = CertificatePair(
+                    certificate=base64.b64decode(data[f"{name}.crt"]),
+                    key=base64.b64decode(data[f"{name}.key"]),
                 )
-            )
-            for kind in CERTIFICATE_KINDS
-            if f"{_make_secret_name(kind, node)}.crt" in data
-        }
+        return certificates
 
     def summarize_all_certs(self) -> tuple[list[str], str]:
         """Return the names of the nodes in ``etcd-all-certs``, and a digest of its content."""
@@ -91,11 +90,13 @@ class CertificateSigner:
     """Issues missing certificates. During a rollout it does so only if a node was added or removed."""
 
     def __init__(self, certificate_secrets: CertificateSecrets, pace: LabDelays, clock: Clock) -> None:
-        self._certificate_secrets, self._pace, self._clock = certificate_secrets, pace, clock
+        self._certificate_secrets = certificate_secrets
+        self._pace = pace
+        self._clock = clock
         self._due_at: float | None = None
 
     def step(self, nodes: Sequence[LabNode], *, rollout_done: bool) -> None:
-        """Issue one Secret at a time.
+        """Issue the missing Secrets, one per signing delay.
 
         After the last one, update ``etcd-all-certs``, which causes a new revision.
         """
@@ -109,7 +110,8 @@ class CertificateSigner:
                 self._due_at = self._clock() + self._pace.sign
         elif self._clock() >= self._due_at:
             if missing:
-                self._certificate_secrets.issue_secret(*missing[0])
+                node, kind = missing[0]
+                self._certificate_secrets.issue_secret(node, kind)
                 self._due_at = self._clock() + self._pace.sign
             else:
                 self._certificate_secrets.update_all_certs(nodes)
