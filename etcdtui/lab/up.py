@@ -165,8 +165,11 @@ _LAB_ENTRIES = (
 def _clean_up_stale_lab(directory: Path) -> None:
     """Remove the files that an earlier lab left in the directory."""
     pid = int(control.read_lab_file(directory).get("pid", 0))
-    with contextlib.suppress(EtcdTuiError):
+    try:
         control.send_action(directory, "status", timeout=5)
+    except EtcdTuiError:
+        pass  # Nothing answers, so the lab is stale.
+    else:
         raise NotAllowed(
             f"A lab is running in {directory} (process {pid}).", "Stop it, or use another directory."
         )
