@@ -19,8 +19,8 @@ def check_server_url(store_name: str, url: str, kind: str, example: str, *, plai
     try:
         parts = urlsplit(url)
         display_url = repr(parts._replace(netloc=parts.hostname or "").geturl())
-        is_invalid = parts.scheme not in ("http", "https") or not parts.hostname or bool(parts.query)
-        is_invalid = is_invalid or parts.username is not None or parts.port == 0
+        has_server = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+        is_invalid = not has_server or bool(parts.query) or parts.username is not None
     except ValueError:
         pass  # an unclosed bracket, or an invalid port
     if is_invalid:
