@@ -60,7 +60,7 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
     """Read the platform's state from the API.
 
     ``get_list`` returns the items of a list for a path and an optional query, ``get`` one
-    object. Parts that fail are listed in ``missing``. Raises if the API does not respond to
+    object. Parts that fail are listed in ``unreadable_parts``. Raises if the API does not respond to
     the first part, or if all parts fail.
     """
     failures: list[EtcdTuiError] = []
@@ -81,6 +81,7 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
             return None
 
     etcd = read_part("The etcd operator's conditions", lambda: dict_at(get(ETCD_PATH))) or {}
+    etcd_error = failures[0] if failures else None
     conditions = parse_conditions(etcd)
     nodes_by_role = read_part("The nodes", lambda: _split_nodes_by_role(get_list(NODES_PATH)))
     nodes, other_nodes = nodes_by_role or ((), ())
@@ -99,6 +100,8 @@ def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
     latest = count_at(etcd, "status", "latestAvailableRevision")
     behind, installing = _parse_node_statuses(etcd, latest)
     voters, voters_error = _read_revision_voters(get, latest) if latest else (None, "")
+    if etcd_error is not None and not isinstance(etcd_error, NotFound):
+        voters_error = f"The etcd operator's status could not be read ({_describe_read_error(etcd_error)})"
     lease_renewed = None
     if latest:
         lease = _get_optional(get, operator_activity.LEASE_PATH)
@@ -149,7 +152,7 @@ def _read_revision_voters(get: Get, revision: int) -> tuple[frozenset[int] | Non
     except NotFound:
         return None, ""
     except EtcdTuiError as exc:
-        return None, f"ConfigMap etcd-endpoints-{revision}: {_describe_read_error(exc)}"
+        return None, f"ConfigMap etcd-endpoints-{revision} could not be read ({_describe_read_error(exc)})"
     return operator_activity.parse_voters(endpoints), ""
 
 

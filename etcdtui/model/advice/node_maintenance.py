@@ -377,8 +377,8 @@ def _check_etcd_operator(view: ClusterView, facts: ApiFacts) -> Iterator[Weighte
 
 
 def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReason]:
-    # The ClusterOperator follows the etcd operator's own resource with a delay.
     """Check that no rollout that restarts the control plane is running or pending. Others only warn."""
+    # The ClusterOperator follows the etcd operator's own resource with a delay.
     progressing = [
         operator.name
         for operator in facts.operators
@@ -412,9 +412,10 @@ def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReas
     if not blocking and is_revision_pending(view, facts.revision_voters):
         yield make_blocker("An etcd rollout is pending. Wait until it has finished.", Refusal.ROLLOUT_RUNNING)
     elif not blocking and facts.revision_voters_error:
-        yield make_blocker(
-            f"It is unknown whether an etcd rollout is pending ({facts.revision_voters_error}).",
-            Refusal.NO_API,
+        # This only warns, because a login with the permissions for monitoring cannot read ConfigMaps.
+        yield make_warning(
+            f"It is unknown whether an etcd rollout is pending. {facts.revision_voters_error}. "
+            "If a member was added or removed recently, check again with a login that can read it."
         )
     elif not blocking and not missing:
         yield make_ok_reason("No rollout is running.")

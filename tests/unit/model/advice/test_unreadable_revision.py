@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound, TimedOut
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.sources.readings import Reading
@@ -18,13 +17,18 @@ from tests.views import api
 
 REVISION = 7
 FOLLOWER_ID = 0xA2
+UNKNOWN_ROLLOUT = "unknown whether an etcd rollout is pending"
 NO_ROLLOUT = "No rollout is running."
 
 
-def check_maintenance(config_map: dict[str, Any] | EtcdTuiError, *progressing: str) -> MaintenanceVerdict:
+def check_maintenance(
+    config_map: dict[str, Any] | EtcdTuiError, *progressing: str, etcd_error: EtcdTuiError | None = None
+) -> MaintenanceVerdict:
     """Check a healthy cluster whose API answers the request for the ConfigMap with ``config_map``."""
 
     def get(path: str) -> dict[str, Any]:
+        if path == ETCD_PATH and etcd_error is not None:
+            raise etcd_error
         if path == ETCD_PATH:
             return {"status": {"latestAvailableRevision": REVISION}}
         if path != build_endpoints_path(REVISION):
@@ -50,13 +54,18 @@ def check_maintenance(config_map: dict[str, Any] | EtcdTuiError, *progressing: s
         (EtcdTuiError(""), "etcd-endpoints-7"),
     ],
 )
-def test_unreadable_config_map_blocks_maintenance_as_unknown(error: EtcdTuiError, cause: str) -> None:
+def test_unreadable_config_map_warns_that_a_rollout_may_be_pending(error: EtcdTuiError, cause: str) -> None:
     verdict = check_maintenance(error)
-    (blocker,) = (reason for reason in verdict.reasons if reason.weight is Weight.BLOCKER)
-    assert not verdict.allowed
-    assert blocker.code is Refusal.NO_API
-    assert "unknown whether an etcd rollout is pending" in blocker.message
-    assert cause in blocker.message
+    (warning,) = (text for text in verdict.get_messages(Weight.WARNING) if UNKNOWN_ROLLOUT in text)
+    assert verdict.allowed
+    assert cause in warning
+    assert NO_ROLLOUT not in [reason.message for reason in verdict.reasons]
+
+
+def test_unreadable_operator_status_warns_that_a_rollout_may_be_pending() -> None:
+    verdict = check_maintenance({}, etcd_error=Forbidden("Forbidden.", permission="get etcds"))
+    (warning,) = (text for text in verdict.get_messages(Weight.WARNING) if UNKNOWN_ROLLOUT in text)
+    assert "get etcds" in warning
     assert NO_ROLLOUT not in [reason.message for reason in verdict.reasons]
 
 
