@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Generic, TypeAlias, TypeVar
 
-from etcdtui.errors import EtcdTuiError, InternalError
+from etcdtui.errors import EtcdTuiError, InternalError, TimedOut
 
 log = logging.getLogger(__name__)
 
@@ -101,7 +101,10 @@ def _call_and_catch(activity: str, function: Callable[[], T]) -> Finished[T]:
     try:
         return Value(function())
     except EtcdTuiError as error:
+        log.info("%s failed: %s", activity, error.message)  # Some callers never look at the outcome.
         return Failure(error)
+    except TimeoutError:  # The operating system gave up on a socket or a network share, which is not a bug.
+        return Failure(TimedOut(f"Timed out while {activity}."))
     except BaseException as defect:  # Even SystemExit must not leave the caller waiting.
         log.exception("%s failed", activity)
         return Failure(InternalError(activity, defect))

@@ -43,7 +43,7 @@ def measure_live_space(
 ) -> SpaceUsage:
     """Measure what fills the running cluster's database.
 
-    Raises NotAllowed, Cancelled, LocalFault, and the errors of the connection to etcd.
+    Raises NotAllowed, Cancelled, LocalFileError, and the errors of the connection to etcd.
     """
     fallback_hint = f"Measure a backup instead: {format_cli_command('space BACKUP')}"
     with _open_temporary_snapshot(query_host, view, progress, cancelled, fallback_hint) as path:

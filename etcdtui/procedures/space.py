@@ -36,7 +36,7 @@ class Measurable(Protocol):
 def measure_snapshot_file(path: Path, progress: ReadProgress) -> SpaceUsage:
     """Verify a snapshot, because a damaged one gives wrong numbers, and then measure it.
 
-    Raises NotAllowed, Damaged, Unreadable, Cancelled.
+    Raises NotAllowed, DamagedDatabase, UnreadableDatabase, Cancelled.
     """
     verification = verify_snapshot(
         path,

@@ -37,9 +37,9 @@ class EtcdctlFailed(CommandFailed):
         elif result.ok:
             self.reason = "it returned no result"
         else:
-            self.reason = result.reason
+            self.reason = result.reason.removeprefix("Error: ")
         super().__init__(
-            f"etcdctl on {host} failed to {action}: {self.reason}.",
+            f"etcdctl on {host} failed to {action} ({self.reason}).",
             self.cause.hint if self.cause else "",
             argv=result.argv,
             status=result.status,

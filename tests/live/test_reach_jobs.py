@@ -242,7 +242,7 @@ def test_a_record_that_cannot_be_written(runner, job, tmp_path):
 
 def test_a_host_without_a_way_to_detach(tmp_path, job):
     runner = FewTools(tmp_path / "bin")
-    with pytest.raises(CommandFailed, match="neither setsid nor perl nor python3"):
+    with pytest.raises(CommandFailed, match="without setsid, perl or python3"):
         start_job(runner, job("true"), 10)
     assert not (tmp_path / "jobs").exists()
     runner.close()

@@ -121,7 +121,7 @@ def test_free_pages_are_given_back_the_leader_last(cluster: Watched, tmp_path: P
     run = Repairing(cluster, made, Journal(tmp_path / "journal"))
     finished = run.run()
     assert finished.ending is Ending.DONE, finished.message
-    assert "All members vote" in run.done("votes")
+    assert "All members are healthy and have caught up" in run.done("votes")
     after = cluster.healthy()
     assert not any(map(free, after.health.members))
     assert after.health.leader is not None and after.health.leader.member != led

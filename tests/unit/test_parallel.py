@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import socket
 import threading
 from types import SimpleNamespace
@@ -13,7 +14,7 @@ from etcdtui.errors import InternalError, NameNotResolved, Unreachable
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value, call_for_each
 from etcdtui.procedures.doctor.checkup import CheckTask
-from etcdtui.procedures.doctor.results import Topic
+from etcdtui.procedures.doctor.results import DoctorCode, Topic
 from etcdtui.procedures.engine import locks
 from etcdtui.procedures.restore import survey, survey_data
 from etcdtui.remote.ssh import connection
@@ -51,7 +52,7 @@ def test_call_runs_in_a_daemon_thread():
     assert BackgroundCall("testing", lambda: threading.current_thread().daemon).wait() == Value(True)
 
 
-def test_expected_error_is_a_failure_and_is_not_logged(caplog):
+def test_expected_error_is_a_failure_without_a_traceback(caplog):
     error = Unreachable("m1 is gone.")
     assert BackgroundCall("testing", Mock(side_effect=error)).wait() == Failure(error)
     assert not caplog.records
@@ -61,7 +62,7 @@ def test_expected_error_is_a_failure_and_is_not_logged(caplog):
     "defect",
     [
         pytest.param(error_type("secret"), marks=pytest.mark.logs_exception(error_type.__name__))
-        for error_type in (KeyError, TimeoutError, SystemExit)
+        for error_type in (KeyError, ValueError, SystemExit)
     ],
     ids=lambda defect: type(defect).__name__,
 )
@@ -129,10 +130,10 @@ def test_data_that_a_defect_kept_from_being_read_may_still_be_intact():
         assert survivor.unreadable and not survivor.has_no_data and "KeyError" in survivor.error
 
 
-@pytest.mark.logs_exception("TimeoutError")
+@pytest.mark.logs_exception("KeyError")
 def test_doctor_raises_the_defect_of_a_check_instead_of_reporting_no_answer():
-    with pytest.raises(TimeoutError):
-        CheckTask(Topic.STORE, Mock(side_effect=TimeoutError)).wait()
+    with pytest.raises(KeyError):
+        CheckTask(Topic.STORE, Mock(side_effect=KeyError)).wait()
 
 
 @pytest.mark.parametrize(
@@ -147,3 +148,11 @@ def test_resolver_that_fails_is_not_reported_as_a_timeout(monkeypatch, raised, e
     monkeypatch.setattr(socket, "getaddrinfo", Mock(side_effect=raised))
     with pytest.raises(expected):
         connection._resolve_addresses(SshTarget("m1", "m1.invalid"), GIVE_UP)
+
+
+def test_timeout_of_the_operating_system_is_no_answer_and_not_a_bug():
+    def time_out():
+        raise OSError(errno.ETIMEDOUT, "Connection timed out")
+
+    (result,) = CheckTask(Topic.API, time_out).wait()
+    assert result.code is DoctorCode.NO_ANSWER

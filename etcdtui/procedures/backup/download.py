@@ -53,12 +53,13 @@ class DownloadRecord:
     just_taken: bool
 
     def save(self, directory: Path) -> None:
-        """Write the record into ``directory``. Raises LocalFault."""
+        """Write the record into ``directory``. Raises LocalFileError."""
         write_file_atomically(directory / DOWNLOAD_RECORD_FILE, json.dumps(asdict(self)).encode())
 
     @classmethod
     def load(cls, directory: Path) -> DownloadRecord | None:
-        """Read the record in ``directory``, or return None if there is no valid one. Raises LocalFault."""
+        """Read the record in ``directory``, or return None if there is no valid one. Raises
+        LocalFileError."""
         path = directory / DOWNLOAD_RECORD_FILE
         if not path.exists():
             return None

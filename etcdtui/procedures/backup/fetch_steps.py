@@ -332,7 +332,7 @@ def _count_missing_bytes(directory: Path, stored_file: _StoredFile) -> int:
 
 
 def _read_saved_manifest(directory: Path) -> Manifest | None:
-    """Return the store's manifest as saved by an earlier download, or None. Raises LocalFault."""
+    """Return the store's manifest as saved by an earlier download, or None. Raises LocalFileError."""
     with suppress(BadManifest):  # an invalid one will be downloaded again
         return manifests.read_manifest(directory / FETCHED_MANIFEST_FILE)
     return None

@@ -27,7 +27,7 @@ def write_first_manifest(
     """Write the manifest after a successful verification.
 
     From then on, the backup counts as verified, or as belonging to another cluster. Return the identity check
-    if it failed, and otherwise a check that reports the new manifest. Raises NotAllowed, LocalFault.
+    if it failed, and otherwise a check that reports the new manifest. Raises NotAllowed, LocalFileError.
     """
     backup = copy.file_set
     directory = Path(backup.directory)

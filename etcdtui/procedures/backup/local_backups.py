@@ -143,7 +143,8 @@ def require_local_snapshot(backup: Backup) -> Path:
 
 
 def summarise_backup(backup: Backup, progress: ReadProgress) -> ContentSummary:
-    """Summarise the live keys of a backup. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
+    """Summarise the live keys of a backup. Raises NotAllowed, DamagedDatabase, UnreadableDatabase,
+    Cancelled."""
     with _open_backup(backup, progress, SUMMARY_PASSES) as snapshot:
         return snapshot.summarize()
 
@@ -151,14 +152,15 @@ def summarise_backup(backup: Backup, progress: ReadProgress) -> ContentSummary:
 def summarise_snapshot(path: Path, progress: Callable[[int, int], None]) -> ContentSummary:
     """Summarise the live keys of a verified snapshot.
 
-    ``progress`` receives the number of pages read and the total. Raises Damaged, Unreadable.
+    ``progress`` receives the number of pages read and the total. Raises DamagedDatabase, UnreadableDatabase.
     """
     with _open_with_progress(path, SUMMARY_PASSES, progress, is_stopped=lambda: False) as snapshot:
         return snapshot.summarize()
 
 
 def read_cluster_version(snapshot: Path) -> ClusterVersion:
-    """Read the OpenShift ClusterVersion from a snapshot without verifying it. Raises Damaged, Unreadable."""
+    """Read the OpenShift ClusterVersion from a snapshot without verifying it. Raises DamagedDatabase,
+    UnreadableDatabase."""
     with SnapshotReader(snapshot) as database:
         stored = database.read_newest_value(cluster_version.CLUSTER_VERSION_KEY)
     _, bytes_fields = parse_key_value(stored)
@@ -168,7 +170,7 @@ def read_cluster_version(snapshot: Path) -> ClusterVersion:
 def reverify_backup(
     backup: Backup, progress: ReadProgress, view: ClusterView | None = None
 ) -> Reverification:
-    """Verify both local files completely. Raises NotAllowed, Unreadable, Cancelled, LocalFault.
+    """Verify both local files completely. Raises NotAllowed, UnreadableDatabase, Cancelled, LocalFileError.
 
     If they are damaged, their manifest is renamed, so that this copy no longer counts as verified. If they
     are intact and have no manifest, one is written, provided that ``view`` is given.
@@ -218,7 +220,8 @@ def rehearse_local_backup(backup: Backup, progress: ReadProgress) -> RehearsalRe
 
 
 def compare_backups(before: Backup, after: Backup, progress: ReadProgress) -> Differences:
-    """Return the differences between two local backups. Raises NotAllowed, Damaged, Unreadable, Cancelled."""
+    """Return the differences between two local backups. Raises NotAllowed, DamagedDatabase,
+    UnreadableDatabase, Cancelled."""
     with (
         _open_backup(before, progress, SNAPSHOT_PASSES) as old,
         _open_backup(after, progress, SNAPSHOT_PASSES) as new,

@@ -154,7 +154,7 @@ def correct_stored_manifest(snapshot: Path, verification: SnapshotVerification) 
 def invalidate_manifest(path: Path) -> str:
     """Rename a manifest that turned out to be wrong, so that the copy no longer counts as verified.
 
-    Return a message that says so, or "" if there is no manifest. Raises LocalFault.
+    Return a message that says so, or "" if there is no manifest. Raises LocalFileError.
     """
     renamed_path = path.with_name(f"{path.name}.refuted")
     with lock_manifest(path), translate_os_errors(f"{path} cannot be renamed"):
@@ -168,19 +168,19 @@ def invalidate_manifest(path: Path) -> str:
 def lock_manifest(path: Path) -> AbstractContextManager[None]:
     """Lock the manifest at ``path`` against other etcdtui processes while it is read and rewritten.
 
-    Raises NotAllowed, LocalFault.
+    Raises NotAllowed, LocalFileError.
     """
     snapshot = path.with_name(path.name.removesuffix(MANIFEST_SUFFIX) + ".db")
     return lock_file(snapshot)  # the manifest itself is replaced by every write, so it cannot hold the lock
 
 
 def save_manifest(directory: Path, backup: BackupSet, manifest: Manifest) -> None:
-    """Write the manifest beside the local files, replacing an older one. Raises LocalFault."""
+    """Write the manifest beside the local files, replacing an older one. Raises LocalFileError."""
     write_manifest(directory / format_manifest_name(backup), manifest)
 
 
 def write_manifest(path: Path, manifest: Manifest) -> None:
-    """Write the manifest to ``path`` atomically. Raises LocalFault."""
+    """Write the manifest to ``path`` atomically. Raises LocalFileError."""
     write_file_atomically(path, encode_manifest(manifest))
 
 
@@ -216,7 +216,7 @@ def load_manifest(directory: Path) -> tuple[Path, Manifest]:
 def load_manifest_with_bytes(directory: Path) -> tuple[Path, Manifest, bytes]:
     """Return the path, the parsed manifest and the raw bytes of the manifest in ``directory``.
 
-    Raises NotAllowed unless there is exactly one. Also raises BadManifest and LocalFault.
+    Raises NotAllowed unless there is exactly one. Also raises BadManifest and LocalFileError.
     """
     with translate_os_errors(f"{directory} cannot be read"):
         files = sorted(directory.glob(f"*{MANIFEST_SUFFIX}"))
@@ -235,7 +235,8 @@ def load_manifest_with_bytes(directory: Path) -> tuple[Path, Manifest, bytes]:
 
 
 def read_manifest(path: Path) -> Manifest | None:
-    """Return the manifest at ``path``, or None if there is no such file. Raises BadManifest, LocalFault."""
+    """Return the manifest at ``path``, or None if there is no such file. Raises BadManifest,
+    LocalFileError."""
     with translate_os_errors(f"{path} cannot be read"), suppress(FileNotFoundError), path.open("rb") as file:
         raw = file.read(MAX_MANIFEST_BYTES + 1)  # the extra byte reveals a file that is too large
         return decode_manifest(raw, str(path))

@@ -315,7 +315,7 @@ def _make_not_run_result(snapshot: Path, error: EtcdTuiError) -> RehearsalResult
 
 
 def _read_valid_manifest(snapshot: Path) -> Manifest | None:
-    """Return the valid manifest next to the snapshot, if there is one. Raises LocalFault."""
+    """Return the valid manifest next to the snapshot, if there is one. Raises LocalFileError."""
     with suppress(BadManifest):
         manifest = manifests.read_manifest(manifests.get_manifest_path(snapshot))
         return manifest if manifest and manifest.snapshot.name == snapshot.name else None

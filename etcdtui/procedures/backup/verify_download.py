@@ -81,8 +81,8 @@ def verify_downloaded_files(
 ) -> DownloadedBackup:
     """Verify every byte of the files that were downloaded from ``origin``.
 
-    ``digests`` maps each file name to its expected SHA-256. Raises NotAllowed, LocalFault, Unreadable,
-    Cancelled.
+    ``digests`` maps each file name to its expected SHA-256. Raises NotAllowed, LocalFileError,
+    UnreadableDatabase, Cancelled.
     """
     with translate_os_errors(f"{directory} cannot be read"):
         backups = group_files_into_sets(

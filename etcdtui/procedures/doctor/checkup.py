@@ -8,7 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.errors import ConfigError, InternalError
+from etcdtui.errors import ConfigError, InternalError, TimedOut
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import assess_cluster_health, is_host_outside_cluster
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -62,6 +62,8 @@ class CheckTask:
         if isinstance(outcome, Timeout):
             return [self._timeout_result]
         if isinstance(outcome, Failure):
+            if isinstance(outcome.error, TimedOut):
+                return [self._timeout_result]
             raise outcome.error.defect if isinstance(outcome.error, InternalError) else outcome.error
         return outcome.value
 

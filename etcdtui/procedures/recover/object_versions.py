@@ -18,7 +18,7 @@ from etcdtui.procedures.recover.object_bodies import make_object_ref
 def read_stored_object(backup: Backup, key: str, progress: ReadProgress) -> StoredObject | None:
     """Return the object from the backup, or None if the backup does not have it.
 
-    Raises NotAllowed, Damaged, Unreadable or Cancelled.
+    Raises NotAllowed, DamagedDatabase, UnreadableDatabase or Cancelled.
     """
     wanted_name = parse_object_name(key)
     for stored in _read_backup_objects(backup, lambda name: name == wanted_name, progress):
@@ -43,7 +43,7 @@ def find_object_of_same_kind(backup: Backup, key: str, progress: ReadProgress) -
 def read_live_object(api: KubernetesApi, key: str, example: dict[str, Any]) -> dict[str, Any] | None:
     """Return the object from the cluster, or None if it does not exist.
 
-    ``example`` is an object of the same kind. Raises the same errors as ``Api.get``.
+    ``example`` is an object of the same kind. Raises the same errors as ``ApiClient.get``.
     """
     name = parse_object_name(key)
     live = LiveObjects(api)

@@ -43,7 +43,7 @@ def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> Che
             f"The manifest is on {decision.host}, but the kubelet is not running etcd. To see why, run this "
             "on the host: sudo journalctl -u kubelet",
         )
-    return CheckResult(False, f"The cause has changed: {diagnosis.one_line_text} Plan the repair again.")
+    return CheckResult(False, f"The cause has changed, so plan the repair again. {diagnosis.one_line_text}")
 
 
 def make_no_disturbance_check(decision: RepairDecision) -> Check:

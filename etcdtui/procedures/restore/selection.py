@@ -197,7 +197,9 @@ def _describe_other_cluster(manifest: Manifest, view: ClusterView) -> str:
     if backup_cluster.is_different_cluster(current_cluster):
         return f"{backup_cluster}; {view.name} has the ID {current_cluster.cluster_id}"
     member_names = join_with_and([member.label for member in manifest.members])
-    return join_with_and([manifest.cluster, f"members {member_names}"])
+    if not manifest.cluster:
+        return f"with the members {member_names}"
+    return f"{manifest.cluster}, with the members {member_names}"
 
 
 def _advise_if_reinstalled(view: ClusterView) -> str:

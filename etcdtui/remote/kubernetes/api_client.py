@@ -216,8 +216,9 @@ class ApiClient:
     ) -> dict[str, Any]:
         """Create an object in the collection at ``path`` and return it. A dry run is server-side.
 
-        Like every write, this raises the errors of ``get``, AlreadyExists, Conflict and Invalid. It raises
-        WriteUnconfirmed if the request was sent but the response was lost, and NotAllowed in read-only mode.
+        Like every write, this raises the errors of ``get``, AlreadyExists, Conflict and InvalidObject. It
+        raises WriteUnconfirmed if the request was sent but the response was lost, and NotAllowed in read-only
+        mode.
         """
         return self._write("POST", ApiRequest("create", path, timeout, body, dry_run))
 

@@ -179,7 +179,7 @@ def test_an_approval_is_the_whole_object_and_leaves_the_old_one_alone() -> None:
             "type": "Approved",
             "status": "True",
             "reason": "EtcdtuiApprove",
-            "message": "Looked at and approved by jane@laptop with etcdtui.",
+            "message": "Reviewed and approved by jane@laptop with etcdtui.",
             "lastUpdateTime": "2025-11-24T16:00:00Z",
         }
     ]

@@ -67,7 +67,7 @@ def test_error_of_the_runner_passes_through_unchanged():
     ("stderr", "reason", "fault"),
     [
         ("etcdserver: no leader\nError: context deadline exceeded", "it has no leader", Fault.NO_LEADER),
-        ("Welcome\nError: database space exceeded.", "Error: database space exceeded", None),
+        ("Welcome\nError: database space exceeded.", "database space exceeded", None),
         ("", "exit code 3", None),
     ],
     ids=["known cause", "last line", "no output"],
@@ -76,7 +76,7 @@ def test_failure_names_the_host_the_action_and_the_reason(stderr, reason, fault)
     with pytest.raises(EtcdctlFailed) as raised:
         make_client(3, stderr=stderr).run("write the test key", ("etcdctl",))
     error = raised.value
-    assert error.message == f"etcdctl on m1 failed to write the test key: {reason}."
+    assert error.message == f"etcdctl on m1 failed to write the test key ({reason})."
     assert (error.status, error.cause and error.cause.fault) == (3, fault)
     assert not error.is_revision_compacted
 

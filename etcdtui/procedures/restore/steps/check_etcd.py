@@ -106,7 +106,7 @@ def read_single_member_status(
     try:
         status = etcdctl.read_status(url)
     except EtcdctlFailed as error:
-        return CheckResult(False, f"etcd on {host} has no leader yet. {error.message}")
+        return CheckResult(False, f"etcd on {host} is not responding yet. {error.message}")
     if not status.is_leader:
         return CheckResult(False, f"etcd on {host} has no leader yet.")
     return status

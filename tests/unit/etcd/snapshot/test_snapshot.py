@@ -125,7 +125,7 @@ def test_digest(path: Path, version: str) -> None:
     path.write_bytes(good[:-32])
     said = failures(verify_snapshot(path))
     assert said["length"] == "The last 32 bytes, the digest, are missing."
-    assert said["digest"].startswith("There is no sha256 after the database")
+    assert said["digest"].startswith("The sha256 at the end of the snapshot is missing")
 
 
 def test_length(path: Path, version: str) -> None:

@@ -205,7 +205,7 @@ class TestReading:
         (journal.directory / "notes.txt").write_text("x")
         (journal.directory / "folder.jsonl").mkdir()
         assert [r.id for r in journal.list_runs()] == ["test-1"]
-        with pytest.raises(JournalError, match="is not the record of a procedure"):
+        with pytest.raises(JournalError, match="is not a valid journal file"):
             journal.read_run("other")
 
     def test_newest_first_and_by_cluster(self, journal: Journal) -> None:

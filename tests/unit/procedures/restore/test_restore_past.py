@@ -101,7 +101,7 @@ def test_a_backup_with_a_higher_revision_than_the_present_data_loses_no_negative
     ("said", "words"),
     [
         ([], "stayed silent for 3 s"),
-        ([ADDED, ADDED], "was told of changes, and not to list again"),
+        ([ADDED, ADDED], "received changes instead of 410 Gone"),
         ([BROKEN], "was answered with an error (500: etcdserver: no leader)"),
     ],
 )
