@@ -160,7 +160,7 @@ def _recommend_smaller_repair(diagnosis: DiagnosisReport, quorum_after: str) -> 
     command = ManualCommand(diagnosis.command, diagnosis.host) if diagnosis.command else None
     if diagnosis.is_repairable:
         key = f"F on {diagnosis.name}"
-        message = f"{diagnosis.summary}. {key}: {diagnosis.step[:1].lower()}{diagnosis.step[1:]}."
+        message = f"{diagnosis.summary}. Press {key} to {diagnosis.step[:1].lower()}{diagnosis.step[1:]}."
         warning = f"{diagnosis.summary}. {diagnosis.step}: press Esc, then {key}."
     else:
         message = warning = f"{diagnosis.summary}. {diagnosis.step}."

@@ -154,9 +154,9 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
 def _advise_verification(backup: Backup) -> str:
     """Return advice on how to verify the backup, depending on where its files are."""
     if backup.find_copy(LOCAL_MACHINE) is not None:
-        return f"Verify it: {choose_wording('d, then v', format_cli_command('verify', backup.stamp))}."
+        return f"Verify it: {choose_wording('press d, then v', format_cli_command('verify', backup.stamp))}."
     if any(copy.location.is_host for copy in backup.copies):
-        return f"Download it, which verifies it: {format_key_hint('d, then b', ':backups')}."
+        return f"Download it, which verifies it: {format_key_hint('press d, then b', ':backups')}."
     return "Choose another backup."
 
 

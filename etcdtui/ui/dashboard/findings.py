@@ -62,5 +62,5 @@ def render_worst_finding(findings: Sequence[Finding]) -> Line:
         return ()
     symbol, role = SEVERITY_SYMBOLS[findings[0].severity]
     more_count = sum(1 for finding in findings[1:] if finding.severity is findings[0].severity)
-    more_hint = f"  +{more_count} more (press 4)" if more_count else ""
+    more_hint = f"  +{more_count} (press 4)" if more_count else ""
     return (f"{symbol} ", role), (sanitize(findings[0].summary, 200), Role.PLAIN), (more_hint, Role.MUTED)

@@ -80,7 +80,7 @@ def render_conclusion(
         return paragraphs
     step_line: Line = (("  → ", Role.KEY), (sanitize(diagnosis.step, 1000), Role.PLAIN))
     if key is not None and not read_only:
-        step_line += (("  Press ", Role.MUTED), (key.key, Role.KEY), (" for the plan.", Role.MUTED))
+        step_line += ((" (press ", Role.MUTED), (key.key, Role.KEY), (")", Role.MUTED))
     elif key is not None and not diagnosis.command:
         step_line += (("  See ", Role.MUTED), (f":help {key.page}", Role.KEY))
     paragraphs.append(Paragraph(step_line, 4))

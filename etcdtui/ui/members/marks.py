@@ -153,7 +153,7 @@ def _render_full_verdict(mark: Mark, width: int) -> list[Line]:
         spans += [
             ("  Press ", Role.MUTED),
             ("X", Role.KEY),
-            (f" to plan its {operation}{anyway}.", Role.MUTED),
+            (f" to plan {operation}{anyway}.", Role.MUTED),
         ]
     return wrap_line(tuple(spans), width, 4)
 

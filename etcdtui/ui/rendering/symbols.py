@@ -69,7 +69,7 @@ def describe_member_state(row: MemberHealth, now: float) -> str:
 
 
 def describe_query_host(view: ClusterView) -> str:
-    """Describe how the members are queried, as in "via masternode1, 2 of 3 by etcdctl".
+    """Describe how the members are queried, as in "via masternode1, 2 of 3 using etcdctl".
 
     Return an empty string if there is no query host.
     """
@@ -85,7 +85,7 @@ def describe_query_host(view: ClusterView) -> str:
     )
     reach_note = "" if reach is AccessMethod.SSH else f" · {reach.label}"
     return f"via {short_labels.get(host, host)}{reach_note}" + (
-        f",{share} by etcdctl" if etcdctl_count else ""
+        f",{share} using etcdctl" if etcdctl_count else ""
     )
 
 

@@ -182,7 +182,7 @@ def format_restorability_cell(backup_offer: BackupOption) -> Span:
     """Return a label that says whether the backup can be restored."""
     if backup_offer.refusal is not None:
         text, role = format_backup_status(backup_offer.backup, not backup_offer.gap.comparable)
-        return ("✗ not usable", Role.WARN) if role is Role.GOOD else (text, role)
+        return ("✗ not local", Role.WARN) if role is Role.GOOD else (text, role)
     if backup_offer.proposed:
         return "✓ proposed", Role.GOOD
     return ("▲ needs confirmation", Role.WARN) if backup_offer.risks else ("✓ verified", Role.GOOD)
