@@ -1,6 +1,7 @@
-"""Makes the pictures of the README from a real lab: ``python screenshots/make.py [FOLDER]``.
+"""Make the screenshots of the README from a real lab: ``python screenshots/make.py [DIRECTORY]``.
 
-The program runs as in the demo, without a terminal; what it shows is saved as SVG. It wants a quiet machine.
+The program runs as in the demo, without a terminal, and its screen is saved as SVG. Run it on an idle
+machine.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ PATIENCE = 180.0
 
 
 class Camera:
-    """One run of the program in front of the lab, and a folder for the pictures."""
+    """Drives the program against the lab, and saves screenshots to a directory."""
 
     def __init__(self, lab: Lab, app: EtcdTui, pilot: Pilot[None], folder: Path) -> None:
         self.lab, self.app, self.pilot, self.folder = lab, app, pilot, folder
@@ -41,21 +42,21 @@ class Camera:
         while not true():
             if time.monotonic() > end:
                 self.take("stuck")
-                raise SystemExit("The screen did not come to the state to be shown: see stuck.svg.")
+                raise SystemExit("The screen did not reach the expected state. See stuck.svg.")
             await self.pilot.pause(0.2)
 
     async def press(self, *keys: str) -> None:
-        """Slowly, for a new page ignores what is typed at once."""
+        """Press the keys slowly, because a new page ignores keys for a moment."""
         for key in keys:
             await self.pilot.pause(1.5)
             await self.pilot.press(key)
 
     def take(self, name: str) -> None:
         svg = self.app.export_screenshot(title="etcdtui")
-        # The font is a browser's own monospace: a README may not load one from elsewhere.
+        # Use the browser's own monospace font, because a README may not load fonts from elsewhere.
         svg = re.sub(r"@font-face\s*{[^}]*}", "", svg)
         svg = svg.replace("<svg ", '<svg xml:space="preserve" ', 1)  # else some viewers drop leading blanks
-        # Paths as they are on a real host, where no folder of a lab stands before them.
+        # Strip the lab's directory, so that paths look as they do on a real host.
         root = rf"{re.escape(str(self.lab.directory))}/nodes/[\w-]+"
         svg = re.sub(rf'textLength="[^"]*" ([^>]*>[^<]*?){root}', r"\1", svg)
         (self.folder / f"{name}.svg").write_text(svg, encoding="utf-8")
@@ -68,14 +69,14 @@ def is_calm(app: EtcdTui) -> bool:
 
 
 def find_gate(app: EtcdTui) -> GateKind | None:
-    """What the running procedure waits for."""
+    """Return the kind of gate that the running procedure is waiting at."""
     run = app.controller.run
     steps = run.procedure.steps if run else ()
     return next((s.gate.kind for s in steps if run and run.records[s.key].state is StepState.WAITING), None)
 
 
 async def play(camera: Camera) -> None:
-    """A healthy cluster; a member with damaged data, and its replacement; a second one, and the restore."""
+    """Capture a healthy cluster, the replacement of a damaged member, and a restore after quorum is lost."""
     app, pause = camera.app, camera.pilot.pause
     await pause(HISTORY)
     await camera.wait_for(
@@ -114,7 +115,7 @@ async def play(camera: Camera) -> None:
 
 
 async def show(lab: Lab, folder: Path) -> None:
-    """Run the program in front of the lab."""
+    """Run the program against the lab, and take the screenshots."""
     state, configured = lab.directory / "state", clusters.load_config(lab.config).get_cluster(None)
     with Demo(lab, configured, state) as demo:
         cluster = Cluster(configured, state)
@@ -129,7 +130,7 @@ def main() -> None:
     folder.mkdir(parents=True, exist_ok=True)
     with Lab(on_progress=print) as lab:
         asyncio.run(show(lab, folder))
-    print(f"The pictures are in {folder}.")
+    print(f"The screenshots are in {folder}.")
 
 
 if __name__ == "__main__":

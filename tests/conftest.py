@@ -27,10 +27,10 @@ settings.register_profile(
 )
 settings.load_profile("any machine")
 
-# Hundreds of tests start the program: it is compiled once, whatever the surroundings say.
+# Hundreds of tests start the program, so cache its bytecode whatever the environment asks for.
 sys.dont_write_bytecode = False
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-# No test cuts the power, and procedures want each line of their record on the disk.
+# Procedures sync every line of their journal, which is slow, and no test cuts the power.
 os.fsync = lambda descriptor: None
 # Drawing makes many short-lived objects: by default the collector takes an eighth of a screen test's time.
 gc.set_threshold(50_000)
@@ -72,7 +72,7 @@ class LabsBesideOthers(LoadFileScheduling):
 
 @functools.cache
 def _has_labs(name: str) -> bool:
-    """By the file's text, because the process that schedules imports no test."""
+    """Decide from the file's text, because the scheduling process imports no tests."""
     return "/live/" in name and "tests.live.labs" in (Path(__file__).parents[1] / name).read_text()
 
 
@@ -91,7 +91,7 @@ def pytest_collection_finish() -> None:
 
 @pytest.fixture(scope="session")
 def one_boto() -> Iterator[None]:
-    """Its clients share what they read of S3: each would parse some megabytes of its own."""
+    """Let all boto clients share the S3 service description, which takes megabytes to parse."""
     session = pytest.importorskip("botocore.session")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(session, "create_loader", functools.cache(session.create_loader))

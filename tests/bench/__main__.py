@@ -1,4 +1,4 @@
-"""``python -m tests.bench [PART …] [--quick] [--keep FOLDER]``: measure, print, end with 0."""
+"""Run the benchmarks and print the results. The exit code is 0 even if a goal is missed."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ PARTS = (*LAB, "api", "ways", "crowd", "transfer", "shelf", "proof", "space", "e
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
-    parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(PARTS)}; all unless told")
-    parser.add_argument("--quick", action="store_true", help="fewer rounds: to see whether it runs")
-    parser.add_argument("--nodes", type=int, default=9, help="members of the crowd")
-    parser.add_argument("--keep", type=Path, metavar="FOLDER", help="where snapshots lie for another proof")
+    parser.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(PARTS)} (default: all)")
+    parser.add_argument("--quick", action="store_true", help="run fewer rounds, as a smoke test")
+    parser.add_argument("--nodes", type=int, default=9, help="number of members for the part 'crowd'")
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the snapshots in DIR for later runs")
     options = parser.parse_args()
     wanted = options.parts or PARTS
     if unknown := set(wanted) - set(PARTS):

@@ -27,7 +27,7 @@ from tests.bench.transfer import STUCK, python, rates, snapshot, turns
 
 HOST = "masternode1"
 SIZE = 256 << 20  # bytes
-VERDICT, FASTER, TRANSFER = 3.0, 5.0, 1.5  # goals: seconds, then ratios
+VERDICT, FASTER, TRANSFER = 3.0, 5.0, 1.5
 
 # Last row of the latency pane, with at least two numbers.
 _LATENCIES = re.compile(r"masternode3 [ ▁▂▃▄▅▆▇█×]*\d[\d.]* +\d")
@@ -38,7 +38,7 @@ import sys, time
 from kubernetes import client, config, stream
 kubeconfig, source, target, size = sys.argv[1:]
 config.load_kube_config(kubeconfig)
-begin, came = time.perf_counter(), 0
+start, received = time.perf_counter(), 0
 reader = stream.stream(
     client.CoreV1Api().connect_get_namespaced_pod_exec, "etcd-masternode1", "openshift-etcd",
     container="etcdctl", command=["cat", source], stdout=True, _preload_content=False, binary=True,
@@ -46,9 +46,9 @@ reader = stream.stream(
 with open(target, "wb") as file:
     while reader.is_open():
         reader.update(timeout=1)
-        came += file.write(reader.read_stdout())
-assert came == int(size)
-print(time.perf_counter() - begin)
+        received += file.write(reader.read_stdout())
+assert received == int(size)
+print(time.perf_counter() - start)
 """
 
 
@@ -70,7 +70,7 @@ def measure(folder: Path, quick: bool) -> Iterator[Result]:
 
 
 def _verdict(lab: Lab, folder: Path, rounds: int) -> Result:
-    """Every start is a first one, without saved state."""
+    """Measure the time to the verdict. Every start is a first start, without saved state."""
     frames, verdicts, said = [], [], ""
     for number in range(rounds + 1):
         env = {**environment(folder), "XDG_STATE_HOME": str(folder / f"state-{number}")}
@@ -79,7 +79,7 @@ def _verdict(lab: Lab, folder: Path, rounds: int) -> Result:
             frame = program.when("1 Members", timeout=20)
             verdict = program.when("HEALTHY", _LATENCIES, timeout=20)
             said = program.last_words()
-        if number and frame and verdict:  # the first one compiles
+        if number and frame and verdict:  # the first start compiles the modules
             frames.append(frame - program.began)
             verdicts.append(verdict - frame)
     name, goal = "first frame to verdict with latencies through the API, at 80×24", f"≤ {VERDICT:g} s"
@@ -104,7 +104,7 @@ def _refresh(runner: NodeRunner, rounds: int) -> Result:
         talking.close()
     ratio = median(tools) / median(pipes)
     return Result(
-        "refresh of three endpoints through the API, lasting sessions against an exec for each question",
+        "refresh of three endpoints through the API, persistent sessions against one exec per query",
         f"{ratio:.1f} × faster",
         f"≥ {FASTER:g} ×",
         ratio >= FASTER,
@@ -137,7 +137,7 @@ def _snapshot(lab: Lab, runner: NodeRunner, folder: Path, rounds: int) -> Result
     runner.remove_debug_pod()
     ratio = median(library) / median(mine)
     return Result(
-        f"a snapshot of {size >> 20} MiB through the API, proven, against the library reading a cat",
+        f"verified download of {size >> 20} MiB through the API, against the library reading from cat",
         f"{ratio:.1f} × faster" if ratio < math.inf else f"the library took more than {STUCK:g} s",
         f"≥ {TRANSFER:g} ×",
         ratio >= TRANSFER,

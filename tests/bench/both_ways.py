@@ -1,6 +1,6 @@
-"""Cost of the second way to a host while SSH works: with access through the API, and with ``reach = "ssh"``.
+"""Overhead of the API fallback while SSH works, compared with ``reach = "ssh"``.
 
-The two alternate, so that both see the same load.
+The two configurations alternate, so that both see the same load.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def measure(folder: Path, quick: bool) -> Iterator[Result]:
 
 
 class _Ways:
-    """Program with one configuration."""
+    """The program with a given configuration."""
 
     def __init__(self, config: Path, folder: Path) -> None:
         self.config, self._env = config, environment(folder)
@@ -93,9 +93,9 @@ def _refresh(both: _Ways, alone: _Ways, rounds: int) -> Result:
 def _result(what: str, both: list[float], alone: list[float]) -> Result:
     ratio = median([one / other for one, other in zip(both, alone, strict=True)])
     return Result(
-        f"{what} over SSH, with the way through the API beside it",
+        f"{what} over SSH, with the API as a fallback",
         f"{ratio:.2f} × as long",
         GOAL,
         ratio <= MOST,
-        [milliseconds("both ways", both), milliseconds("SSH alone", alone), load()],
+        [milliseconds("with fallback", both), milliseconds("SSH only", alone), load()],
     )

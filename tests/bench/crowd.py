@@ -15,7 +15,7 @@ from etcdtui.lab.demo import Lab
 
 @contextmanager
 def crowd(nodes: int) -> Iterator[Lab]:
-    """Raises like ``Lab``."""
+    """Run a lab with ``nodes`` members. Raises the same errors as ``Lab``."""
 
     def module(name: str, *words: str) -> list[str]:
         return [sys.executable, "-m", "tests.bench.crowd", *words]

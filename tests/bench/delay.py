@@ -19,7 +19,7 @@ LOOPBACK = "127.0.0.1"
 
 @contextlib.contextmanager
 def delayed(port: int, seconds: float) -> Iterator[int]:
-    """A port that forwards to ``port`` with a delay of ``seconds`` in each direction."""
+    """Yield a port that forwards to ``port`` with a delay of ``seconds`` in each direction."""
     words = [sys.executable, "-m", "tests.bench.delay", str(port), str(seconds)]
     with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdin is not None and process.stdout is not None

@@ -40,7 +40,7 @@ def _make(path: Path) -> None:
 
 
 def measure(folder: Path, quick: bool) -> Iterator[Result]:
-    """``folder`` keeps the snapshot for later runs."""
+    """Measure the extraction. The snapshot is kept in ``directory`` for later runs."""
     folder.mkdir(parents=True, exist_ok=True)
     if not (path := folder / "objects.db").exists():
         _make(path)

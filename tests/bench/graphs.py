@@ -13,7 +13,7 @@ from tests.bench.report import Result, load
 from tests.bench.start import VERDICT
 
 NAME, GOAL = "all graphs open, 160×50", "≤ 6 % of a core, ≤ 2 MB more"
-SETTLE = 30.0  # seconds until every graph has a line
+SETTLE = 30.0  # until every graph has a line
 
 
 def measure(lab: Lab, folder: Path, quick: bool) -> Iterator[Result]:

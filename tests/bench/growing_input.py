@@ -1,4 +1,4 @@
-"""Foreign input of any size: snapshots, backups, objects of the API, host keys, clusters of a kubeconfig."""
+"""Generates input of any size: snapshots, backups, API objects, host keys, and clusters in a kubeconfig."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ from tests.bench import made_snapshot
 from tests.recorded import VERSIONS
 from tests.shelved import placed
 
-COUNT = "count"  # file with the size that was asked for
-LARGE, SMALL = 256 << 10, 200  # bytes of a value
+COUNT = "count"  # holds the requested size
+LARGE, SMALL = 256 << 10, 200
 DATABASE = 16 << 30
-"""Bytes of the largest database, ten times the usual one; nearly all of it are holes in the file."""
+"""Ten times the usual size. The file is sparse, so it takes almost no disk space."""
 
 USUAL = {
     "pages": DATABASE // 10 // (LARGE + made_snapshot.PAGE),  # keys that fill so many pages
@@ -41,7 +41,7 @@ USUAL = {
 
 
 def make(name: str, path: Path, count: int, server: Objects) -> None:
-    """Write ``count`` of them into the new folder ``path``."""
+    """Write ``count`` items of the kind ``name`` into the new directory ``path``."""
     path.mkdir()
     (path / COUNT).write_text(str(count))
     match name:
@@ -58,7 +58,7 @@ def make(name: str, path: Path, count: int, server: Objects) -> None:
 
 
 def _backups(path: Path, count: int) -> None:
-    """Copies on this machine, one a day; the files are holes."""
+    """Write one local backup per day, as sparse files."""
     (path / "one").mkdir()
     told = placed(path / "one", "2026-11-23_020000", VERSIONS[0]).manifest
     assert told is not None and told.resources is not None
@@ -96,7 +96,7 @@ def _host_keys(file: Path, count: int) -> None:
 
 
 class Objects(http.server.ThreadingHTTPServer):
-    """An API server. Each path begins with the number of nodes, and of certificate requests, that it has."""
+    """An API server. Each path starts with the number of nodes and certificate requests to return."""
 
     daemon_threads = True
 

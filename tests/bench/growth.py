@@ -1,7 +1,7 @@
 """CPU time and memory for input of the usual size, and for ten times as much, as ratios.
 
-Each measurement is a process of its own, which first does the same with hardly any input, so that imports
-count for neither.
+Each measurement runs in its own process, which first does the same work on tiny input, so that imports are
+not counted.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from tests.bench.report import Result, load
 MORE = 10
 MOST = 1.2 * MORE  # linear, and some noise
 FEW = 10
-LEAST = 0.02, 4.0  # seconds and MB below which growth is not compared: that is chance
+LEAST = 0.02, 4.0  # seconds and MB below which growth is not compared
 GOAL = f"each ≤ {MOST:g} ×"
 
 
 def _pages(path: Path) -> None:
-    """Without the digest of all bytes: the proof is compared with that in a part of its own."""
+    """Check the structure without hashing the file, which has its own benchmark."""
     from etcdtui.etcd.snapshot.bbolt import PagedFile, read_meta_pages
     from etcdtui.etcd.snapshot.bbolt_check import check_structure
     from etcdtui.etcd.snapshot.meta_buckets import BucketCollector
@@ -140,7 +140,7 @@ def measure(folder: Path, quick: bool) -> Iterator[Result]:
 
 
 def _measured(name: str, few: Path, path: Path) -> tuple[float, float]:
-    """Seconds of CPU time, and MB on top of what hardly any input takes."""
+    """Return the CPU seconds and the MB that ``path`` takes beyond the warm-up input."""
     words = [sys.executable, "-m", "tests.bench.growth", name, str(few), str(path)]
     done = subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True)
     took, memory = map(float, done.stdout.split())
@@ -154,12 +154,12 @@ def _expect(path: Path, found: set[int]) -> None:
 
 
 def _spent() -> float:
-    """Seconds of CPU time, with those of the programs that were run."""
+    """Return the CPU time of this process and its children."""
     return time.process_time() + sum(os.times()[2:4])
 
 
 def _peak() -> float:
-    """Most MB so far. What ``resource`` tells begins with those of the parent process."""
+    """Return the peak memory so far. ``resource`` would include that of the parent process."""
     found = re.search(r"^VmHWM:\s+(\d+) kB$", Path("/proc/self/status").read_text(), re.MULTILINE)
     assert found is not None
     return int(found[1]) / 1024

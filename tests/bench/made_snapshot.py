@@ -1,4 +1,4 @@
-"""Writes snapshots of any size that take little room on the disk: large values are holes in the file.
+"""Writes snapshots of any size that take little disk space: large values are holes in a sparse file.
 
 Their pages are those of a real database (see ``etcd.snapshot.bbolt``), as etcd writes it: without a free
 list.

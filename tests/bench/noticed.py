@@ -14,8 +14,8 @@ from tests.live.watched import Seen, watched
 
 GONE = "masternode3"
 FAULTS: dict[tuple[str, str], Callable[[Seen], bool]] = {
-    ("stop", "start"): lambda seen: seen.health.level is HealthLevel.DEGRADED,
-    ("freeze", "thaw"): lambda seen: not seen.member(GONE).is_healthy,
+    ("stop", "start"): lambda state: state.health.level is HealthLevel.DEGRADED,
+    ("freeze", "thaw"): lambda state: not state.member(GONE).is_healthy,
 }
 
 
@@ -40,9 +40,9 @@ def measure(lab: Lab, folder: Path, quick: bool) -> Iterator[Result]:
         for node in ("masternode1", "masternode2", GONE):
             lab.run_action("thaw-ssh", node)
     for hurt, times in noticed.items():
-        yield _result(f"a member is told to be bad after “{hurt}”", times, 3, one)
-    yield _result("an examination of a bad member", examined, 5, one)
-    yield _result("leaving while every SSH server hangs", [closed], 1, one)
+        yield _result(f"a member is reported unhealthy after “{hurt}”", times, 3, one)
+    yield _result("diagnosis of an unhealthy member", examined, 5, one)
+    yield _result("quitting while every SSH server hangs", [closed], 1, one)
 
 
 def _seconds(work: Callable[[], object]) -> float:

@@ -13,7 +13,7 @@ TICK = os.sysconf("SC_CLK_TCK")
 
 @dataclass(frozen=True, slots=True)
 class Times:
-    """CPU seconds of a process, and of its ended children."""
+    """CPU seconds of a process, and of its children that have exited."""
 
     parent: int
     own: float
@@ -21,7 +21,7 @@ class Times:
 
 
 def times(pid: int) -> Times | None:
-    """None for an ended process, or without /proc."""
+    """Return None if the process has exited, or if there is no /proc."""
     try:
         # The name may contain blanks and brackets; the numbers start after its last bracket.
         words = (PROC / str(pid) / "stat").read_text().rpartition(")")[2].split()
@@ -67,7 +67,7 @@ def family_seconds(roots: Iterable[int]) -> float | None:
 
 
 def listeners(under: Path) -> list[int]:
-    """sshd servers with a configuration ``under`` this folder, without their sessions."""
+    """Return the sshd servers whose configuration is in this directory, without their sessions."""
     found = []
     for name in os.listdir(PROC) if PROC.is_dir() else ():
         if name.isdigit():

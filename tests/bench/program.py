@@ -1,4 +1,4 @@
-"""Runs the real program as a user does: precompiled, in a terminal, with its own state folder."""
+"""Runs the real program as a user does: precompiled, in a terminal, with its own state directory."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PANES = ("1 Members", "2 Latency", "3 Backups", "4 Findings")
 
 
 def environment(folder: Path) -> dict[str, str]:
-    """Environment with bytecode and state in ``folder``, like an installed package."""
+    """Return an environment with bytecode and state in ``directory``, like an installed package."""
     env = processes.make_python_environment()
     for name in ("PYTHONDONTWRITEBYTECODE", "NO_COLOR", "TEXTUAL_THEME", "COLUMNS", "LINES"):
         env.pop(name, None)

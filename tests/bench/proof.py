@@ -1,6 +1,6 @@
 """Complete verification of a snapshot compared with ``etcdutl snapshot status``.
 
-A real etcd creates two snapshots, unless the folder has them from an earlier run: 10 000 large values
+A real etcd creates two snapshots, unless they were kept from an earlier run: 10 000 large values
 (1 GiB), and 500 000 small ones. Both programs alternate on each with the file in the page cache, and
 their medians are compared. etcdutl only checks the structure, while the verification also hashes
 every byte. ``hashlib.file_digest`` of the same file is shown as the lower limit. Peak memory is
@@ -27,16 +27,16 @@ from tests.bench.report import Result, load
 from tests.data.record import found_binaries, free_ports
 
 CASES = {"large": (10_000, 100 << 10), "small": (500_000, 200)}  # number of keys, bytes of each value
-GOAL, MEMORY = 1.5, 150.0  # multiple of etcdutl's time; MB
+GOAL, MEMORY = 1.5, 150.0
 _ALONE = """
 import resource, sys, time
 from pathlib import Path
-from etcdtui.etcd.snapshot.verify import prove
-begin = time.perf_counter()
-proof = prove(Path(sys.argv[1]))
-spent = time.perf_counter() - begin
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+start = time.perf_counter()
+result = verify_snapshot(Path(sys.argv[1]))
+seconds = time.perf_counter() - start
 peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
-print(spent, peak, proof.good, proof.facts.revision, proof.facts.entries)
+print(seconds, peak, result.is_good, result.facts.revision, result.facts.entries)
 """
 
 
@@ -79,7 +79,7 @@ def fill(port: int, keys: int, size: int) -> None:
                 if attempt == 49:
                     raise
         if answer.status != 200:
-            raise RuntimeError(f"etcd says {answer.status}: {said[:200]!r}")
+            raise RuntimeError(f"etcd returned {answer.status}: {said[:200]!r}")
 
 
 def _key(number: int) -> bytes:
@@ -119,24 +119,24 @@ def _compare(path: Path, etcdutl: Path, rounds: int) -> Iterator[Result]:
         )
         took, peak, good, revision, entries = done.stdout.split()
         if (good, int(revision), int(entries)) != ("True", status["revision"], status["totalKey"]):
-            raise RuntimeError(f"not the same: {done.stdout} {status}")
+            raise RuntimeError(f"the results differ: {done.stdout} {status}")
         ours.append(float(took))
         peaks.append(float(peak))
         hashes.append(_hash(path))
     spent, beside, least = (statistics.median(times) for times in (ours, theirs, hashes))
     raw = [
         f"{name}: {' '.join(f'{t:.2f}' for t in times)} s"
-        for name, times in (("proof", ours), ("etcdutl", theirs), ("sha256 alone", hashes))
+        for name, times in (("verification", ours), ("etcdutl", theirs), ("sha256 alone", hashes))
     ]
     raw.append(
-        f"the sha256 alone takes {least / beside:.2f} × etcdutl, the proof {spent / least:.2f} × the sha256"
+        f"sha256 alone takes {least / beside:.2f} × etcdutl, verification {spent / least:.2f} × sha256"
     )
     raw.append(load())
     size = f"{path.stat().st_size >> 20} MiB"
-    name = f"11 full proof of {path.name}, {size}"
+    name = f"11 full verification of {path.name}, {size}"
     yield Result(name, f"{spent / beside:.2f} × etcdutl", f"≤ {GOAL}", spent <= beside * GOAL, raw)
     yield Result(
-        f"11 memory of it, {size}", f"{max(peaks):.0f} MB", f"≤ {MEMORY:.0f} MB", max(peaks) <= MEMORY
+        f"11 peak memory, {size}", f"{max(peaks):.0f} MB", f"≤ {MEMORY:.0f} MB", max(peaks) <= MEMORY
     )
 
 
@@ -149,7 +149,7 @@ def _hash(path: Path) -> float:
 
 
 def measure(folder: Path, quick: bool) -> Iterator[Result]:
-    """Goal 11. ``folder`` keeps the snapshots for later runs."""
+    """Measure goal 11. The snapshots are kept in ``directory`` for later runs."""
     binaries = list(found_binaries().values())[-1]
     folder.mkdir(parents=True, exist_ok=True)
     for name in CASES:

@@ -26,7 +26,7 @@ from tests.bench import processes
 from tests.bench.delay import LOOPBACK, delayed
 from tests.bench.report import Result, load, median, milliseconds
 
-WAY = 0.010  # seconds in each direction
+WAY = 0.010  # seconds
 PACE = 0.05  # seconds between refreshes whose CPU time is counted, so that none uses a warm cache by accident
 
 
@@ -153,7 +153,7 @@ def _host_cpu(lab: Lab, talking: Talk, blocks: int) -> Result:
         ratio <= 1 / 50,
         [
             f"a refresh through the pipes: {pipe * 1e3:.2f} ms of the host "
-            f"({', '.join(f'{host * 1e3:.2f}' for host, _ in pipes)}; nothing asked: {nothing * 1e3:.2f}), "
+            f"({', '.join(f'{host * 1e3:.2f}' for host, _ in pipes)}; idle: {nothing * 1e3:.2f}), "
             f"{median([here for _, here in pipes]) * 1e3:.1f} ms of ours, n={60 * blocks}",
             f"three etcdctl: {tool * 1e3:.1f} ms of the host, "
             f"{median([here for _, here in tools]) * 1e3:.1f} ms of ours, n={5 * blocks}",

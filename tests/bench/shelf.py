@@ -24,12 +24,12 @@ from tests.bench.report import Result, load, milliseconds
 from tests.bench.terminal import Program
 from tests.ui import fakes
 
-BACKUPS, LIMIT = 5000, 0.1  # number of backups; maximum seconds until a response
+BACKUPS, LIMIT = 5000, 0.1
 NEWEST = datetime(2026, 11, 23, 2)
-NEWS = 2.0  # seconds between updates
-# with the day that each key displays
+NEWS = 2.0  # seconds
+# Each key, and the day that it brings into view.
 KEYS = (("j", 1), ("k", 0), ("G", BACKUPS - 1), ("g", 0), ("S", 1), ("S", 1))
-NAME, GOAL = f"10 key to screen with {BACKUPS} backups and news of them every {NEWS:g} s", "each ≤ 100 ms"
+NAME, GOAL = f"10 key to screen with {BACKUPS} backups, updated every {NEWS:g} s", "each ≤ 100 ms"
 
 
 def shelf(count: int, turn: int = 0) -> ClusterView:
@@ -90,7 +90,7 @@ def measure(folder: Path, quick: bool) -> Iterator[Result]:
                     found.setdefault(key, []).append(took)
                 time.sleep(0.0737)  # not a divisor of the time between updates
     if not found:
-        yield Result(NAME, "no key was ever answered", GOAL, None)
+        yield Result(NAME, "no key got a response", GOAL, None)
         return
     slowest = max(max(times) for times in found.values())
     yield Result(

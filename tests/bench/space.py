@@ -1,4 +1,4 @@
-"""``etcdtui space`` compared with ``verify --contents``, on the snapshots of ``proof``, by processor time."""
+"""``etcdtui space`` compared with ``verify --contents`` by CPU time, on the snapshots of ``verification``."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.bench.proof import CASES, make
 from tests.bench.report import Result, load
 from tests.data.record import found_binaries
 
-GOAL, MEMORY = 1.5, 300.0  # multiple of the time of verify --contents; MB
+GOAL, MEMORY = 1.5, 300.0
 
 
 def run_program(*words: str) -> tuple[float, float]:
@@ -26,7 +26,7 @@ def run_program(*words: str) -> tuple[float, float]:
 
 
 def measure(folder: Path, quick: bool) -> Iterator[Result]:
-    """``folder`` keeps the snapshots for later runs."""
+    """Measure both snapshots, which are kept in ``directory`` for later runs."""
     binaries = list(found_binaries().values())[-1]
     folder.mkdir(parents=True, exist_ok=True)
     for name in CASES:

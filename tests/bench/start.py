@@ -65,5 +65,5 @@ def _loaded(config: Path, folder: Path, env: Mapping[str, str]) -> list[str]:
     words = [sys.executable, "-m", "tests.bench.first_frame", str(config), str(told)]
     with Program(words, env, columns=120, lines=36) as program:
         program.ended(15)
-    names = set(told.read_text().split()) if told.exists() else {"nothing was told, so perhaps all"}
+    names = set(told.read_text().split()) if told.exists() else {"no list was written, so perhaps all"}
     return [name for name in (*HEAVY, *(n for n in names if " " in n)) if name in names]

@@ -16,7 +16,7 @@ from tests.bench.report import Result, load, median, milliseconds, p95
 from tests.bench.start import VERDICT
 from tests.bench.terminal import Program
 
-SETTLE = 12.0  # seconds
+SETTLE = 12.0
 NAME = "7 key to screen while every SSH server is frozen"
 GOAL = "< 100 ms, < 1 s"
 
@@ -50,7 +50,7 @@ def measure_crowd(folder: Path, nodes: int, quick: bool) -> Iterator[Result]:
         share <= 0.06 and megabytes <= 110,
         [
             f"over {took:.0f} s; {output / 1000:.1f} kB/s to the terminal; "
-            f"{'all were healthy before' if shown else 'never were all of them healthy'}",
+            f"{'all were healthy before' if shown else 'they were never all healthy'}",
             load(),
         ],
     )
@@ -87,7 +87,7 @@ def measure_keys(lab: Lab, folder: Path, quick: bool) -> Iterator[Result]:
         NAME,
         f"median {median(heard) * 1e3:.0f} ms, p95 {p95(heard) * 1e3:.0f} ms "
         f"({p95(heard) / p95(good):.1f} × the p95 before); "
-        f"q to the end {f'{leaving:.2f} s' if leaving else 'never'}",
+        f"q to exit {f'{leaving:.2f} s' if leaving else 'never'}",
         GOAL,
         p95(heard) < 0.1 and leaving is not None and leaving < 1.0 and len(heard) == len(keys),
         [

@@ -23,7 +23,7 @@ _ESCAPES = re.compile(
 
 
 class Program:
-    """Started immediately. ``began``: monotonic time just before the start of the process."""
+    """A program that starts immediately. ``started_at`` is the monotonic time just before its start."""
 
     def __init__(self, words: Sequence[str], env: Mapping[str, str], *, columns: int, lines: int) -> None:
         self._master, slave = pty.openpty()
@@ -57,19 +57,19 @@ class Program:
             return sum(len(data) for _, data in self._blocks)
 
     def send(self, keys: str) -> float:
-        """Press keys; returns the monotonic time just before. Ignored by an ended program."""
+        """Press keys and return the monotonic time just before. Does nothing if the program has exited."""
         now = time.monotonic()
         with contextlib.suppress(OSError):
             os.write(self._master, keys.encode())
         return now
 
     def place(self) -> int:
-        """Present position in its output, for ``when``."""
+        """Return the current position in the output, for ``wait_for_text``."""
         with self._changed:
             return len(self._blocks)
 
     def when(self, *marks: str | re.Pattern[str], timeout: float, since: int = 0) -> float | None:
-        """Monotonic time at which the last of these texts appeared; None if one did not."""
+        """Return the monotonic time at which the last of these texts appeared, or None after the timeout."""
         deadline = time.monotonic() + timeout
         wanted = [re.compile(re.escape(mark)) if isinstance(mark, str) else mark for mark in marks]
         seen = since
@@ -95,7 +95,7 @@ class Program:
         return " ".join(self.text().split())[-200:]
 
     def ended(self, timeout: float) -> float | None:
-        """Monotonic time of its end; None if it does not end by itself."""
+        """Return the monotonic time of the exit, or None after the timeout."""
         with contextlib.suppress(subprocess.TimeoutExpired):
             self.process.wait(timeout)
             return time.monotonic()

@@ -1,7 +1,7 @@
 """Download of a backup from its host: the product, ``scp`` and paramiko's ``sftp.get`` alternate.
 
 All three log in to the same OpenSSH server on the loopback with its default settings and their own choice
-of cipher, and write to the same folder. Connecting is part of every time. The product hashes the data,
+of cipher, and write to the same directory. Every time includes connecting. The product hashes the data,
 compares the digest in the snapshot, checks the length and syncs; the others do none of that. The host's
 part of the work uses the same cores.
 """
@@ -34,20 +34,20 @@ GOAL = f"≥ {SCP} × scp, ≥ {SFTP} × sftp.get"
 _FETCH = """
 import cProfile, contextlib, io, pstats, resource, sys, time
 from pathlib import Path
-from etcdtui.config.clusters import Host, SshOptions
+from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.remote.ssh.ssh_runner import SshRunner
-from etcdtui.remote.ssh.config import resolve
-from etcdtui.remote.host_download import Source, fetch
-port, user, identity, known, source, target, size, profile = sys.argv[1:]
-options = SshOptions(identity=identity, known_hosts=known, config="none")
-runner = SshRunner(resolve(Host("host", "127.0.0.1", int(port), user), options))
+from etcdtui.remote.ssh.config import resolve_target
+from etcdtui.remote.host_download import HostFileSpec, download_from_host
+port, user, identity, known_hosts, source, target, size, profile = sys.argv[1:]
+options = SshOptions(identity=identity, known_hosts=known_hosts, config="none")
+runner = SshRunner(resolve_target(ConfiguredHost("host", "127.0.0.1", int(port), user), options))
 watch = cProfile.Profile() if profile else contextlib.nullcontext()
-begin = time.perf_counter()
+start = time.perf_counter()
 with watch:
-    (came,) = fetch(runner, [Source(source, int(size))], Path(target).parent)
-spent = time.perf_counter() - begin
+    (fetched,) = download_from_host(runner, [HostFileSpec(source, int(size))], Path(target).parent)
+spent = time.perf_counter() - start
 runner.close()
-assert came.size == int(size)
+assert fetched.size == int(size)
 print(spent, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024)
 if profile:
     text = io.StringIO()
@@ -59,18 +59,18 @@ _GET = """
 import sys, time
 import paramiko
 port, user, identity, source, target = sys.argv[1:]
-begin = time.perf_counter()
+start = time.perf_counter()
 transport = paramiko.Transport(("127.0.0.1", int(port)))
 transport.connect(username=user, pkey=paramiko.PKey.from_path(identity))
 paramiko.SFTPClient.from_transport(transport).get(source, target)
-print(time.perf_counter() - begin)
+print(time.perf_counter() - start)
 transport.close()
 """
 
 
 @dataclass(slots=True)
 class _Ways:
-    """Download methods from one server: from ``source`` to a temporary file in ``there``."""
+    """The download methods. Each copies ``source`` from the server to a file in ``target_directory``."""
 
     server: Sshd
     source: Path
@@ -133,7 +133,7 @@ class _Ways:
 def measure(folder: Path, quick: bool) -> Iterator[Result]:
     """Goals 8 and 9. Files are in memory if possible, so that no disk is measured."""
     if not SSHD or not shutil.which("scp"):
-        yield Result("8 a backup off its host", "not measured: no sshd or no scp here", GOAL, None)
+        yield Result("8 download of a backup", "not measured: no sshd or no scp here", GOAL, None)
         return
     memory = Path("/dev/shm")
     place = memory if memory.is_dir() and shutil.disk_usage(memory).free > 3 * SIZE else folder
@@ -162,9 +162,9 @@ def _compare(ways: _Ways, rounds: int) -> Iterator[Result]:
         f"where the host must hash too: {_ratio(scp, unsealed):.2f} × scp; " + load(),
     ]
     if not met:
-        raw += ["where the fetching thread is:", *ways.profiled()]
+        raw += ["profile of the downloading thread:", *ways.profiled()]
     yield Result(
-        f"8 a backup of {size >> 20} MiB off its host",
+        f"8 download of a backup of {size >> 20} MiB",
         f"{to_scp:.2f} × scp, {to_get:.2f} × sftp.get",
         GOAL,
         met,
@@ -176,7 +176,7 @@ def _compare(ways: _Ways, rounds: int) -> Iterator[Result]:
     less = _Ways(ways.server, small, ways.there)
     less.fetch()
     yield Result(
-        "9 memory of bringing it",
+        "9 memory of the download",
         f"{peak:.0f} MB",
         f"≤ {MEMORY:.0f} MB, whatever the size",
         peak <= MEMORY,
@@ -185,12 +185,12 @@ def _compare(ways: _Ways, rounds: int) -> Iterator[Result]:
 
 
 def _on_disk(ways: _Ways, rounds: int) -> Iterator[Result]:
-    """The same to a folder on disk, where syncing takes time; for information."""
+    """Compare downloads to a directory on disk, where syncing takes time. For information only."""
     size = ways.source.stat().st_size
     scp, synced, ours = turns(rounds, ways.scp, ways.scp_synced, ways.fetch)
     ratio = _ratio(synced, ours)
     yield Result(
-        "8 the same onto the disk of temporary files",
+        "8 the same download to disk",
         f"{ratio:.2f} × scp and a sync of its file",
         f"≥ {SCP}",
         ratio >= SCP,

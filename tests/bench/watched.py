@@ -14,13 +14,13 @@ from tests.bench.program import dashboard, environment
 from tests.bench.report import Result, load
 from tests.bench.start import VERDICT
 
-FIRST = 20.0  # seconds until every host has been read once
-ROUND = 15.0  # seconds between two readings
+FIRST = 20.0  # until every host has been polled once
+ROUND = 15.0  # seconds
 GOAL = 0.005
 
 
 def measure(lab: Lab, folder: Path, quick: bool) -> Iterator[Result]:
-    """Goal 8. etcd's extra is its CPU while watched, less the mean of that before and after."""
+    """Measure goal 8. etcd's overhead is its CPU while monitored, minus the mean of before and after."""
     name, goal = "8 CPU on the busiest host while it is watched", f"≤ {GOAL * 1e3:g} ms a second"
     etcds = {node: host["pid"] for node, host in json.loads(lab.run_action("status"))["nodes"].items()}
     span = ROUND * (2 if quick else 8)

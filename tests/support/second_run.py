@@ -1,4 +1,4 @@
-"""Lets a second run of pytest leave out what a first one has shown. See `.ci/run`."""
+"""Lets a second run of pytest skip the tests that passed in the first. See `.ci/run`."""
 
 from __future__ import annotations
 

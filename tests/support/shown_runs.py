@@ -1,4 +1,4 @@
-"""A run as the screen holds it, without a terminal."""
+"""Builds a run as the screen holds it, without a terminal."""
 
 from __future__ import annotations
 
@@ -19,5 +19,5 @@ def replay(procedure: Procedure, events: Iterable[Event]) -> DisplayedRun:
 
 
 def join_lines(lines: Iterable[Line]) -> str:
-    """Their text with single spaces, however it was wrapped."""
+    """Return the text of the lines with single spaces, however it was wrapped."""
     return " ".join(word for line in lines for word in to_plain_text(line).split())

@@ -74,7 +74,7 @@ def is_kind(go: GoType) -> bool:
 
 
 def write_lines(table: Table) -> list[str]:
-    """A message that equals an earlier one, as most do between versions, only names that."""
+    """Format the table. A message that equals an earlier one, as in most versions, only refers to it."""
     lines, first = [], {}
     for message, fields in sorted(table.items()):
         text = " ".join(f"{number}:{name}:{kind}" for number, (name, kind) in fields.items())

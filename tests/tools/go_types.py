@@ -55,7 +55,7 @@ class Program:
         return texts[0], "".join(texts[1:])
 
     def list_types(self) -> Iterator[GoType]:
-        """Those that the program has a pointer to."""
+        """Return the types that the program has a pointer to."""
         linked = (GoType(self, self.base + offset) for offset in self.links)
         return (each.element for each in linked if each.kind == "pointer")
 
@@ -93,7 +93,7 @@ class GoType:
 
     @property
     def methods(self) -> set[str]:
-        """Of the pointer to it, which has those of the value too."""
+        """The methods of the pointer type, which include those of the value."""
         pointer = GoType(self.program, self.program.base + self._read("i", 44))
         if not (self._read("i", 44) and (at := pointer._uncommon)):
             return set()
@@ -101,7 +101,7 @@ class GoType:
         return {pointer._read_text(first + 16 * n) for n in range(pointer._read("H", at + 4))}
 
     def list_fields(self) -> Iterator[tuple[str, str, GoType]]:
-        """Name, tag and type of each."""
+        """Yield the name, tag and type of each field."""
         first = self._read("Q", 56)
         for at in range(first, first + 24 * self._read("Q", 64), 24):
             name, tag = self.program.read_name(self.program.read("Q", at))

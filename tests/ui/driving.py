@@ -25,8 +25,9 @@ from tests.ui.frames import frame
 from tests.waiting import GIVE_UP
 
 FOLDER = Path(__file__).parent
-FRAME = 0.05  # seconds; a timer that ends sooner belongs to what is being drawn: that waits for two frames
-BUSY = 10.0  # seconds after which an app that always has something to do is left to it
+# A timer that is due sooner than this is part of a redraw, which waits for two frames.
+FRAME = 0.05
+BUSY = 10.0  # seconds after which to stop waiting for an app that never becomes idle
 
 
 @dataclass
@@ -43,7 +44,7 @@ class Driven:
     async def settle(self) -> None:
         """Wait until everything is drawn."""
         await self.pilot.pause()
-        await idle()  # the pause itself may have begun to draw
+        await idle()  # the pause itself may have started a redraw
 
     async def until(self, true: Callable[[], object]) -> None:
         """Wait for the result of a thread."""
@@ -84,13 +85,14 @@ class Driven:
 
 
 async def idle(*_: float) -> None:
-    """Wait until nothing is left that the app can do at once, with its background calls.
+    """Wait until the app and its background calls have nothing left to do right now.
 
-    Textual's own function waits for a time in which the process does not work, some 50 ms for each key.
+    Textual's own function waits for a period without CPU use, which costs about 50 ms for each key.
     """
     loop = asyncio.get_running_loop()
     end = loop.time() + BUSY
-    while loop.time() < end and not active_app.get()._exit:  # then its timers run on
+    # An exiting app keeps its timers running
+    while loop.time() < end and not active_app.get()._exit:
         await asyncio.sleep(0)
         if loop._ready:
             continue
@@ -124,7 +126,7 @@ def _held_by_test(call: FrameType | None) -> bool:
 
 
 def burst(app: EtcdTui, keys: str) -> None:
-    """Keys as a slow line delivers them: all at once."""
+    """Send the keys all at once, as a slow connection delivers them."""
     for key in keys:
         name = {"/": "slash", ":": "colon", "\r": "enter"}.get(key, key)
         app.post_message(events.Key(name, None if key == "\r" else key))
@@ -133,7 +135,7 @@ def burst(app: EtcdTui, keys: str) -> None:
 async def until(pilot: Pilot[None], true: Callable[[], object]) -> None:
     end = time.monotonic() + GIVE_UP
     while not true():
-        assert time.monotonic() < end, f"it never came true; the screen:\n{frame(pilot.app)}"  # type: ignore[arg-type]
+        assert time.monotonic() < end, f"timed out on this screen:\n{frame(pilot.app)}"  # type: ignore[arg-type]
         await pilot.pause(0.01)
 
 

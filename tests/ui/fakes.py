@@ -315,7 +315,7 @@ NASTY = (
 
 
 def nasty() -> ClusterView:
-    """Foreign text in every possible field."""
+    """Return a view with hostile text in every possible field."""
     view = healthy(NASTY)
     endpoints = []
     for n, endpoint in enumerate(view.endpoints):
@@ -368,7 +368,8 @@ class FakeCluster:
     shown: ClusterView
     colour: str = "red"
     read_only: bool = False
-    hang: threading.Event | None = None  # canonical_health and close block until it is set
+    # run_etcdctl_health, probe_member and close block until it is set
+    hang: threading.Event | None = None
     space: SpaceUsage | EtcdTuiError = field(default_factory=lambda: SpaceUsage(0, 0, ()))
     health: tuple[str, str, str] | EtcdTuiError = (
         "masternode1",
@@ -381,7 +382,7 @@ class FakeCluster:
         "exit 1",
     )
     probe: MemberProbeResult = field(default_factory=lambda: MemberProbeResult(started_at=NOW, duration=0.4))
-    heard: MemberProbeResult | None = None  # partial probe result
+    heard: MemberProbeResult | None = None
     log: list[CommandRecord] = field(default_factory=list)
     keys: list[HostKeyUnknown] = field(default_factory=list)
     calls: list[str] = field(default_factory=list)
@@ -402,7 +403,7 @@ class FakeCluster:
         self.calls.append("refresh")
 
     def set_history_span(self, seconds: float) -> None:
-        self.calls.append(f"look back {seconds:g}")
+        self.calls.append(f"history {seconds:g}")
 
     def run_etcdctl_health(self) -> tuple[str, str, str]:
         self.calls.append("health")
@@ -429,7 +430,7 @@ class FakeCluster:
     def probe_member(
         self, member_id: int, on_progress: Callable[[MemberProbeResult], None]
     ) -> MemberProbeResult:
-        self.calls.append(f"examine {member_id:x}")
+        self.calls.append(f"probe {member_id:x}")
         if self.heard is not None:
             on_progress(self.heard)
         if self.hang is not None:
@@ -534,15 +535,15 @@ class FakeProcedures:
     ran: list[Procedure] = field(default_factory=list)
     abandoned: list[tuple[str, str]] = field(default_factory=list)
     closed: bool = False
-    asked: list[object] = field(default_factory=list)  # requests for plans, and what else was looked for
+    asked: list[object] = field(default_factory=list)  # requests for plans, and other lookups
     owed: list[GuardReminder] = field(default_factory=list)
     hashes: HashComparison | EtcdTuiError = field(default_factory=lambda: compare_key_hashes(0, ()))
     hang: threading.Event | None = None  # compare_hashes blocks until it is set
     journal: list[RunRecord] | EtcdTuiError = field(default_factory=list)
-    folder: Path | None = None  # folder for incident files
-    found: Survey | EtcdTuiError | None = None  # result of the survey for a restore
-    begun: str = ""  # an unfinished restore
-    seen: list[SurveyProgress] = field(default_factory=list)  # progress of the survey
+    folder: Path | None = None
+    found: Survey | EtcdTuiError | None = None
+    begun: str = ""
+    seen: list[SurveyProgress] = field(default_factory=list)
     changed: list[str] = field(default_factory=list)
     put_back: RunRecord | None = None
     unclear: list[UnclearRun] = field(default_factory=list)
@@ -565,7 +566,7 @@ class FakeProcedures:
         return self.planned
 
     def load_restore_options(self, on_progress: SurveyProgressCallback) -> RestoreOptions:
-        self.asked.append("look for a restore")
+        self.asked.append("load restore options")
         for one in self.seen:
             on_progress(one)
         if self.hang is not None:
@@ -581,7 +582,7 @@ class FakeProcedures:
         return report_files.save_report(self.folder, cluster, text, NOW, report_kind="plan", suffix="txt")
 
     def find_restore_to_undo(self, run_id: str = "") -> RunRecord | None:
-        self.asked.append(f"what to put back {run_id}".strip())
+        self.asked.append(f"find restore to undo {run_id}".strip())
         return self.put_back
 
     def describe_changes(self, run_id: str) -> Sequence[str]:

@@ -23,4 +23,4 @@ def assert_frame(app: App[object], name: str) -> None:
         path.write_text(shown, encoding="utf-8")
         return
     assert path.exists(), f"no golden frame {path.name}; run with ETCDTUI_UPDATE_FRAMES=1"
-    assert shown == path.read_text(encoding="utf-8"), f"the screen is not {path.name} any more:\n{shown}"
+    assert shown == path.read_text(encoding="utf-8"), f"the screen differs from {path.name}:\n{shown}"

@@ -89,8 +89,9 @@ def shelves(root: Path) -> ClusterView:
 
 
 def truthful(view: ClusterView, stamp: str) -> ClusterView:
-    """Manifests with the members from the snapshot, in a cluster restored
-    since: only one address is the same."""
+    """Put the snapshot's members into its manifests, in a cluster restored since: only one address is the
+    same.
+    """
     here = next(place for place in view.locations if place.location == LOCAL_MACHINE)
     (copy,) = (each for each in here.copies.value or () if each.file_set.stamp == stamp)
     assert copy.file_set.snapshot is not None and view.members.value is not None

@@ -1,4 +1,4 @@
-"""What no longer speaks for now looks so: it is dimmed, and says how old it is."""
+"""Stale data is dimmed and shows its age."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.ui.driving import driven
 def test_an_age_is_told_only_when_it_matters() -> None:
     assert format_age_if_stale(Reading("x", 90.0), 100.0, 35.0) == ""
     assert format_age_if_stale(Reading("x", 60.0), 100.0, 35.0) == "40 s ago"
-    assert format_age_if_stale(Reading(), 100.0, 35.0) == "", "nothing is known: nothing is old"
+    assert format_age_if_stale(Reading(), 100.0, 35.0) == "", "an empty reading has no age"
 
 
 async def test_pods_of_a_silent_api_are_as_old_as_they_are() -> None:
@@ -61,7 +61,7 @@ def test_details_of_old_facts_are_dimmed() -> None:
     assert _roles(first.paragraphs, "Data disk") == {Role.MUTED}
     assert Role.PLAIN in _roles(second.paragraphs, "Data disk")
     assert _roles(first.paragraphs, "Ready") == {Role.MUTED}
-    assert Role.PLAIN in _roles(first.paragraphs, "Version"), "etcd itself speaks for now"
+    assert Role.PLAIN in _roles(first.paragraphs, "Version"), "etcd's own data is current"
     now_well = replace(view, api=Reading(view.api.value, view.now))
     again = make_member_document(ScreenState(now_well, assess_cluster_health(now_well)), 0xA1)
     assert again is not None and Role.PLAIN in _roles(again.paragraphs, "Ready")
@@ -73,4 +73,4 @@ def test_why_a_source_fails_is_told_in_words() -> None:
     view = fakes.with_endpoint(silent, 1, status=Reading(None, None, problem, silent.now - 12))
     document = make_member_document(ScreenState(view, assess_cluster_health(view)), 0xA2)
     assert document is not None
-    assert "Status  TLS fails for 12 s" in [to_plain_text(p.line) for p in document.paragraphs]
+    assert "Status  TLS failing for 12 s" in [to_plain_text(p.line) for p in document.paragraphs]

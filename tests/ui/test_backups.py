@@ -1,4 +1,4 @@
-"""Looking at backups: the pane, one backup, two compared, an object looked for."""
+"""Browsing backups: the pane, the details of a backup, comparisons, and the search for an object."""
 
 from __future__ import annotations
 
@@ -36,14 +36,14 @@ WEB = "/kubernetes.io/deployments/prod/web"
 
 @pytest.fixture
 def view(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ClusterView:
-    """Files lie in a folder that is called the same in every run."""
+    """A view whose local backups are in a directory with the same name in every run."""
     monkeypatch.chdir(tmp_path)
     Path("backups").mkdir()
     return shelf.shelves(Path("backups"))
 
 
 def cluster_now(*, error: Exception | None = None) -> ShelfCluster:
-    """One that has changed since the backup."""
+    """Return a cluster that has changed since the backup."""
     keys = shelf.keys_in(snapshot(NEW))
     now = [
         LiveKey(k.key, (k.revision[0] + 20, 0), 1) if k.key == WEB.encode() else k
@@ -59,7 +59,7 @@ def snapshot(stamp: str) -> Path:
 
 
 async def to_backup(it: Driven, stamp: str) -> None:
-    """The cursor on the row of this backup."""
+    """Move the cursor to the row of this backup."""
     await it.press("3", "g")
     for _ in range(len(it.app.dashboard.backups.keys)):
         if it.app.dashboard.backups.keys[it.app.dashboard.backups.cursor].startswith(stamp):
@@ -72,7 +72,7 @@ async def opened(it: Driven, stamp: str) -> None:
     await to_backup(it, stamp)
     await it.press("enter")
     assert it.screen_name == "BackupScreen"
-    await it.until(lambda: "being read" not in body(it))
+    await it.until(lambda: not it.app.screen.is_reading)
 
 
 def body(it: Driven) -> str:
@@ -96,7 +96,7 @@ async def test_nothing_that_decides_is_cut_beside_other_panes(view: ClusterView)
 
 
 async def test_a_clone_of_another_openshift_is_of_another_cluster(view: ClusterView) -> None:
-    """Its members are the same; the pane and the details say what the restore would."""
+    """The members are the same, but the pane and the details warn just as the restore would."""
     facts = view.api.value
     assert facts is not None
     (seen,) = (p for p in view.locations if p.location == LOCAL_MACHINE)
@@ -109,7 +109,7 @@ async def test_a_clone_of_another_openshift_is_of_another_cluster(view: ClusterV
     ours = replace(view, locations=(here,), api=Reading(replace(facts, cluster_id="8c1f"), view.now))
     async with driven(ours, (120, 36)) as it:
         await opened(it, NEW)
-        assert "▲ other cluster" in it.text and "never restore it here" in body(it)
+        assert "▲ other cluster" in it.text and "Never restore it to prod" in body(it)
         await it.press("escape")
         await it.press("3", "f")
         assert it.text.count("▲ other cluster") == 3
@@ -118,8 +118,8 @@ async def test_a_clone_of_another_openshift_is_of_another_cluster(view: ClusterV
 async def test_a_place_that_cannot_be_listed_is_named_and_explained(view: ClusterView) -> None:
     async with driven(view) as it:
         await it.press("3")
-        assert "✗ “minio” cannot be listed since 05:00 · enter: why" in it.text
-        assert it.app.dashboard.backups.row_counts == (8, 8), "it is no backup"
+        assert "✗ Backups on “minio” unavailable since 05:00 · Enter for details" in it.text
+        assert it.app.dashboard.backups.row_counts == (8, 8), "that row is not counted as a backup"
         await it.press("enter")
         assert it.screen_name == "ErrorScreen"
         assert "403 Forbidden" in it.text and "Renew it." in it.text
@@ -129,7 +129,7 @@ async def test_a_place_that_cannot_be_listed_is_named_and_explained(view: Cluste
             for p in view.locations
         ]
         await it.look(replace(view, locations=tuple(mended)))
-        assert "cannot be listed" not in it.text
+        assert "unavailable since" not in it.text and "cannot be listed" not in it.text
 
 
 async def test_sorting_and_filtering_know_places_too(view: ClusterView) -> None:
@@ -150,7 +150,6 @@ async def test_backups_become_old_while_they_are_looked_at(view: ClusterView) ->
 
 
 async def test_thousands_of_backups_in_several_places(tmp_path: Path) -> None:
-    """News of one of them are on the screen in the time of a key, and cost no more than the rows in sight."""
     view = fakes.healthy()
 
     def one(stamp: str) -> BackupCopy:
@@ -172,7 +171,7 @@ async def test_thousands_of_backups_in_several_places(tmp_path: Path) -> None:
         assert len(table._cells) < 500
 
 
-# one backup
+# the details of a backup
 
 
 @pytest.mark.parametrize("size", SIZES)
@@ -198,9 +197,9 @@ async def test_one_that_is_still_what_was_proven(view: ClusterView, size: tuple[
 async def test_warnings_of_what_is_wrong_with_a_backup(view: ClusterView) -> None:
     expected = {
         "2026-11-23_060000": ("only on the cluster", "Not verified: only names"),
-        "2026-11-23_050000": ("This is not a backup: a restore needs both files",),
+        "2026-11-23_050000": ("This backup is incomplete: a restore needs both files",),
         "2026-11-22_120000": ("possibly dirty",),
-        "2026-11-20_020000": ("It is of another cluster than prod: never restore it here.", "older than the"),
+        "2026-11-20_020000": ("It belongs to another cluster. Never restore it to prod.", "It is older than"),
     }
     async with driven(view) as it:
         for stamp, sentences in expected.items():
@@ -217,7 +216,7 @@ async def test_what_is_not_here_is_not_looked_into(view: ClusterView) -> None:
         await it.press("v")
         assert it.screen_name == "ErrorScreen" and "not on this machine" in it.text
         await it.press("escape", "c")
-        await it.until(lambda: it.screen_name == "ErrorScreen" and "cannot" in it.text)
+        await it.until(lambda: it.screen_name == "ErrorScreen" and "Cannot compare" in it.text)
 
 
 async def test_what_is_only_in_a_store_is_fetched_from_there(view: ClusterView) -> None:
@@ -260,7 +259,7 @@ async def test_it_is_brought_from_where_it_can_be_had(
 @pytest.mark.parametrize(
     ("outcome", "sentence"),
     [
-        (CheckOutcome.OK, "it is what was proven"),
+        (CheckOutcome.OK, "it matches the backup"),
         (CheckOutcome.FAILED, "it is NOT"),
         (CheckOutcome.NOT_APPLICABLE, "no etcd"),
     ],
@@ -283,7 +282,7 @@ async def test_a_rehearsal_runs_in_the_background_and_tells_its_result(
         await opened(it, NEW)
         await it.press("h")
         await it.until(lambda: "rehearsing: starting etcd 3.5.1" in it.text)
-        await it.press("j")  # nothing waits for it
+        await it.press("j")  # keys still work
         go_on.set()
         await it.until(lambda: sentence in body(it))
         assert "64 objects from everywhere" in body(it) and "A hint." in body(it)
@@ -294,7 +293,7 @@ async def test_what_is_not_here_is_not_rehearsed(view: ClusterView) -> None:
         await opened(it, "2026-11-21_020000")
         assert "h Rehearse" not in it.text and "? Help" in it.text
         await it.press("h")
-        assert "Rehearsed" not in body(it)
+        assert "Rehearsal" not in body(it)
 
 
 async def test_a_copy_that_is_no_longer_what_was_proven(view: ClusterView) -> None:
@@ -305,7 +304,7 @@ async def test_a_copy_that_is_no_longer_what_was_proven(view: ClusterView) -> No
         await it.press("v")
         await it.until(lambda: "NOT good" in it.text)
         assert "Do not restore from this copy" in it.text
-        assert "is not the file that was verified then" in body(it)
+        assert "is not the file that was verified earlier" in body(it)
 
 
 async def test_one_whose_manifest_tells_of_other_members(view: ClusterView) -> None:
@@ -324,13 +323,13 @@ async def test_it_stays_up_to_date_and_when_it_is_gone(view: ClusterView) -> Non
         await it.look(replace(view, locations=view.locations[:1]))
         assert "nexus" not in body(it), "the copy there is gone"
         await it.look(replace(view, locations=(), hosts=()))
-        assert "backups/" in body(it), "what was known last stays"
+        assert "backups/" in body(it), "the last known details stay"
         assert "no longer listed" in it.text.splitlines()[0]
 
 
 @pytest.fixture
 def slow(monkeypatch: pytest.MonkeyPatch) -> Iterator[threading.Event]:
-    """Reading hangs until it is let go, and tells then whether it was asked to stop."""
+    """Make reading a backup block until the event is set or the reading is stopped."""
     from etcdtui.procedures.backup import local_backups
 
     go, real = threading.Event(), local_backups._open_backup
@@ -353,12 +352,12 @@ async def test_reading_never_holds_up_the_screen_and_can_be_stopped(
         await to_backup(it, NEW)
         await it.press("enter")
         it.time[0] += 12
-        await it.until(lambda: "reading snapshot.db 43 % · 12 s · x stops it" in it.text)
+        await it.until(lambda: "reading snapshot.db 43 % · 12 s · x to stop" in it.text)
         await it.press("G", "g")
         assert "Taken on" in it.text
         await it.press("x")
         await it.until(lambda: "x Stop" not in it.text)
-        assert "Stopped before it was done." in body(it)
+        assert "Stopped before it finished." in body(it)
 
 
 async def test_leaving_ends_what_is_read(view: ClusterView, slow: threading.Event) -> None:
@@ -372,7 +371,7 @@ async def test_leaving_ends_what_is_read(view: ClusterView, slow: threading.Even
         assert it.screen_name == "DashboardScreen"
 
 
-# compared
+# comparisons
 
 
 @pytest.mark.parametrize("size", SIZES)
@@ -404,14 +403,14 @@ async def test_groups_objects_filter_and_back(view: ClusterView) -> None:
         await it.press("y")
         assert it.app.clipboard == WEB
         await it.press("o")
-        assert it.screen_name == "SearchScreen", "where else is it?"
+        assert it.screen_name == "SearchScreen"
         await it.until(lambda: "in 3 of 3 backups" in it.text)
         await it.press("escape", "escape")
         assert it.app.screen is screen and not screen.filter_input.value  # type: ignore[attr-defined]
         await it.press("escape")
         assert "NAMESPACE" in it.text
         await it.press("slash", *"[/nothing", "enter")
-        assert "No difference contains '[/nothing'" in it.text
+        assert "No difference matches '[/nothing'" in it.text
         await it.press("escape", "escape")
         assert it.screen_name == "DashboardScreen"
 
@@ -423,7 +422,7 @@ async def test_two_backups_the_older_one_first(view: ClusterView) -> None:
         await it.until(lambda: it.screen_name == "CompareWithScreen")
         await it.press("j", "enter")
         # The numbers and the list below them are drawn one after the other.
-        await it.until(lambda: "74 unchanged" in it.text and "Nothing differs." in it.text)
+        await it.until(lambda: "74 unchanged" in it.text and "No differences." in it.text)
         assert "2026-11-22 02:00 → 2026-11-23 02:00" in it.text
 
 
@@ -453,10 +452,10 @@ async def test_a_comparison_can_be_stopped(view: ClusterView, slow: threading.Ev
         await it.press("c", "enter")
         await it.until(lambda: "43 %" in it.text)
         await it.press("x")
-        await it.until(lambda: "Stopped before it was done." in it.text)
+        await it.until(lambda: "Stopped before it finished." in it.text)
 
 
-# an object
+# the search for an object
 
 
 @pytest.mark.parametrize("size", SIZES)
@@ -473,10 +472,10 @@ async def test_words_are_asked_for_and_explained(view: ClusterView) -> None:
         await it.press("3", "o")
         assert it.screen_name == "SearchScreen"
         await it.press(*"[/red]", "enter")
-        assert "A kind and a name" in it.text and "✗" in it.text
+        assert "Type a kind and a name" in it.text and "✗" in it.text
         await it.press("home", *"deploy nowhere/", "enter")
         await it.until(lambda: "in 0 of 3 backups searched" in it.text)
-        assert it.text.count("– not in it") == 3
+        assert it.text.count("– not found") == 3
         assert it.text.count("– not searched: only on") == 5
         await it.press("slash")
         assert it.app.focused is it.app.screen.query_input  # type: ignore[attr-defined]
@@ -500,11 +499,11 @@ def test_what_is_typed_behind_a_verb() -> None:
     assert parse_command_line("finx x") is None
 
 
-# nothing foreign is believed
+# hostile text
 
 
 def nasty_shelf() -> ClusterView:
-    """Foreign words wherever a backup can hold some."""
+    """Return a view with hostile text in every field of its backups."""
     view = fakes.nasty()
     assert view.members.value is not None
     sets = []
@@ -535,7 +534,7 @@ async def test_nasty_names(size: tuple[int, int]) -> None:
             await it.press("escape", "j")
         assert "[/red]" in it.text or "x" * 8 in it.text
         await it.press("o", *"pod [/red]", "enter")
-        await it.until(lambda: "not on this machine, not searched" in it.text)
+        await it.until(lambda: "not on this machine, not searched" in " ".join(it.text.split()))
         assert "pod [/red]" in it.text and "\x1b" not in it.text
 
 

@@ -1,4 +1,4 @@
-"""Each day shows its best backup, and the line fits."""
+"""The backup calendar shows the best backup of each day, and fits the screen."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pictures of the database keep their width and tell the truth at both ends."""
+"""The database charts keep their width, and are accurate at both extremes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An error in the program itself: a sentence instead of a traceback, which would show local variables."""
+"""A bug in the program gives a short message instead of a traceback, which would show local variables."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Golden frames: what each situation looks like."""
+"""Compares the screen in each situation with its stored frame."""
 
 from __future__ import annotations
 
@@ -137,7 +137,7 @@ async def test_command_log() -> None:
     async with driven() as it:
         it.cluster.log = LOG
         await it.press("at")
-        assert "member list" not in it.text, "it changed nothing"
+        assert "member list" not in it.text, "read-only commands are hidden"
         await it.press("a")
         assert_frame(it.app, "command-log-80x24")
         await it.press("j")
@@ -145,12 +145,12 @@ async def test_command_log() -> None:
         await it.press("enter")
         assert_frame(it.app, "command-log-script-80x24")
         await it.press("escape", "G")
-        assert "✗" not in it.text.splitlines()[-2], "nothing is wrong with the last"
+        assert "✗" not in it.text.splitlines()[-2], "the last command did not fail"
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 36)])
 async def test_procedure(size: tuple[int, int]) -> None:
-    """The plan, the gate, at work, stuck, and the end."""
+    """The states are: planned, waiting at a gate, running, failed and done."""
     room = f"{size[0]}x{size[1]}"
     procedures = fakes.FakeProcedures(fakes.backup_plan(phrase=True))
     async with driven(size=size, procedures=procedures) as it:
@@ -171,7 +171,6 @@ async def test_procedure(size: tuple[int, int]) -> None:
 
 
 async def test_no_color(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The same words and signs, and no colour at all."""
     monkeypatch.setenv("NO_COLOR", "")
     async with driven(fakes.slow()) as it:
         assert_frame(it.app, "no-color-80x24")

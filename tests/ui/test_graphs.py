@@ -122,7 +122,7 @@ async def test_started_procedure_is_marked() -> None:
     async with driven(make_view()) as it:
         await it.press("b")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert len(it.app.read_current_state().view.history.events) == 1  # a plan alone is nothing
+        assert len(it.app.read_current_state().view.history.events) == 1  # a plan adds no event
         await it.press("enter")
         assert it.app.read_current_state().view.history.events[-1] == TimelineEvent(
             fakes.NOW, False, fakes.backup_plan().title
@@ -191,10 +191,10 @@ async def test_graphs_open_with_the_hour_from_prometheus_and_t_asks_for_more() -
         await it.press("5")
         assert_frame(it.app, "graphs-prometheus-80x24")
         await it.press("t", "t")
-        assert it.cluster.calls[-2:] == ["look back 21600", "look back 86400"]
+        assert it.cluster.calls[-2:] == ["history 21600", "history 86400"]
         waiting = it.text
         await it.look(add_past(make_view(), HOUR, 24 * HOUR))
-        assert "(last 24 h)" in it.text and "Asking" in waiting and "Asking" not in it.text
+        assert "(last 24 h)" in it.text and "Querying" in waiting and "Querying" not in it.text
         await it.press("t")
         assert "(last 2 min)" in it.text
 
@@ -234,8 +234,8 @@ async def test_first_screen_shows_the_hour_only_while_an_alert_fires() -> None:
 
 async def test_prometheus_is_read_only_while_the_graphs_are_shown() -> None:
     async with driven() as it:
-        assert "look back 3600" not in it.cluster.calls
+        assert "history 3600" not in it.cluster.calls
         await it.press("5")
-        await it.until(lambda: it.cluster.calls[-1] == "look back 3600")
+        await it.until(lambda: it.cluster.calls[-1] == "history 3600")
         await it.press("escape")
-        await it.until(lambda: it.cluster.calls[-1] == "look back 0")
+        await it.until(lambda: it.cluster.calls[-1] == "history 0")

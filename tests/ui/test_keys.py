@@ -1,4 +1,4 @@
-"""Every key does what the help says."""
+"""Every key does what the help describes."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ async def test_the_cursor_stays_with_its_member() -> None:
         assert table.cursor_key == before
         assert table.row_counts == (5, 5)
         await it.press("greater_than_sign", "S")
-        assert table.keys[0].endswith("a4"), "sorted by name, turned"
+        assert table.keys[0].endswith("a4"), "sorted by name, reversed"
         assert table.cursor_key == before
 
 
@@ -91,7 +91,7 @@ async def test_sorting_shows_its_column() -> None:
         await it.press("greater_than_sign")
         assert "STATE↑" in it.text
         await it.press("less_than_sign", "less_than_sign")
-        assert not {"↑", "↓"} & set(it.text), "the given order again"
+        assert not {"↑", "↓"} & set(it.text), "back to the original order"
 
 
 async def test_filter_and_escape() -> None:
@@ -105,7 +105,7 @@ async def test_filter_and_escape() -> None:
         await it.press("escape")
         assert it.app.dashboard.members.row_counts == (3, 3)
         await it.press("slash", *"[/nothing", "enter")
-        assert "Nothing here contains" in it.text
+        assert "No row matches" in it.text
         await it.press("slash", "escape")
         assert it.app.dashboard.members.row_counts == (3, 3)
 
@@ -173,7 +173,7 @@ async def test_a_key_in_the_footer_explains_itself_and_can_be_clicked() -> None:
     async with driven() as it:
         place = (it.text.splitlines()[-1].index("Help"), 23)
         await it.pilot.hover(offset=place)
-        assert it.app.screen.query_one(KeyFooter).tooltip == "All keys, or a page of the manual"
+        assert it.app.screen.query_one(KeyFooter).tooltip == "Show all keys, or a page of the manual"
         await it.pilot.click(offset=place)
         await it.until(lambda: it.screen_name == "HelpScreen")
 
@@ -191,7 +191,7 @@ async def test_command_line() -> None:
     async with driven() as it:
         await it.press("colon", *"heath", "enter")
         assert "Did you mean :health?" in it.text
-        await it.press(*"back", "enter")  # in place of the wrong one
+        await it.press(*"back", "enter")  # replaces the mistyped command
         assert "could be backup or backups" in it.text
         await it.press("escape", "colon", *"backups", "enter")
         assert it.app.focused is it.app.dashboard.backups
@@ -221,7 +221,7 @@ async def test_palette_has_the_verbs() -> None:
     async with driven() as it:
         await it.press("ctrl+p")
         await it.press(*"command that ran")
-        await it.until(lambda: "Commands that ran on the hosts" in it.text)
+        await it.until(lambda: "Show the commands that ran on the hosts" in it.text)
         await it.press("enter")
         await it.until(lambda: it.screen_name == "CommandLogScreen")
 
@@ -316,7 +316,7 @@ async def test_a_host_key_put_off_comes_back_from_its_finding() -> None:
     app = EtcdTui(cluster, fakes.FakeProcedures(), clock=lambda: now[0])
     async with app.run_test(size=(80, 40), notifications=True) as pilot:
         await until(pilot, lambda: key.fingerprint in frame(app))  # type: ignore[arg-type]
-        now[0] += 1  # it is read
+        now[0] += 1  # the user reads the prompt
         await pilot.press("escape", "4")
         place = next(n for n, i in enumerate(app.dashboard.findings.items) if ":trust" in str(i.paragraphs))
         await pilot.press("g", *"j" * place, "enter")
@@ -326,14 +326,14 @@ async def test_a_host_key_put_off_comes_back_from_its_finding() -> None:
         await pilot.press("escape")
         cluster.keys.clear()
         await pilot.press("enter")
-        # Decided elsewhere, it is an ordinary finding.
+        # Once the key is no longer unknown, this is an ordinary finding.
         await until(pilot, lambda: type(app.screen).__name__ == "DocumentScreen")
 
 
 async def test_trust_says_when_there_is_nothing_to_decide() -> None:
     async with driven() as it:
         await it.press("colon", *"trust", "enter")
-        assert "No SSH host key waits" in it.text
+        assert "There are no unknown SSH host keys" in it.text
 
 
 async def test_trusting_a_host_key() -> None:
@@ -389,7 +389,7 @@ async def test_the_worst_finding_is_in_sight_until_the_user_moves() -> None:
         await it.press("4", "j")
         chosen = findings.cursor_key
         await it.look(fakes.slow())
-        assert findings.cursor_key == chosen, "now it stays with what the user looks at"
+        assert findings.cursor_key == chosen, "the cursor stays on the user's selection"
 
 
 async def test_findings_come_and_go_while_another_pane_covers_them() -> None:
@@ -397,7 +397,7 @@ async def test_findings_come_and_go_while_another_pane_covers_them() -> None:
         findings = it.app.dashboard.findings
         await it.look(fakes.slow())
         await it.press("3")
-        assert not findings.size, "at 80x24 the backups stand in their place"
+        assert not findings.size, "at 80x24 the backups replace the findings"
         some = [
             Finding(FindingCode.LEARNER, f"{n}", Severity.ADVICE, f"finding {n}", "seen", "look")
             for n in range(9)
@@ -457,9 +457,7 @@ async def test_the_footer_has_the_upload_key_only_when_a_store_lacks_a_backup(tm
     async with driven() as it:
         assert "u Upload" not in it.text
         await it.press("u")
-        await it.until(
-            lambda: it.procedures.asked == [UploadRequest()]
-        )  # its plan says that nothing is missing
+        await it.until(lambda: it.procedures.asked == [UploadRequest()])  # the key works even when hidden
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         await it.press("escape")
         await it.look(replace(owing, locations=tuple(empty)))
@@ -538,22 +536,22 @@ async def test_before_the_members_have_answered_there_is_no_verdict() -> None:
     waiting = tuple(replace(e, status=Reading(), reads=Reading()) for e in view.endpoints[1:])
     early = replace(view, endpoints=(view.endpoints[0], *waiting), started=view.now - 2)
     async with driven(early) as it:
-        assert "CONNECTING  1 of 3 members answered" in it.text
-        assert it.app._timeline is None, "nothing false stands in the incident"
+        assert "CONNECTING  1 of 3 members responded" in it.text
+        assert it.app._timeline is None, "no false event is recorded for the incident"
         await it.look(view)
         assert "DEGRADED  2/3 healthy" in it.text
 
 
 async def test_what_an_empty_list_says_is_painted_when_it_changes() -> None:
-    """The rows stay the same, none: that must not keep the old words."""
+    """The rows do not change, but the old placeholder must not stay."""
     async with driven() as it:
         table = it.app.dashboard.backups
         await it.press("3")
         table.set_rows(())
         await it.settle()
-        table.empty_text = "Nothing differs."
+        table.empty_text = "No differences."
         table.set_rows(())
-        await it.until(lambda: "Nothing differs." in it.text)
+        await it.until(lambda: "No differences." in it.text)
 
 
 @pytest.mark.parametrize(
@@ -562,15 +560,15 @@ async def test_what_an_empty_list_says_is_painted_when_it_changes() -> None:
         (
             fakes.no_quorum(),
             "Gm",
-            "masternode3 is already down. Take no other node down: quorum is lost.",
-            "F on",
+            "masternode3 is already down. Quorum is lost, so do not take another",
+            "Press F on",
         ),
-        (fakes.no_quorum(), "gm", "Do not take masternode1 down: quorum is lost.", "F on its row"),
+        (fakes.no_quorum(), "gm", "Do not take masternode1 down: quorum is lost.", "Press F on"),
         (
             fakes.one_down(),
             "Gm",
-            "masternode3 is already down. Take no other node down until",
-            "enter: diagnose",
+            "masternode3 is already down. Do not take another node down until",
+            "Press Enter to diagnose",
         ),
     ],
 )

@@ -1,4 +1,4 @@
-"""Nothing waits for anything: sources that hang, floods of news, thousands of rows, leaving."""
+"""The screen stays responsive with hanging sources, floods of updates and thousands of rows."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ async def test_keys_act_while_a_source_hangs() -> None:
 
 
 async def test_the_screen_below_is_up_to_date_when_the_one_above_closes() -> None:
-    """A member that was repaired meanwhile is not called down for another moment."""
+    """A member that was repaired in the meantime is not shown as down, even for a moment."""
     async with driven(fakes.one_down()) as it:
         await it.press("question_mark")
         await it.look(fakes.healthy())
@@ -63,15 +63,16 @@ async def test_leaving_does_not_wait_for_what_hangs() -> None:
 
 
 def test_the_program_ends_while_a_thread_hangs() -> None:
-    """The same in a process of its own: no thread keeps the interpreter."""
+    """No thread may keep the interpreter alive."""
     code = (
         "import sys, threading, asyncio, time\n"
         f"sys.path[:0] = {sys.path!r}\n"
-        "import fakes\n"
+        "import tests.ui.fakes\n"
         "from etcdtui.ui.app import EtcdTui\n"
         "async def main():\n"
-        "    cluster = fakes.FakeCluster(fakes.healthy(), hang=threading.Event())\n"
-        "    app = EtcdTui(cluster, fakes.FakeProcedures())\n"
+        "    view = tests.ui.fakes.healthy()\n"
+        "    cluster = tests.ui.fakes.FakeCluster(view, hang=threading.Event())\n"
+        "    app = EtcdTui(cluster, tests.ui.fakes.FakeProcedures())\n"
         "    async with app.run_test() as pilot:\n"
         "        await pilot.press('H')\n"
         "        await pilot.pause()\n"
@@ -184,5 +185,5 @@ async def test_a_defect_in_a_call_is_told_and_ends_nothing() -> None:
 
     async with driven(cluster=Broken(fakes.healthy())) as it:
         await it.press("H")
-        await it.until(lambda: "Defect in etcdtui" in it.text)
+        await it.until(lambda: "Internal error in etcdtui" in it.text)
         assert "odd [/red]" in it.text

@@ -16,7 +16,7 @@ from etcdtui.ui.commands import COMMANDS
 from etcdtui.ui.documents.page_text import PageLayout
 from tests.ui.driving import Driven, driven, until
 
-TOPICS = [each.topic for each in list_pages()]
+TOPICS = [page.topic for page in list_pages()]
 HIGH = (80, 36)
 
 
@@ -74,7 +74,7 @@ async def test_a_web_address_is_copied() -> None:
 
 
 async def click(it: Driven, words: str) -> None:
-    """Click on the first letter of words that are on the screen."""
+    """Click on the first letter of a text that is on the screen."""
     row, line = next((row, line) for row, line in enumerate(it.text.splitlines()) if words in line)
     await it.pilot.click(offset=(line.index(words), row))
     await it.settle()

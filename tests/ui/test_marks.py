@@ -1,4 +1,4 @@
-"""A mark removes nothing; beside it stands, live, whether the member may go."""
+"""Marking a member removes nothing. It shows, live, whether the member can be removed safely."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.views import NOW, endpoint, gone, member
 pytestmark = pytest.mark.long
 
 THIRD = 0xA3
-SAFE = "Safe to remove masternode3: quorum is kept."
+SAFE = "Safe to remove masternode3: quorum holds."
 DAMAGED = MemberProbeResult(
     duration=0.1,
     own_host=HostInspection(
@@ -57,12 +57,12 @@ STOPPED = replace(
 
 @pytest.fixture(autouse=True)
 def damaged(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nothing less than a replacement helps the member that failed."""
+    """Make every probe report damaged data, which only a replacement can fix."""
     monkeypatch.setattr(fakes.FakeCluster, "probe_member", lambda self, member_id, on_progress: DAMAGED)
 
 
 def one_down() -> ClusterView:
-    """The operator has noticed it, too."""
+    """Return a view with one member down, which the operator reports too."""
     view = fakes.one_down()
     assert view.api.value is not None
     told = OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy", view.now - 20)
@@ -98,7 +98,7 @@ async def test_the_same_key_marks_and_unmarks(key: str) -> None:
         assert "▸x masternode3" in it.text
         await it.until(lambda: SAFE in it.text)
         await it.press("escape", "escape")
-        assert SAFE in it.text, "escape takes no mark away"
+        assert SAFE in it.text, "escape does not remove a mark"
         await it.press(key)
         assert SAFE not in it.text
         assert it.procedures.asked == [], "a mark plans nothing"
@@ -121,7 +121,7 @@ async def test_a_member_that_only_stopped_is_better_started(monkeypatch: pytest.
         await mark_the_third(it)
         await it.until(lambda: "▲ Not recommended: etcd on masternode3 stopped" in it.text)
         said = " ".join(it.text.replace("│", " ").split())
-        assert "F on masternode3: restart the kubelet" in said and "X plans its replacement anyway" in said
+        assert "F on masternode3 to restart the kubelet" in said and "X to plan replacement anyway" in said
         assert SAFE not in said
 
 
@@ -160,14 +160,14 @@ async def test_a_held_picture_grows_too_old_to_allow_anything() -> None:
         it.time[0] += 20
         it.app.update_state()
         await it.settle()
-        assert "old, refresh first (r)" in " ".join(it.text.split())
+        assert "old; press r to refresh" in " ".join(it.text.split())
 
 
 async def test_a_mark_goes_with_its_member_and_that_is_said() -> None:
     async with driven(one_down()) as it:
         await mark_the_third(it)
         await it.look(without(one_down(), THIRD))
-        assert "masternode3 is no member any more" in it.text
+        assert "masternode3 is no longer a member" in it.text
         await it.look(one_down())
         assert it.app.state is not None
         assert it.app.state.marks == (), "it does not come back with the member"
@@ -194,9 +194,9 @@ async def test_a_list_that_is_not_known_takes_no_mark_away() -> None:
 
 async def test_several_are_marked_and_one_goes_first() -> None:
     async with driven(one_down()) as it:
-        await it.press("g", "x")  # well, so that it may not go while the third is down
+        await it.press("g", "x")  # healthy, so it must stay while the third is down
         await mark_the_third(it)
-        await it.until(lambda: "Waits: " in it.text and SAFE in it.text)
+        await it.until(lambda: "Waiting: " in it.text and SAFE in it.text)
         assert_frame(it.app, "marked-two-80x24")
         await it.press("X")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
@@ -216,7 +216,6 @@ async def test_the_plan_from_the_page_of_a_member_is_about_that_member() -> None
 
 
 async def test_a_member_at_whose_address_another_etcd_answers() -> None:
-    """It is shown, and no key is named that would refuse."""
     told = replace(fakes.status(THIRD), cluster_id=0xBAD, member_id=0xBAD)
     view = fakes.with_endpoint(fakes.healthy(), 2, status=Reading(told, fakes.NOW - 0.4))
     async with driven(view) as it:
@@ -226,7 +225,7 @@ async def test_a_member_at_whose_address_another_etcd_answers() -> None:
         assert "Cannot remove masternode3: masternode3 is not at its address" in said
         await it.press("enter")
         await it.until(lambda: "Stop it before clients write to it" in it.text)
-        assert "X: plan" not in it.text
+        assert "(press X)" not in it.text
 
 
 async def test_the_guide_by_its_command() -> None:
@@ -242,7 +241,7 @@ async def test_nobody_is_replaced_who_is_not_marked() -> None:
     async with driven(one_down()) as it:
         await it.press("X")
         assert "No member is marked." in it.text
-        assert "x on its row" in it.text
+        assert "Press x on the failed member" in it.text
         assert it.procedures.asked == []
 
 
@@ -285,10 +284,10 @@ async def test_read_only_by_key(key: str, words: str) -> None:
     async with driven(cluster=cluster) as it:
         assert "x Mark" not in it.text
         await it.press("G", key)
-        assert "prod is read-only here." in it.text
-        assert all(word in it.text for word in ("Not done:", *words.split()))
+        assert "prod is open read-only." in it.text
+        assert all(word in it.text for word in ("Disabled:", *words.split()))
         assert it.screen_name == "DashboardScreen"
-        assert "replaces it" not in it.text
+        assert "Press X" not in it.text
         assert it.procedures.asked == []
 
 
@@ -298,8 +297,8 @@ async def test_read_only_by_key(key: str, words: str) -> None:
         ("mark masternode3", "mark a member for replacement"),
         ("replace", "replace the marked member"),
         ("lead masternode2", "make this member the leader"),
-        ("requests", "review and approve certificate requests"),
-        ("resume", "continue or abandon what was interrupted"),
+        ("requests", "review and approve the nodes' certificate requests"),
+        ("resume", "resume or abandon an interrupted run"),
     ],
 )
 async def test_read_only_by_command(line: str, words: str) -> None:
@@ -307,8 +306,8 @@ async def test_read_only_by_command(line: str, words: str) -> None:
     async with driven(cluster=cluster) as it:
         await it.press("colon", *line, "enter")
         assert it.screen_name == "ErrorScreen"
-        assert "prod is read-only here." in it.text
-        assert all(word in it.text for word in ("Not done:", *words.split()))
+        assert "prod is open read-only." in it.text
+        assert all(word in it.text for word in ("Disabled:", *words.split()))
         assert it.procedures.asked == []
 
 
@@ -382,11 +381,11 @@ def test_the_first_that_may_go_comes_first() -> None:
         return [mark.member_id for mark in marked(view, *ids).judge_all(view, view.now)]
 
     assert order(0xA1, 0xA3, 0xA2) == [0xA3, 0xA1, 0xA2]
-    assert order(0xA1, 0xA2) == [0xA1, 0xA2], "nobody may go: as they were marked"
+    assert order(0xA1, 0xA2) == [0xA1, 0xA2], "if none is removable, the order of marking stays"
 
 
 def test_a_marked_member_is_examined_once_at_a_time() -> None:
-    """Of two probes the older could end last, and its result would stay."""
+    """Otherwise the older probe could finish last, and its result would stay."""
     view = one_down()
     marks = marked(view, THIRD)
     assert marks.claim_due_probes(marks.judge_all(view, view.now), 100.0) == [THIRD]
@@ -404,7 +403,7 @@ def test_where_nobody_may_go_each_is_refused_for_its_own_reason() -> None:
     view = fakes.no_quorum()
     judged = marked(view, 0xA1, 0xA2).judge_all(view, view.now)
     assert [mark.verdict_label for mark in judged] == ["refused", "refused"]
-    assert all("no quorum" in mark.judgement.message for mark in judged), "nobody waits for one who stays"
+    assert all("no quorum" in mark.judgement.message for mark in judged), "none waits for another"
 
 
 def test_nobody_is_asked_to_mark_whom_he_has_marked_already() -> None:
@@ -425,9 +424,9 @@ def test_nobody_is_asked_to_mark_whom_he_has_marked_already() -> None:
         return marks.judge_all(view, view.now)
 
     (alone,) = judged(0xA4)
-    assert "Mark masternode5, too" in alone.judgement.message
+    assert "Also mark masternode5" in alone.judgement.message
     first, second = judged(0xA4, 0xA5)
-    assert "Mark masternode5" not in first.judgement.message
+    assert "mark masternode5" not in first.judgement.message
     assert "masternode5 is removed right after it" in first.judgement.message
     assert second.verdict_label == "waits"
 
@@ -449,4 +448,4 @@ def test_verdicts_without_room_are_named_and_say_where_the_reasons_are() -> None
     view = fakes.no_quorum()
     judged = marked(view, 0xA2, 0xA3).judge_all(view, view.now)
     (line,) = render_mark_verdicts(judged, 76, 1)
-    assert "refused: masternode2, masternode3  :marks: why" in to_plain_text(line)
+    assert "refused: masternode2, masternode3  see :marks" in to_plain_text(line)

@@ -1,4 +1,4 @@
-"""The screen of one member: the sentence first, the layers as they come in, and everything else below."""
+"""The page of a member: the diagnosis first, then the probe results as they arrive, then the details."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ async def test_a_crash_loop_at_80x24() -> None:
         await it.until(lambda: "data was deleted" in it.text)
         assert it.screen_name == "MemberScreen"
         assert_frame(it.app, "member-examined-80x24")
-        assert "→ Replace the member" in it.text and "X: plan" in it.text
+        assert "→ Replace the member" in it.text and "(press X)" in it.text
 
 
 async def test_a_crash_loop_with_all_its_evidence() -> None:
@@ -112,7 +112,7 @@ async def test_layers_come_in_one_by_one_and_nothing_is_certain_before_the_last(
         await it.until(lambda: "waiting for masternode2 and its own host" in it.text)
         assert "confirmed" not in it.text and "checking…" in it.text and "checking for" in it.text
         await it.press("r")
-        assert cluster.calls.count("examine a3") == 1, "one at a time"
+        assert cluster.calls.count("probe a3") == 1, "one at a time"
         hang.set()
         await it.until(lambda: "confirmed" in it.text)
         assert "waiting for" not in it.text and "checked 0 s ago" in it.text
@@ -126,7 +126,7 @@ async def test_again_and_the_old_answer_stays_until_the_new_one_is_whole() -> No
         hang = cluster.hang = threading.Event()
         cluster.heard = HALF
         await it.press("r")
-        await it.until(lambda: cluster.calls.count("examine a3") == 2)
+        await it.until(lambda: cluster.calls.count("probe a3") == 2)
         assert "data was deleted" in it.text and "waiting for" not in it.text
         cluster.probe = WELL
         hang.set()
@@ -141,14 +141,14 @@ async def test_a_repetition_that_takes_long_shows_what_came() -> None:
         hang = cluster.hang = threading.Event()
         cluster.heard = HALF
         await it.press("r")
-        await it.until(lambda: cluster.calls.count("examine a3") == 2)
+        await it.until(lambda: cluster.calls.count("probe a3") == 2)
         it.time[0] += STALE_DIAGNOSIS_SECONDS
         await it.until(lambda: "waiting for" in it.text)
         hang.set()
 
 
 async def test_after_another_screen_the_member_is_examined_again() -> None:
-    """A repair there may have ended the cause."""
+    """A repair on that screen may have fixed the cause."""
     cluster = FakeCluster(one_down(), probe=WIPED)
     async with driven(cluster=cluster) as it:
         await it.press("1", "G", "enter")
@@ -158,21 +158,21 @@ async def test_after_another_screen_the_member_is_examined_again() -> None:
         it.time[0] += STALE_DIAGNOSIS_SECONDS
         hang = cluster.hang = threading.Event()
         await it.press("escape")
-        await it.until(lambda: cluster.calls.count("examine a3") == 2)
+        await it.until(lambda: cluster.calls.count("probe a3") == 2)
         assert "data was deleted" not in it.text, "the old verdict may be wrong by then"
         hang.set()
         await it.until(lambda: "data was deleted" in it.text)
 
 
 async def test_a_member_that_returns_is_examined_again_at_once() -> None:
-    """Its layers would else contradict the new verdict for a while."""
+    """Otherwise the old probe results would contradict the new verdict for a while."""
     cluster = FakeCluster(one_down(), probe=WIPED)
     async with driven(cluster=cluster) as it:
         await it.press("1", "G", "enter")
         await it.until(lambda: "data was deleted" in it.text)
         cluster.probe = WELL
         await it.look(healthy())
-        await it.until(lambda: cluster.calls.count("examine a3") == 2 and "/health ok" in it.text)
+        await it.until(lambda: cluster.calls.count("probe a3") == 2 and "/health ok" in it.text)
         assert "masternode3 is healthy" in it.text and "ports closed" not in it.text
 
 
@@ -229,14 +229,13 @@ async def test_without_a_quorum_no_key_is_named_that_would_refuse() -> None:
     cluster = FakeCluster(no_quorum(), probe=WIPED)
     async with driven(cluster=cluster, procedures=procedures) as it:
         await it.press("1", "G", "enter")
-        await it.until(lambda: "Start etcd on masternode2" in it.text)
-        assert "X: plan" not in it.text
+        await it.until(lambda: "Press F on masternode2 to start etcd" in it.text)
+        assert "(press X)" not in it.text
         await it.press("R")
-        await it.until(lambda: "look for a restore" in procedures.asked)
+        await it.until(lambda: "load restore options" in procedures.asked)
 
 
 async def test_a_command_typed_on_the_page_of_a_member() -> None:
-    """It is about that member, whichever row has the cursor, or about the one that it names."""
     async with driven(cluster=FakeCluster(one_down(), probe=WIPED)) as it:
         await it.press("g", "colon", *"diagnose masternode3", "enter")
         assert it.text.startswith(" masternode3")

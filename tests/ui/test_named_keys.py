@@ -1,4 +1,4 @@
-"""Findings and advice name only keys and commands that exist: at 3 a.m. nobody looks for another one."""
+"""Findings and advice name only keys and commands that exist."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from tests.ui import fakes
 from tests.ui.driving import driven
 
 MODEL = Path(__file__).parents[2] / "etcdtui" / "model"
-KEY = re.compile(r"(?:^|\(|: )([A-Za-z?]|enter)(?:: |\)| on |\.|$)")
+KEY = re.compile(r"(?:^|\(|: |\b[Pp]ress )([A-Za-z?]|[Ee]nter)(?:: |\)| on | to | for |[.,]|$)")
 COMMAND = re.compile(r"(?<![\w/]):([a-z]{3,})")
-REFUSED = {key for one in COMMANDS if one.changes_cluster for key in (f":{one.name}", *one.key.split(","))}
+REFUSED = {key for cmd in COMMANDS if cmd.changes_cluster for key in (f":{cmd.name}", *cmd.key.split(","))}
 REFUSED -= {"", "space"}
 
 
@@ -36,18 +36,18 @@ def test_keys_and_commands_in_findings_and_advice_exist() -> None:
     shown = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.BACKUPS]
     keys = {key for one in shown for key in bindings.format_keys(one).split()} | {"enter"}
     texts = [*sentences(), *(f"({key})" for key in ReadKey)]
-    named = {key for text in texts for key in KEY.findall(text)}
+    named = {key.replace("Enter", "enter") for text in texts for key in KEY.findall(text)}
     typed = {command for text in texts for command in COMMAND.findall(text)}
     assert {"m", "enter"} <= named <= keys
     assert {"hashes"} <= typed <= {command.name for command in COMMANDS}
     assert not (named | {f":{command}" for command in typed}) & REFUSED, (
-        "WriteKey knows what read-only leaves"
+        "write keys must go through WriteKey, which knows about read-only mode"
     )
 
 
 @pytest.mark.parametrize("key", WriteKey)
 def test_a_write_key_is_one_that_read_only_mode_refuses(key: WriteKey) -> None:
-    # The question of :guard opens in read-only mode too, and says there that it can do nothing.
+    # :guard also opens in read-only mode, and explains there that it cannot change anything.
     assert key.key in REFUSED | {":guard"}
     assert key.format_hint(True) not in REFUSED and find_page(key.page)
 
@@ -59,7 +59,9 @@ async def test_in_read_only_mode_no_page_names_a_key_that_is_refused(
     situation: Callable[[], ClusterView],
 ) -> None:
     letters = "".join(key for key in REFUSED if len(key) == 1)
-    advised = re.compile(rf"(?:→ |: |\(|  )([{letters}])(?:: | on |\)|\.)|(:[a-z]{{3,}})")
+    advised = re.compile(
+        rf"(?:→ |: |\(|  |[Pp]ress )([{letters}])(?:: | on | to | for |\)|\.)|(:[a-z]{{3,}})"
+    )
     cluster = fakes.FakeCluster(situation(), read_only=True)
     async with driven(cluster=cluster, size=(120, 60)) as it:
         for keys in (
@@ -73,4 +75,6 @@ async def test_in_read_only_mode_no_page_names_a_key_that_is_refused(
             named = {key or command for key, command in advised.findall(it.text)}
             assert not named & REFUSED, it.text
         assert "READ-ONLY  start without --read-only" in it.text
-        assert "Back up the cluster" not in it.text and "Can this node be rebooted now?" in it.text
+        assert (
+            "Back up the cluster" not in it.text and "Check whether this node can be rebooted now" in it.text
+        )

@@ -106,14 +106,14 @@ async def open_object(cluster: ObjectCluster, key: str) -> AsyncIterator[Driven]
 
 
 async def press(it: Driven, *keys: str) -> None:
-    """Each key waits until what it began is read."""
+    """Press the keys, and wait after each until the screen has finished reading."""
     for key in keys:
         await it.press(key)
         await it.until(lambda: not getattr(it.app.screen, "is_reading", False))
 
 
 async def plan(it: Driven, key: str) -> object:
-    """The request that the key makes."""
+    """Press the key, and return the plan request that it makes."""
     await it.press(key)
     await it.until(lambda: it.screen_name == "ProcedureScreen")
     await it.press("escape")
@@ -205,7 +205,7 @@ async def test_without_a_live_object_a_line_says_why_and_the_yaml_stays(
 
 async def test_an_undecodable_value_is_named(cluster: ObjectCluster) -> None:
     async with open_object(cluster, BROKEN) as it:
-        assert "✗ Cannot read it in the backup" in it.text and "Defect" not in it.text
+        assert "✗ Cannot read it from the backup" in it.text and "Internal error" not in it.text
 
 
 async def test_two_backups_give_the_difference_of_an_object(cluster: ObjectCluster) -> None:

@@ -1,4 +1,4 @@
-"""Pages above the dashboard: they come to the front, and never show old numbers as present ones."""
+"""Pages above the dashboard come to the front, and never show old numbers as current."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ async def test_a_covered_member_page_asks_no_host() -> None:
         await it.press("question_mark")
         it.time[0] += 2 * PROBE_INTERVAL
         page._refresh_diagnosis()  # type: ignore[attr-defined]
-        assert it.cluster.calls.count("examine a3") == 1
+        assert it.cluster.calls.count("probe a3") == 1
         await it.press("escape")
-        await it.until(lambda: it.cluster.calls.count("examine a3") == 2)
+        await it.until(lambda: it.cluster.calls.count("probe a3") == 2)
 
 
 async def test_a_diagnosis_is_of_now_while_the_dashboard_is_paused() -> None:
@@ -56,10 +56,10 @@ async def test_a_finding_that_is_over_says_so() -> None:
         finding = next(f for f in it.app.state.findings if f.member_id is None)  # type: ignore[union-attr]
         it.app.dashboard.findings.move_cursor_to(finding.key)
         await it.press("4", "enter")
-        assert it.screen_name == "DocumentScreen" and "no longer true" not in it.text
+        assert it.screen_name == "DocumentScreen" and "no longer applies" not in it.text
         it.app.collect_findings = lambda view, health: ()
         await it.look(fakes.healthy())
-        assert "no longer true" in it.text.splitlines()[0]
+        assert "no longer applies" in it.text.splitlines()[0]
 
 
 async def test_latencies_that_were_hidden_are_those_of_now() -> None:
@@ -94,19 +94,19 @@ async def test_what_is_to_be_typed_stands_below_however_many_facts() -> None:
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         await it.press("enter")
         await it.emit(fakes.to_the_gate())
-        assert "Type prod and press enter:" in it.text
+        assert "Type prod and press Enter:" in it.text
 
 
 async def test_the_help_begins_with_the_keys_of_the_page_it_was_opened_from() -> None:
     async with driven() as it:
         await it.press("J", "question_mark")
         lines = it.text.splitlines()
-        assert "On this page" in lines[2] and "Write the incident down as Markdown" in it.text
+        assert "On this page" in lines[2] and "Export an incident report" in it.text
         await it.press("escape", "escape", "b")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         await it.press("question_mark")
         here = it.text.partition("Everywhere")[0]
-        assert "Start, or confirm what is asked" in here and "Run the step again" not in here
+        assert "Start, or confirm the step" in here and "Run the step again" not in here
 
 
 async def test_a_resize_behind_another_page_leaves_no_trace() -> None:
@@ -127,7 +127,7 @@ async def test_the_cursor_stays_on_the_member_that_a_key_was_used_for() -> None:
         assert "▸ masternode3" in it.text
         await it.press("d", "escape")
         await it.look(fakes.silenced(fakes.one_down(), 0, fault=Fault.REFUSED))
-        assert "▸ masternode3" in it.text, "the next key is meant for it, too"
+        assert "▸ masternode3" in it.text, "the next key should act on the same member"
 
 
 async def test_the_cursor_stays_where_it_was_put_when_another_member_fails() -> None:
@@ -148,7 +148,7 @@ async def test_the_pane_that_is_read_stays_when_more_goes_wrong() -> None:
 
 async def test_a_key_that_a_finding_names_works_on_its_page() -> None:
     async with driven() as it:
-        finding = next(f for f in it.app.state.findings if f.next_step.startswith("b: "))  # type: ignore[union-attr]
+        finding = next(f for f in it.app.state.findings if f.next_step.startswith("Press b "))  # type: ignore[union-attr]
         it.app.dashboard.findings.move_cursor_to(finding.key)
         await it.press("4", "enter")
         assert it.screen_name == "DocumentScreen"

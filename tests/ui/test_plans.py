@@ -1,4 +1,4 @@
-"""The plans of real procedures on the smallest screen: everything that decides is to be seen at once."""
+"""The plans of real procedures fit the smallest screen, with everything needed for the decision."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The procedure screen: gates, choices, leaving, cancelling; one engine, played by the test."""
+"""The procedure screen: gates, choices, leaving and cancelling. The test plays the part of the engine."""
 
 from __future__ import annotations
 
@@ -77,8 +77,8 @@ async def test_a_wrong_phrase_is_never_sent() -> None:
         await it.press("enter")
         await it.press(*"Prod", "enter")
         assert answers(it) == []
-        assert "Not sent: type “prod”. This step has not run." in it.text
-        # What was wrong is read once more, and what is typed next takes its place.
+        assert "That does not match. Type “prod”." in it.text
+        # The wrong phrase stays visible until the next key replaces it.
         assert it.app.screen.query_one("#typed").value == "Prod"  # type: ignore[attr-defined]
         await it.press(*"prod", "enter")
         assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
@@ -114,12 +114,12 @@ async def test_a_name_that_is_typed_fast_is_not_dropped() -> None:
 
 def typed(it: Driven) -> str:
     field = it.app.screen.query_one("#typed")
-    return field.value if field.display else "nothing is asked for"  # type: ignore[attr-defined, no-any-return]
+    return field.value if field.display else "no input field"  # type: ignore[attr-defined, no-any-return]
 
 
 def checked() -> list[Event]:
-    """Its gate comes after checks, which take some seconds."""
-    return [*fakes.to_the_gate()[:2], Progress("take", 1.0, None, "every source to answer anew")]
+    """Return the events of a step whose checks are still running before its gate."""
+    return [*fakes.to_the_gate()[:2], Progress("take", 1.0, None, "fresh data from every source")]
 
 
 async def test_letters_typed_while_the_checks_run_stay_and_confirm_nothing_before_they_have_ended() -> None:
@@ -127,7 +127,7 @@ async def test_letters_typed_while_the_checks_run_stay_and_confirm_nothing_befor
         await opened(it)
         await it.press("enter")
         await it.emit(checked())
-        assert "Checking. You may type prod now" in it.text
+        assert "Checking. You can type prod now" in it.text
         await it.press(*"prod")
         await it.emit([Progress("take", 2.0, None, "the checks before this step")])
         assert typed(it) == "prod"
@@ -135,10 +135,10 @@ async def test_letters_typed_while_the_checks_run_stay_and_confirm_nothing_befor
         assert "still running: nothing has been confirmed" in it.text
         await it.emit(fakes.to_the_gate()[2:])
         assert typed(it) == "prod" and "still running" not in it.text
-        assert answers(it) == [], "neither by the key of before"
+        assert answers(it) == [], "the earlier enter does not confirm"
         await it.press("enter")
-        assert answers(it) == [], "nor by one that was on its way when they ended"
-        assert "have just ended" in it.text
+        assert answers(it) == [], "nor does an enter right after the checks"
+        assert "have just finished" in it.text
         it.time[0] += 1
         await it.press("enter")
         assert answers(it) == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
@@ -152,7 +152,7 @@ async def test_what_was_typed_for_a_step_that_is_refused_is_not_there_when_it_as
         await it.press(*"prod")
         ways = (UserChoice.RETRY, UserChoice.STOP)
         await it.emit([StepChanged("take", StepState.FAILED, "masternode3 is down.", ways)])
-        assert typed(it) == "nothing is asked for"
+        assert typed(it) == "no input field"
         await it.emit(fakes.to_the_gate()[2:])
         assert typed(it) == ""
 
@@ -192,7 +192,7 @@ async def test_nothing_is_asked_ahead_where_the_question_depends_on_the_checks()
         await opened(it)
         await it.press("enter")
         await it.emit(checked())
-        assert typed(it) == "nothing is asked for" and "c Stop the backup" in it.text
+        assert typed(it) == "no input field" and "c Stop the backup" in it.text
 
 
 async def test_step_with_a_warning_has_no_check_mark() -> None:
@@ -206,14 +206,14 @@ async def test_step_with_a_warning_has_no_check_mark() -> None:
 async def test_what_is_done_and_has_left_something_is_not_shown_as_whole() -> None:
     async with driven() as it:
         await at_the_gate(it)
-        await it.emit([Finished(Ending.DONE, "prod is restored.", "2 masters are missing")])
-        assert "▲ done, 2 masters are missing" in it.text and "✓ done" not in it.text
+        await it.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
+        assert "▲ done, 2 nodes are missing" in it.text and "✓ done" not in it.text
         gate = it.app.screen.query_one("#banner")
         assert gate.has_class("-waiting") and not gate.has_class("-done")
     async with driven() as it:
         await at_the_gate(it)
         await it.press("escape")
-        await it.emit([Finished(Ending.DONE, "prod is restored.", "2 masters are missing")])
+        await it.emit([Finished(Ending.DONE, "prod is restored.", "2 nodes are missing")])
         (line,) = [line for line in it.text.splitlines() if "prod is restored." in line]
         assert "▲" in line and "✓" not in line
 
@@ -249,7 +249,6 @@ async def test_the_step_that_asks_stays_in_sight_where_its_question_takes_lines_
 
 
 async def test_a_phrase_may_hold_every_letter() -> None:
-    """Keys of the screen must not act while a name is typed."""
     async with driven(procedures=fakes.FakeProcedures(fakes.backup_plan(phrase=True))) as it:
         await at_the_gate(it)
         await it.press(*"crwxsqyjk")
@@ -297,7 +296,7 @@ async def test_the_dashboard_tells_what_runs_after_an_answer() -> None:
 
 
 async def test_nobody_is_told_to_wait_for_his_own_procedure() -> None:
-    """It may wait for him; its lock is on the hosts."""
+    """Its lock is on the hosts, but the procedure may be waiting for this very user."""
     async with driven() as it:
         run = fakes.backup_plan().id
         it.app.collect_findings = lambda view, health: (
@@ -318,7 +317,7 @@ async def test_in_read_only_mode_the_dashboard_names_a_key_that_shows_what_runs(
         await it.press("enter")
         await it.emit(fakes.to_the_gate())
         await it.press("escape")
-        assert "(m shows it)" in it.text
+        assert "(m to view)" in it.text
         await it.look(fakes.one_down())  # the node that was taken down
         await it.press("G", "m")
         assert it.screen_name == "ProcedureScreen"
@@ -329,7 +328,7 @@ async def test_skipping_needs_a_reason() -> None:
         await stuck(it)
         await it.press("x", "enter")
         assert answers(it) == []
-        assert "A reason is needed" in it.text
+        assert "A reason is required" in it.text
         await it.press("escape", "x", *"seen by eye", "enter")
         assert answers(it) == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
 
@@ -343,7 +342,7 @@ async def test_breaking_the_lock_of_another_needs_a_reason() -> None:
         it.time[0] += 2
         assert "last sign of life 6 min ago" in it.text and "Break the lock" in it.text
         await it.press("b", "enter")
-        assert "Why is this lock broken?" in it.text
+        assert "Why are you breaking this lock?" in it.text
         assert answers(it) == []
         await it.press(*"his laptop died", "enter")
         assert answers(it) == [UserAnswer(UserChoice.BREAK_LOCK, "his laptop died", "take")]
@@ -367,7 +366,7 @@ async def test_cancelling_asks_with_the_steps_sentence() -> None:
         await it.press("enter")
         assert it.screen_name == "ProcedureScreen"
         assert it.procedures.handle is not None
-        assert not it.procedures.handle.cancelled, "the focus is on going on"
+        assert not it.procedures.handle.cancelled, "the default answer keeps it running"
         await it.press("c", "c")
         assert it.procedures.handle.cancelled
         assert "stopping" in it.text
@@ -410,7 +409,7 @@ async def test_a_long_result_on_the_dashboard_keeps_the_key_that_shows_it() -> N
         await it.press("escape")
         await it.emit([Finished(Ending.DONE, "A result that is longer than the line of the dashboard. " * 3)])
         (line,) = [line for line in it.text.splitlines() if "A result that" in line]
-        assert line.endswith("…  (b shows it)")
+        assert line.endswith("…  (b to view)")
 
 
 async def test_leaving_while_it_runs_asks() -> None:
@@ -447,20 +446,20 @@ async def test_an_interrupted_run_is_asked_about() -> None:
     async with driven(procedures=procedures) as it:
         await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "interrupted 14 min ago at step 2 of 3" in it.text
-        assert "What is true now" in it.text
+        assert "Current state:" in it.text
         await it.press("r")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
         assert not procedures.ran, "resuming shows the plan first"
-        assert "othing has" not in it.text, "of a run that was begun that is not true"
-        assert "what is done stays done" in it.text
+        assert "othing has" not in it.text, "some steps have already run"
+        assert "Completed steps are kept" in it.text
 
 
 async def test_what_was_done_before_it_was_interrupted_is_shown_as_done_before_it_goes_on() -> None:
     done = [
-        StepChanged("check", StepState.DONE, "All is well."),
+        StepChanged("check", StepState.DONE, "All members are healthy."),
         StepChanged("take", StepState.DONE, "Taken."),
     ]
-    plan = fakes.backup_plan(phrase=True)  # asked for by the step that is done
+    plan = fakes.backup_plan(phrase=True)  # the phrase belongs to a completed step
     procedures = fakes.FakeProcedures(plan, earlier=[fakes.FakeInterrupted()], past=done)
     async with driven(procedures=procedures) as it:
         await it.until(lambda: it.screen_name == "QuestionScreen")
@@ -477,7 +476,7 @@ async def test_what_was_known_when_it_was_interrupted_is_not_called_true_now() -
     )
     async with driven(procedures=fakes.FakeProcedures(earlier=[earlier])) as it:
         await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "The last thing known: etcd has no quorum." in it.text and "true now" not in it.text
+        assert "The last thing known: etcd has no quorum." in it.text and "Current state" not in it.text
 
 
 async def test_an_interrupted_run_can_be_left_alone() -> None:
@@ -493,9 +492,9 @@ async def test_abandoning_needs_a_reason() -> None:
         await it.until(lambda: it.screen_name == "QuestionScreen")
         await it.press("a")
         await it.press("enter")
-        assert it.screen_name == "ReasonScreen" and "A reason is needed" in it.text
+        assert it.screen_name == "ReasonScreen" and "A reason is required" in it.text
         await it.press("escape")
-        assert it.screen_name == "QuestionScreen", "asked again: nothing was decided"
+        assert it.screen_name == "QuestionScreen", "the question returns"
         await it.press("a", *"done by hand", "enter")
         await it.until(lambda: procedures.abandoned)
         assert procedures.abandoned[0][1] == "done by hand"
@@ -503,12 +502,12 @@ async def test_abandoning_needs_a_reason() -> None:
 
 
 async def test_after_an_answer_the_step_no_longer_waits_for_you() -> None:
-    """What is read once more before it runs may take seconds; nobody is asked meanwhile."""
+    """The checks that follow the answer may take seconds."""
     async with driven() as it:
         await at_the_gate(it)
         assert "waiting for you" in it.text and "⏸ Take the backup" in it.text
         await it.press("enter")
-        await it.emit([Progress("take", 5.0, None, "every source to answer anew")])
+        await it.emit([Progress("take", 5.0, None, "fresh data from every source")])
         assert "waiting for you" not in it.text and "⏸" not in it.text
 
 
@@ -523,7 +522,7 @@ async def test_the_step_at_work_stays_in_sight() -> None:
             await it.emit([StepChanged(f"s{n}", StepState.RUNNING)])
             it.time[0] += 3
             await it.emit(
-                [Progress(f"s{n}", 3.0, None, "the proof that it worked; seen last: " + "word " * 20)]
+                [Progress(f"s{n}", 3.0, None, "confirmation that it worked; last seen: " + "word " * 20)]
             )
             assert f"● {n + 1:>2}  Step" in it.text, it.text
             await it.emit([StepChanged(f"s{n}", StepState.DONE, "Done.")])
@@ -534,7 +533,7 @@ async def test_an_end_that_is_too_long_for_its_lines_stands_in_full_on_the_page_
         await at_the_gate(it)
         why = "masternode2 does not answer on its port, and that is said at some length here. " * 30
         await it.emit([Finished(Ending.STOPPED, f"{why}Its lock stays on the hosts.")])
-        assert "the details (d) have the rest" in it.text
+        assert "press d for the rest" in it.text
         await it.press("d")
         it.app.screen.body.scroll_to(y=20, animate=False)  # type: ignore[attr-defined]
         await it.settle()
@@ -551,7 +550,7 @@ async def test_what_is_to_be_typed_is_never_cut_off() -> None:
             "a new member. You can stop here."
         )
         await it.emit([StepChanged("take", StepState.WAITING, long, (UserChoice.PROCEED, UserChoice.STOP))])
-        assert "You can stop here." in it.text and "Type prod and press enter" in it.text
+        assert "You can stop here." in it.text and "Type prod and press Enter" in it.text
 
 
 async def test_a_failure_that_can_be_gone_on_with_says_so_and_a_lone_enter_is_enough() -> None:
@@ -579,13 +578,13 @@ async def test_the_command_of_a_step_is_copied() -> None:
 
 async def test_what_stopping_does_is_read_to_its_end() -> None:
     plan = fakes.backup_plan()
-    long = "The way back: sudo mv " + "/etc/kubernetes/a-long-name " * 6 + "/the-end"
+    long = "To undo it: sudo mv " + "/etc/kubernetes/a-long-name " * 6 + "/the-end"
     plan = replace(plan, steps=tuple(replace(step, cancel_note=long) for step in plan.steps))
     async with driven(procedures=fakes.FakeProcedures(plan)) as it:
         await at_the_gate(it)
         await it.emit(fakes.at_work())
         await it.press("c")
-        assert "The way back" in it.text and "/the-end" in it.text
+        assert "To undo it" in it.text and "/the-end" in it.text
 
 
 OPERATOR_REPORT = (
@@ -616,11 +615,11 @@ ALL_CHOICES = (UserChoice.WAIT, UserChoice.RETRY, UserChoice.SKIP, UserChoice.ST
         ),
         (
             [StepChanged("take", StepState.WAITING, LONG_QUESTION, ALL_CHOICES)],
-            [LONG_QUESTION, "s Stop here;"],
+            [LONG_QUESTION, "s Stop here and keep"],
         ),
         (
             [StepChanged("take", StepState.FAILED, LONG_QUESTION, ALL_CHOICES)],
-            [LONG_QUESTION, "s Stop here;"],
+            [LONG_QUESTION, "s Stop here and keep"],
         ),
         (
             [

@@ -1,4 +1,4 @@
-"""The pages of a restore: the look, the advice, the backup, the host, the plan; and the way back."""
+"""The pages of a restore (survey, advice, backup, host and plan), and undoing a restore."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ SIZES = [(80, 24), (120, 36)]
 
 
 def no_quorum() -> Survey:
-    """One master answers, one is stopped, one cannot be reached; backups of every sort."""
+    """One node responds, one is stopped and one is unreachable. There are backups of every kind."""
     return looked(
         placed(),
         placed(ago=90000, revision=300),
@@ -70,7 +70,7 @@ async def advised(it: Driven) -> None:
 
 
 async def planned(it: Driven) -> None:
-    """To the plan, by the proposals."""
+    """Go to the plan by accepting every proposal."""
     await advised(it)
     await it.press("enter", "enter", "enter")
     await it.until(lambda: it.screen_name != "RestoreHostScreen")
@@ -89,7 +89,7 @@ async def test_pages(situation: str, size: tuple[int, int]) -> None:
         await it.press("enter")
         if situation == "refused":
             assert it.screen_name == "RestoreBackupScreen"
-            assert "Not this one" in it.text and "was never verified" in it.text
+            assert "This backup cannot be chosen" in it.text and "was never verified" in it.text
             return
         assert_frame(it.app, f"restore-host-{situation}-{room}")
         await it.press("enter")
@@ -123,7 +123,7 @@ async def test_while_it_looks_it_says_how_far_it_is_and_can_be_left() -> None:
         assert_frame(it.app, "restore-looking-80x24")
         await it.press("enter", "r", "y")
         assert it.screen_name == "RestoreAdviceScreen" and len(procedures.asked) == 1, (
-            "there is nothing to go on with"
+            "there is no result to continue with"
         )
         await it.press("escape")
         assert it.screen_name == "DashboardScreen"
@@ -152,7 +152,7 @@ async def test_it_looks_again_by_r() -> None:
         procedures.found = healthy()
         await it.press("r")
         await it.until(lambda: "etcd is healthy" in it.text)
-        assert procedures.asked.count("look for a restore") == 2
+        assert procedures.asked.count("load restore options") == 2
 
 
 async def test_a_look_that_fails_is_told_in_place_and_can_be_tried_again() -> None:
@@ -186,7 +186,7 @@ async def test_the_whole_advice_is_copied() -> None:
     async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
         await advised(it)
         await it.press("y")
-        assert "Data of the members, newest first\n  masternode1 answers: revision" in it.app.clipboard
+        assert "Member data, newest first\n  masternode1 is responding: revision" in it.app.clipboard
         assert "backup " in it.app.clipboard.splitlines()[-1].lower()
 
 
@@ -209,7 +209,7 @@ async def test_a_stopped_member_whose_data_is_there_is_looked_at() -> None:
         assert "X" not in it.text.splitlines()[-1] and "s Start…" in it.text
         await it.press("s")
         assert it.screen_name == "MemberScreen"
-        assert it.cluster.calls[-1].startswith("examine ")
+        assert it.cluster.calls[-1].startswith("probe ")
 
 
 async def test_a_quorum_restore_is_planned_by_its_key_where_the_host_has_the_script() -> None:
@@ -233,7 +233,7 @@ async def test_every_backup_says_why_not_and_the_newest_proven_one_is_proposed()
         await it.press("enter")
         table = it.app.screen.query_one("#offers")
         assert table.current.proposed  # type: ignore[attr-defined]
-        assert "loses 100 revisions" in it.text and "“lose 100 revisions”" in it.text
+        assert "lacks 100 revisions" in it.text and "“lose 100 revisions”" in it.text
         for key, words in (
             ("k", "was never verified"),
             ("G", "is only in nexus"),
@@ -247,7 +247,7 @@ async def test_a_refused_backup_is_not_chosen_and_another_one_can_be() -> None:
     async with driven(procedures=fakes.FakeProcedures(found=no_quorum())) as it:
         await advised(it)
         await it.press("enter", "k", "enter")
-        assert it.screen_name == "RestoreBackupScreen" and "Not this one" in it.text
+        assert it.screen_name == "RestoreBackupScreen" and "This backup cannot be chosen" in it.text
         await it.press("j", "enter")
         assert it.screen_name == "RestoreHostScreen"
 
@@ -279,7 +279,7 @@ async def test_a_backup_is_compared_with_the_cluster_and_its_details_are_a_key_a
         assert it.screen_name == "RestoreBackupScreen"
         await it.press("G", "c")
         await it.until(lambda: it.screen_name == "ErrorScreen")
-        assert "is not on this machine" in it.text
+        assert "is not on this machine" in " ".join(it.text.replace("│", " ").split())
 
 
 async def test_a_host_that_cannot_take_it_is_not_chosen() -> None:
@@ -374,12 +374,12 @@ async def test_a_plan_that_rests_on_an_old_look_is_not_gone_on_with() -> None:
 
 
 async def test_an_unfinished_restore_is_said_first() -> None:
-    begun = "“Restore prod” was begun and is not finished."
+    begun = "“Restore prod” was started and is not finished."
     async with driven(procedures=fakes.FakeProcedures(found=no_quorum(), begun=begun)) as it:
         await advised(it)
         said = " ".join(it.text.split())
         assert said.index(begun) < said.index("NO. ")
-        assert ":undo reverts it." in said
+        assert ":undo to revert it." in said
 
 
 async def test_it_is_gone_in_read_only_mode() -> None:
@@ -407,7 +407,7 @@ async def test_the_command_leads_back_to_the_open_page() -> None:
         page = it.app.screen
         await it.press("enter", "colon", *"restore", "enter")
         await it.until(lambda: it.app.screen is page)
-        assert it.procedures.asked == ["look for a restore"], "what was found is still there"
+        assert it.procedures.asked == ["load restore options"]
 
 
 async def test_foreign_text_is_text_on_every_page() -> None:
@@ -441,7 +441,7 @@ async def test_foreign_text_is_text_on_every_page() -> None:
         assert "[/red]" in pages[0]
 
 
-# -- the way back
+# undoing a restore
 
 
 def run(folder: Path, *, ending: str = "", abandoned: bool = False) -> RunRecord:
@@ -477,9 +477,9 @@ async def test_an_unfinished_restore_is_put_back_only_after_it_was_said_that_it_
     async with driven(procedures=procedures) as it:
         await it.press("colon", *"putback", "enter")
         await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "it is abandoned" in it.text and "The data was moved." in it.text
+        assert "you must abandon it" in it.text and "The data was moved." in it.text
         await it.press("l")
-        assert procedures.asked == ["what to put back"]
+        assert procedures.asked == ["find restore to undo"]
         await it.press("colon", *"putback", "enter")
         await it.until(lambda: it.screen_name == "QuestionScreen")
         it.time[0] += 2
@@ -491,7 +491,7 @@ async def test_an_unfinished_restore_is_put_back_only_after_it_was_said_that_it_
 async def test_without_a_restore_there_is_nothing_to_be_put_back() -> None:
     async with driven() as it:
         await it.press("colon", *"putback", "enter")
-        await it.until(lambda: "No restore can be undone" in " ".join(it.text.split()))
+        await it.until(lambda: "There is nothing to undo" in " ".join(it.text.split()))
 
 
 async def test_the_journal_offers_it_on_a_restore_alone(tmp_path: Path) -> None:
@@ -506,7 +506,7 @@ async def test_the_journal_offers_it_on_a_restore_alone(tmp_path: Path) -> None:
         assert "B Undo" in it.text.splitlines()[-1]
         await it.press("B")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
-        assert procedures.asked == ["what to put back restore-1", UndoRequest("restore-1")]
+        assert procedures.asked == ["find restore to undo restore-1", UndoRequest("restore-1")]
 
 
 async def test_an_interrupted_restore_can_be_put_back_from_its_question(tmp_path: Path) -> None:
@@ -514,11 +514,11 @@ async def test_an_interrupted_restore_can_be_put_back_from_its_question(tmp_path
     procedures = fakes.FakeProcedures(earlier=[earlier], put_back=run(tmp_path, ending="stopped"))
     async with driven(procedures=procedures) as it:
         await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "Put all back" in it.text and "r" in it.text
+        assert "Undo…" in it.text
         it.time[0] += 2
         await it.press("p")
         await it.until(lambda: "is not finished." in it.text)
-        assert procedures.asked == ["what to put back restore-1"]
+        assert procedures.asked == ["find restore to undo restore-1"]
 
 
 async def test_how_it_is_put_back_stands_on_the_screen_once_it_was_stopped() -> None:

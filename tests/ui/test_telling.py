@@ -1,4 +1,6 @@
-"""The journal, the incident, the hashes of the keys, and what is owed."""
+"""The journal, the incident report, the key hashes, and reminders about the quorum guard and interrupted
+runs.
+"""
 
 from __future__ import annotations
 
@@ -99,7 +101,7 @@ async def test_an_empty_journal_says_so() -> None:
     async with driven() as it:
         await it.press("J")
         await it.until(lambda: "0 runs" in it.text)
-        assert "Nothing was done on this cluster yet." in it.text
+        assert "No procedure has run on this cluster" in it.text
 
 
 def written(folder: Path) -> Path:
@@ -123,12 +125,11 @@ async def test_an_incident_is_written_and_shown(
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
         text = path.read_text()
         assert "**critical**: masternode3: etcd is not running" in text
-        assert "over: masternode3: etcd is not running" in text
+        assert "cleared: masternode3: etcd is not running" in text
         assert "### Backup of prod" in text
 
 
 async def test_a_held_picture_holds_no_timeline(tmp_path: Path) -> None:
-    """What comes and goes while the picture is held belongs to the incident too."""
     procedures = fakes.FakeProcedures(folder=tmp_path)
     async with driven(procedures=procedures) as it:
         await it.press("p")
@@ -180,7 +181,7 @@ async def test_hashes_are_asked_in_the_background() -> None:
     procedures = fakes.FakeProcedures(hashes=SAME, hang=hang)
     async with driven(procedures=procedures) as it:
         await it.press("colon", *"hashes", "enter")
-        assert "asking all members" in it.text
+        assert "querying all members" in it.text
         await it.press("r", "escape")
         assert it.screen_name == "DashboardScreen"
         hang.set()
@@ -233,9 +234,9 @@ async def test_a_guard_that_somebody_else_turned_off_is_turned_on_by_command() -
     off = replace(view, api=replace(view.api, value=replace(view.api.value, quorum_guard_off=True)))
     async with driven(cluster=fakes.FakeCluster(off)) as it:
         await it.look(off)
-        assert it.screen_name == "DashboardScreen", "asked by command alone: somebody may be at work"
+        assert it.screen_name == "DashboardScreen", "no automatic prompt: somebody else may be at work"
         await it.press("colon", *"debts", "enter")
-        await it.until(lambda: "not by a run of this machine" in " ".join(it.text.split()))
+        await it.until(lambda: "no run on this machine turned it" in " ".join(it.text.split()))
         it.time[0] += 2
         await it.press("p")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
@@ -255,7 +256,7 @@ async def test_a_guard_that_was_turned_on_by_hand_since_is_not_called_off() -> N
 
 
 async def test_one_answer_is_enough_for_all_debts() -> None:
-    """There is one guard."""
+    """There is only one quorum guard."""
     async with driven(procedures=fakes.FakeProcedures(owed=[DEBT, replace(DEBT, run="replace-0")])) as it:
         await it.until(lambda: it.screen_name == "QuestionScreen")
         assert "after this one" not in it.text
@@ -277,7 +278,7 @@ async def test_a_debt_cannot_be_paid_in_read_only_mode() -> None:
     cluster = fakes.FakeCluster(fakes.healthy(), read_only=True)
     async with driven(cluster=cluster, procedures=fakes.FakeProcedures(owed=[DEBT])) as it:
         await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "opened read-only: the quorum guard cannot" in " ".join(it.text.split())
+        assert "is open read-only, so the quorum guard cannot" in " ".join(it.text.split())
         assert "Turn on now" not in it.text
         it.time[0] += 2
         await it.press("p")
@@ -298,7 +299,7 @@ async def test_debts_that_cannot_be_read_are_told(monkeypatch: pytest.MonkeyPatc
 
 @pytest.mark.parametrize("ending", [Ending.STOPPED, Ending.DONE])
 async def test_after_a_run_the_guard_is_asked_about(ending: Ending) -> None:
-    """One that is done may have found the guard off, and left it so."""
+    """Even a successful run may have found the guard off, and left it off."""
     async with driven() as it:
         await it.press("b")
         await it.until(lambda: it.screen_name == "ProcedureScreen")
@@ -306,7 +307,7 @@ async def test_after_a_run_the_guard_is_asked_about(ending: Ending) -> None:
         it.procedures.owed = [DEBT]
         await it.emit([*fakes.to_the_gate(), Finished(ending, "It has ended.")])
         await it.look(fakes.healthy())
-        assert it.screen_name == "ProcedureScreen", "how it ended is read first"
+        assert it.screen_name == "ProcedureScreen", "the user reads the result first"
         await it.press("escape")
         await it.look(fakes.healthy())
         await it.until(lambda: it.screen_name == "QuestionScreen")
@@ -342,7 +343,7 @@ async def test_nothing_is_resumed_in_read_only_mode() -> None:
     cluster = fakes.FakeCluster(fakes.healthy(), read_only=True)
     async with driven(cluster=cluster) as it:
         await it.press("colon", *"resume", "enter")
-        assert "prod is read-only here." in it.text
+        assert "prod is open read-only." in it.text
 
 
 @pytest.mark.parametrize("locked", [False, True])
@@ -351,6 +352,6 @@ async def test_in_read_only_mode_an_interrupted_run_offers_only_what_is_possible
     procedures = fakes.FakeProcedures(earlier=[fakes.FakeInterrupted(can_undo=True, holds_lock=locked)])
     async with driven(cluster=cluster, procedures=procedures) as it:
         await it.until(lambda: it.screen_name == "QuestionScreen")
-        assert "start without --read-only" in " ".join(it.text.replace("│", " ").split())
-        assert "Resume" not in it.text and "Put all back" not in it.text
+        assert "start etcdtui without --read-only" in " ".join(it.text.replace("│", " ").split())
+        assert "Resume" not in it.text and "Undo…" not in it.text
         assert ("Abandon…" in it.text) is not locked

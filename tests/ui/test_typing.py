@@ -19,7 +19,7 @@ def question() -> QuestionScreen:
 
 
 async def opened(it: Driven, screen: object) -> None:
-    """Above the help, which must stay."""
+    """Open the screen above the help, which must stay open."""
     await it.press("question_mark")
     it.app.push_screen(screen)  # type: ignore[call-overload]
     await it.until(lambda: it.app.screen is screen and it.app.focused is not None)
@@ -76,7 +76,7 @@ async def test_typing_that_goes_on_never_starts_a_plan_that_comes_up() -> None:
             it.time[0] += 0.8 * DEBOUNCE_SECONDS
             await it.pilot.press(key)
         await it.settle()
-        assert it.procedures.ran == [] and "This plan has just come up" in it.text
+        assert it.procedures.ran == [] and "This plan has only just appeared" in it.text
         it.time[0] += 1.1 * DEBOUNCE_SECONDS
         await it.pilot.press("enter")
         await it.until(lambda: it.procedures.ran)

@@ -1,4 +1,4 @@
-"""Through which host etcd is asked, and how, is always said; what etcdctl took is never a latency."""
+"""The screen shows which host queries etcd, and how. The run time of etcdctl is not shown as latency."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ from tests.ui.driving import driven
 @pytest.mark.parametrize(
     ("places", "words"),
     [
-        ((), "asked through masternode1"),
-        ((1,), "asked through masternode1, 1 of 3 by etcdctl"),
-        ((0, 1, 2), "asked through masternode1, by etcdctl"),
+        ((), "via masternode1"),
+        ((1,), "via masternode1, 1 of 3 using etcdctl"),
+        ((0, 1, 2), "via masternode1, using etcdctl"),
     ],
 )
 def test_who_is_asked_and_how(places: tuple[int, ...], words: str) -> None:
@@ -34,17 +34,17 @@ def test_who_is_asked_and_how(places: tuple[int, ...], words: str) -> None:
 
 def test_a_shared_domain_is_left_out() -> None:
     view = fakes.healthy([f"master-{n}.ocp4.example.com" for n in range(3)])
-    assert describe_query_host(view) == "asked through master-0"
+    assert describe_query_host(view) == "via master-0"
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])
 async def test_the_dashboard_says_through_whom(size: tuple[int, int]) -> None:
     async with driven(size=size) as it:
-        assert "asked through masternode1" in it.text
+        assert "via masternode1" in it.text
         await it.look(replace(fakes.healthy(), query_host="masternode2"))
-        assert "asked through masternode2" in it.text
+        assert "via masternode2" in it.text
         await it.press("slash", *"node3", "enter")
-        assert "1 of 3  asked through masternode2" in it.text, "beside the filter"
+        assert "1 of 3  via masternode2" in it.text, "beside the filter"
 
 
 @pytest.mark.parametrize("width", [45, 76, 140])
@@ -54,11 +54,11 @@ def test_what_etcdctl_took_is_no_latency(width: int) -> None:
         for line in render_latency_table(assess_cluster_health(fakes.by_etcdctl((1,))), width)
     ]
     mine = next(line for line in shown if line.startswith("masternode2"))
-    assert "by etcdctl" in mine
+    assert "via etcdctl" in mine
     assert not any(character.isdigit() for character in mine.removeprefix("masternode2"))
-    assert any("no latency" in line for line in shown)
+    assert "latency is not measured" in " ".join(" ".join(shown).split())
     assert not any(
-        "no latency" in to_plain_text(line)
+        "reconnects" in to_plain_text(line)
         for line in render_latency_table(assess_cluster_health(fakes.healthy()), width)
     )
 
@@ -70,7 +70,7 @@ def test_the_time_of_etcdctl_is_told_with_its_label() -> None:
     assert member is not None
     for document in (member, make_latency_document(state)):
         told = "\n".join(to_plain_text(p.line) for p in document.paragraphs)
-        assert told.count("43.1") == told.count("etcdctl took 43.1 ms, connecting included") > 0
+        assert told.count("43.1") == told.count("etcdctl took 43.1 ms including connection setup") > 0
         assert "there is no openssl" in told
 
 

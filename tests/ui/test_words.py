@@ -58,7 +58,7 @@ TEXT = st.text(st.characters(exclude_categories=("Cc", "Cs")), max_size=60)
     ],
 )
 def test_every_value_has_its_sign(signs: Collection[Enum], values: type[Enum]) -> None:
-    """One without would end the program in the moment when it is shown."""
+    """A missing symbol would crash the program when the value is shown."""
     assert set(signs) == set(values)
 
 

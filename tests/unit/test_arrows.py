@@ -1,4 +1,4 @@
-"""The rooms of the house keep their arrows, and nothing heavy is imported before it is needed."""
+"""The packages respect their layers, and nothing heavy is imported before it is needed."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ def test_the_import_contracts_hold() -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("room", ["model", "etcd", "errors.py"])
+@pytest.mark.parametrize("room", ["model", "etcd", "guidance", "errors.py"])
 def test_the_nouns_and_the_parsers_know_the_standard_library_only(room: str) -> None:
-    ours = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "errors", "refusals", "way_on")}
+    ours = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "errors", "guidance")}
     ours |= {"crc32c"} if room == "etcd" else set()  # etcd's hash of a snapshot
     path = ROOT / "etcdtui" / room
     for file in sorted(path.rglob("*.py")) if path.is_dir() else [path]:
@@ -34,7 +34,7 @@ def test_the_nouns_and_the_parsers_know_the_standard_library_only(room: str) -> 
 
 
 def _imported(file: Path) -> Iterator[str]:
-    """Every module that a file imports, our own to their second part."""
+    """Yield every module that a file imports. Our own are shortened to their first two parts."""
     for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
         names = [alias.name for alias in node.names] if isinstance(node, ast.Import | ast.ImportFrom) else []
         if isinstance(node, ast.ImportFrom) and node.module != "etcdtui":
@@ -54,7 +54,7 @@ def test_no_modules_import_each_other_in_a_circle() -> None:
     """Imports inside functions and for types count."""
     graph = grimp.build_graph("etcdtui", cache_dir=None)
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
-    assert "etcdtui.ui.app" in TopologicalSorter(imports).static_order()  # raises with the circle
+    assert "etcdtui.ui.app" in TopologicalSorter(imports).static_order()  # raises on a cycle
 
 
 AFTER_THE_FIRST_FRAME = (

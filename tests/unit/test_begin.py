@@ -1,4 +1,4 @@
-"""How the program begins: a Ctrl-C that comes before it is loaded ends it, and prints nothing."""
+"""A Ctrl-C while the program is still loading ends it without any output."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 
 from tests.waiting import GIVE_UP
 
-# The import of the command line is where the signal comes.
+# The signal arrives while the command line module is being imported.
 _PROGRAM = """
 import os, signal, sys
 signal.signal(signal.SIGINT, {before})
@@ -28,7 +28,7 @@ start()
 @pytest.mark.parametrize(
     ("before", "code", "said"),
     [("signal.default_int_handler", -signal.SIGINT, ""), ("signal.SIG_IGN", 0, "etcdtui ")],
-    ids=["usual", "ignored, as below nohup"],
+    ids=["default", "ignored, as under nohup"],
 )
 def test_an_interruption_while_it_loads_is_no_traceback(before: str, code: int, said: str) -> None:
     words = [sys.executable, "-c", _PROGRAM.format(before=before)]

@@ -1,4 +1,4 @@
-"""What the package imports is declared, so that no other package's update can take it away."""
+"""Every imported package is declared, so that an update of another package cannot remove it."""
 
 import ast
 import re

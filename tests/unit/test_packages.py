@@ -1,4 +1,4 @@
-"""Packages that import each other are one package: nobody can read, move or test one without the other."""
+"""Packages must not import each other in a cycle, or none could be read, moved or tested alone."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def test_packages_import_each_other_in_one_direction_only() -> None:
     graph: dict[Path, set[Path]] = {}
     for file in (ROOT / "etcdtui").rglob("*.py"):
         here = file.parent
-        # A package and those within it may know each other.
+        # A package and its subpackages may import each other.
         apart = {one for one in imported(file) if not (one.is_relative_to(here) or here.is_relative_to(one))}
         graph.setdefault(here, set()).update(apart)
     TopologicalSorter(graph).prepare()  # raises CycleError, which names the cycle

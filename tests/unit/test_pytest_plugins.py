@@ -1,4 +1,4 @@
-"""The plugins of tests/support, each tried in a pytest of its own."""
+"""The plugins of tests/support, each run in a separate pytest process."""
 
 import json
 import re
@@ -67,15 +67,16 @@ def test_logged_exception_fails_the_test_unless_it_is_marked(pytester, run_pytes
 
 SLOW_CLUSTER = """
 import subprocess, sys
-from etcdtui.model.cluster.health import judge
+from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.findings.all_rules import find
+from etcdtui.model.findings.all_rules import collect_findings
 from tests.views import endpoint, with_endpoints
 
 def is_called_slow():
     slow = endpoint(3, serializable=LatencySeries((0.4,) * 10), diskless=LatencySeries((0.4,) * 10))
     view = with_endpoints(endpoint(1), endpoint(2), slow)
-    return any(finding.code.value == "member-slow" for finding in find(view, judge(view)))
+    findings = collect_findings(view, assess_cluster_health(view))
+    return any(finding.code.value == "member-slow" for finding in findings)
 
 def ask_here_and_in_a_child():
     code = "import slow_cluster; print(slow_cluster.is_called_slow())"

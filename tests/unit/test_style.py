@@ -1,4 +1,4 @@
-"""Texts for people keep to the terms of the manual: words of a private English are found by this test."""
+"""Messages use the terms of the manual, and none of the words that the project has retired."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ STOP = re.compile(
 )
 
 EXEMPT = (
-    "lab",  # says what the real systems say
-    "procedures/journal/migration.py",  # reads what older versions said
+    "lab",  # imitates the output of real systems
+    "procedures/journal/migration.py",  # reads the messages of older versions
 )
 KEYS = {"guard off", "guard on", "prove anew", " goes on from "}
-"""Keys of steps, and a phrase that is typed: no texts, and the same in older records."""
+"""Step keys and a typed phrase. They are not messages, and must match older records."""
 
 
 def texts(path: Path) -> Iterator[tuple[int, str]]:

@@ -1,4 +1,4 @@
-"""Numbers for people, and foreign text made harmless."""
+"""Formatting of numbers, and sanitizing of untrusted text."""
 
 from __future__ import annotations
 
@@ -114,4 +114,4 @@ def test_sizes_are_short(count: float) -> None:
 )
 def test_the_reason_of_an_error_is_fit_for_a_sentence(error: Exception, said: str) -> None:
     assert " ".join(text.describe_exception(error, "it hung up").split()) == said
-    assert text.describe_exception(EOFError()) == "EOFError", "never nothing"
+    assert text.describe_exception(EOFError()) == "EOFError", "the description is never empty"

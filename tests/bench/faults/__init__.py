@@ -1,1 +1,1 @@
-"""Real faults on real etcd, and what ``etcdtui diagnose`` makes of them. Needs root; see ``__main__``."""
+"""Injects real faults into real etcd and scores ``etcdtui diagnose``. Needs root; see ``__main__``."""

@@ -5,8 +5,8 @@
     python -m tests.bench.faults --quiet [MINUTES]        no fault: list every warning that appears
 
 A case is called FAULT-ROLE-DEGREE: flushes, neighbour, cpu, link, lists or writes; follower or leader; mild
-or severe. PATTERN is a regular expression. While a case is held, a line of input with the name of another
-one heals it and makes that one.
+or severe. PATTERN is a regular expression. While a case is held, enter the name of another case to heal the
+current fault and inject that one.
 
 The hosts have their own processes and disks, but share the cores: /proc/stat, /proc/pressure, the load
 average and the memory are the machine's, and even a healthy etcd waits for a core now and then.
@@ -36,8 +36,8 @@ from tests.bench.faults.verdict import LIMIT, mark
 from tests.bench.program import environment
 from tests.bench.report import load
 
-ACTS = 8.0  # seconds from the fault to the question
-RESTS = 5.0  # seconds for which all members are quick before the next fault
+ACTS = 8.0  # from injecting the fault to the diagnosis
+RESTS = 5.0  # how long all members must respond quickly before the next fault
 _ROW = "{:1} {:26}{:13}{:20}{:20}{:10}{:>5}  {}"
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
@@ -47,15 +47,15 @@ def main() -> int:
         "python -m tests.bench.faults", description=__doc__, formatter_class=argparse.RawTextHelpFormatter
     )
     parser.add_argument("pattern", nargs="?", default="", type=re.compile, metavar="PATTERN")
-    parser.add_argument("--keep", type=Path, metavar="DIR", help="for each case's JSON; else a new folder")
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="save the JSON of each case in DIR")
     parser.add_argument("--hold", choices=["none", *(case.name for case in CASES)], metavar="CASE")
     parser.add_argument("--quiet", nargs="?", type=float, const=10.0, metavar="MINUTES")
     options = parser.parse_args()
     cases = [case for case in CASES if options.pattern.search(case.name)]
     if not cases:
-        parser.error("no case has such a name")
+        parser.error("no case matches the pattern")
     if os.geteuid():
-        parser.error("it needs root, for namespaces, loop devices and a cgroup")
+        parser.error("root is required for namespaces, loop devices and a cgroup")
     for number in _SIGNALS:
         signal.signal(number, _interrupt)
     with suppress(KeyboardInterrupt), run_control_plane() as plane:
@@ -66,7 +66,7 @@ def main() -> int:
             if options.quiet:
                 _await_health(plane)
                 return _watch(plane, options.quiet)
-            return _print_table(plane, cases, options.keep or Path(f"{plane.folder}-said"))
+            return _print_table(plane, cases, options.keep or Path(f"{plane.folder}-results"))
     return 130
 
 
@@ -82,7 +82,7 @@ def _await_health(plane: ControlPlane, patience: float = 120.0) -> None:
         gateways = [stack.enter_context(closing(MemberGateway(host.node, 0.5))) for host in plane.hosts]
         while time.monotonic() - troubled < RESTS:
             if troubled - began > patience:
-                raise TimeoutError(f"The cluster is not well after {patience:g} s.")
+                raise TimeoutError(f"The cluster is not healthy after {patience:g} s.")
             try:
                 for gateway in gateways:
                     gateway.post("/v3/kv/range", {"key": "AA=="})
@@ -93,7 +93,7 @@ def _await_health(plane: ControlPlane, patience: float = 120.0) -> None:
 
 @contextmanager
 def _make(plane: ControlPlane, case: Case) -> Iterator[tuple[str, list[str]]]:
-    """The faulted member and the culprits."""
+    """Inject the fault of ``case``. Yield the affected member and the expected culprits."""
     _await_health(plane)
     leader = plane.find_leader()
     followers = [host for host in plane.hosts if host is not leader]
@@ -112,14 +112,14 @@ def _hold(plane: ControlPlane, name: str) -> int:
         with ExitStack() as stack:
             case = next((case for case in CASES if case.name == name), None)
             held = f"{name} on {stack.enter_context(_make(plane, case))[0]}" if case else "no fault"
-            print(f"Holding {held}. Enter another case, or end with Ctrl-C.", flush=True)
+            print(f"Holding {held}. Enter another case, or press Ctrl-C to stop.", flush=True)
             while not (name := sys.stdin.readline().strip()):
                 time.sleep(0.5)
 
 
 def _watch(plane: ControlPlane, minutes: float) -> int:
     env = environment(plane.folder)
-    # A cluster without a backup is rightly warned of.
+    # Take a backup first, because a cluster without one gets a warning.
     subprocess.run(_build_command(plane, "backup", "--yes"), env=env, stdout=subprocess.DEVNULL)
     words = [
         sys.executable,
@@ -135,7 +135,7 @@ def _print_table(plane: ControlPlane, cases: Sequence[Case], keep: Path) -> int:
     keep.mkdir(parents=True, exist_ok=True)
     env, command = environment(plane.folder), _build_command(plane, "diagnose", "--json")
     subprocess.run(_build_command(plane, "status"), env=env, capture_output=True)  # compiles, as pip does
-    print(_ROW.format("", "case", "on", "expected", "said", "certainty", "s", "culprits"), flush=True)
+    print(_ROW.format("", "case", "on", "expected", "diagnosed", "certainty", "s", "culprits"), flush=True)
     right = wrong = 0
     for case in cases:
         with _make(plane, case) as (member, culprits):
@@ -155,10 +155,11 @@ def _print_table(plane: ControlPlane, cases: Sequence[Case], keep: Path) -> int:
         row = (case.name, member, case.fault.cause, said.get("cause", "-"), said.get("certainty", "-"))
         print(_ROW.format("✓" if met else "✗", *row, f"{seconds:.1f}", named or done.stderr[-200:].strip()))
         for other in verdict.wrong_and_sure:
-            print(f"    wrong and sure: {other['member']} {other['cause']} ({other['certainty']})")
+            print(f"    confidently wrong: {other['member']} {other['cause']} ({other['certainty']})")
         sys.stdout.flush()
     print(
-        f"{right} of {len(cases)} right within {LIMIT:g} s, {wrong} wrong and sure; {load()}; JSON in {keep}"
+        f"{right} of {len(cases)} correct within {LIMIT:g} s, {wrong} confidently wrong; "
+        f"{load()}; JSON in {keep}"
     )
     return 0
 
@@ -167,4 +168,4 @@ if __name__ == "__main__":
     try:
         sys.exit(main())
     except (OSError, EtcdTuiError) as error:
-        sys.exit(f"The bench could not go on: {error}")
+        sys.exit(f"The benchmark failed: {error}")

@@ -1,4 +1,4 @@
-"""The faults. Each is made on one host, and registers on a stack how it is healed."""
+"""The faults. Each is injected on one host, and registers its cleanup on a stack."""
 
 from __future__ import annotations
 
@@ -33,7 +33,9 @@ class Scene:
 
     @property
     def far_ends(self) -> list[Host]:
-        """Of a delayed link: all other hosts if severe, else one; for a follower that is the leader."""
+        """The hosts at the other end of a delayed link: all others if severe, else one (the leader if
+        possible).
+        """
         leader = self.plane.find_leader()
         others = sorted((h for h in self.plane.hosts if h is not self.host), key=lambda h: h is not leader)
         return others if self.severe else others[:1]
@@ -64,7 +66,7 @@ def start_neighbour(scene: Scene) -> list[str]:
 
 
 def start_hog(scene: Scene) -> list[str]:
-    """etcd shares one core with a process of far more weight."""
+    """Make etcd share one core with a process that has far more CPU shares."""
     etcd = scene.plane.lab.fleet.get_host(scene.host.node.name).kubelet.pid
     assert etcd is not None
     own = next(
@@ -108,7 +110,7 @@ def delay_link(scene: Scene) -> list[str]:
 
 
 def start_lists(scene: Scene) -> list[str]:
-    """60 MB each: once a second, or by four clients without a pause."""
+    """List 60 MB of secrets once a second, or from four clients without a pause."""
     for interval in (0.0,) * 4 if scene.severe else (1.0,):
         lists = clients.repeat(lambda: clients.list_secrets(scene.plane, scene.host.node), interval)
         scene.healing.enter_context(lists)
@@ -125,7 +127,9 @@ def start_write_loop(scene: Scene) -> list[str]:
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """``make`` returns the names of which a culprit of the kind ``culprit`` has to contain one."""
+    """A fault and its expected cause. ``inject`` returns names; a culprit of the kind ``culprit`` must
+    contain one of them.
+    """
 
     name: str
     make: Callable[[Scene], list[str]]

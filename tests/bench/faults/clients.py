@@ -1,4 +1,4 @@
-"""Clients of etcd: those of an ordinary cluster, and those that ask too much."""
+"""Clients of etcd that generate ordinary or excessive load."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from etcdtui.lab.up import DEFAULT_KEY_COUNT
 from tests.bench.faults.hosts import ControlPlane
 
 SECRETS = "/kubernetes.io/secrets/"
-COMPACTION = 300.0  # seconds between two, as kube-apiserver does it
+COMPACTION = 300.0  # seconds, as in kube-apiserver
 
 
 @contextmanager
@@ -43,7 +43,7 @@ def repeat(work: Callable[[], object], interval: float) -> Iterator[None]:
 
 
 def store_secrets(node: LabNode, count: int = 20_000, size: int = 3000) -> None:
-    """Make the secrets a large list, which hurts nobody until it is asked for."""
+    """Store many secrets. They cause no load until a client lists them."""
     pick = random.Random(1)
     with closing(MemberGateway(node, 30)) as gateway:
         for first in range(0, count, 100):

@@ -1,6 +1,6 @@
-"""What lies behind a host's loop device: one file in memory, served through FUSE, one request at a time.
+"""The backing store of a host's loop device: a file in memory, served through FUSE, one request at a time.
 
-``python -m tests.bench.faults.disk FOLDER`` mounts it as FOLDER/disk and runs until its input ends. Each line
+``python -m tests.bench.faults.disk DIR`` mounts it as DIR/disk and runs until its input ends. Each line
 of input is the seconds that a flush takes from then on. The delay is below the block layer, so etcd, the
 kernel's counters and every other writer meet the same slow device.
 """

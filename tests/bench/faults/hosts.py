@@ -1,6 +1,6 @@
 """A lab whose hosts each have their own processes and their own disk, with a relay between them.
 
-All mounts are in namespaces of this process, and all helpers end with their input, so that nothing stays.
+All mounts are in namespaces of this process, and all helpers exit when their input ends, so nothing is left.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from etcdtui.lab.supervisor import LabSupervisor
 from etcdtui.lab.timing import LabDelays
 from etcdtui.lab.up import DEFAULT_KEY_COUNT
 
-DISK = "/var/mnt/disk"  # where a host has the whole of the disk with etcd's data
+DISK = "/var/mnt/disk"  # where a host mounts the whole disk that holds etcd's data
 _NEW_MOUNTS, _NEW_PIDS, _DETACH = 0x20000, 0x20000000, 2
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _start = processes.start_process
@@ -42,7 +42,7 @@ Tell = Callable[[object], None]
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """``init``: its process 1, as seen from here. ``delay_flushes`` takes seconds."""
+    """A host. ``init_pid`` is its process 1, in our PID namespace. ``delay_flushes`` takes seconds."""
 
     node: LabNode
     init: int
@@ -62,7 +62,7 @@ class Host:
 
 @dataclass(frozen=True, slots=True)
 class ControlPlane:
-    """``delay_links`` takes a line for ``links``."""
+    """The running lab. ``delay_links`` takes a line of input for the module ``links``."""
 
     lab: LabSupervisor
     hosts: tuple[Host, ...]
@@ -75,7 +75,7 @@ class ControlPlane:
             status = self.lab.monitor.post(host.node.name, "/v3/maintenance/status", {})
             if status.get("leader") == status["header"]["member_id"]:
                 return host
-        raise OSError("no member leads")
+        raise OSError("there is no leader")
 
 
 @contextmanager
@@ -132,7 +132,7 @@ def _boot(node: LabNode, folder: Path) -> Iterator[Host]:
 
 @contextmanager
 def _run_helper(words: Sequence[Any]) -> Iterator[subprocess.Popen[str]]:
-    """A process that says when it is ready, ends with its input, and is spared by Ctrl-C."""
+    """Run a helper that prints a line when it is ready, exits when its input ends, and ignores Ctrl-C."""
     with subprocess.Popen(
         words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
     ) as process:
@@ -147,7 +147,9 @@ def _run_helper(words: Sequence[Any]) -> Iterator[subprocess.Popen[str]]:
 
 
 def _favour(pid: int) -> None:
-    """Hosts, disks and wires must not wait for clients and etcdtui, which stand for other machines."""
+    """Keep hosts, disks and links from waiting for the clients and etcdtui, which stand in for other
+    machines.
+    """
     os.setpriority(os.PRIO_PROCESS, pid, -15)
     with suppress(FileNotFoundError):  # where sessions are scheduled as groups, only this counts
         Path(f"/proc/{pid}/autogroup").write_text("-15")
@@ -167,7 +169,7 @@ def _move_peer_port(node: LabNode) -> int:
 
 
 def _describe_container(state: kubelet.ContainerState) -> dict[str, Any]:
-    """With the process ID that its host knows it by."""
+    """Return the container's state with the process ID that it has on its host."""
     try:
         status = Path(f"/proc/{state.pid}/status").read_text()
     except OSError:

@@ -1,4 +1,4 @@
-"""The network between the hosts: a relay before each peer port, which delays by the pair of hosts.
+"""The network between the hosts: a relay in front of each peer port, with a delay for each pair of hosts.
 
 ``python -m tests.bench.faults.links PORT:BEHIND:PID …`` takes, for each host, its advertised peer port, the
 port that etcd listens on, and any process of it. Each line of input replaces the delays: JSON, a list of

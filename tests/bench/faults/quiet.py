@@ -1,6 +1,6 @@
 """``python -m tests.bench.faults.quiet CONFIG MINUTES``: watch as the dashboard does, and list all warnings.
 
-A process of its own, so that it does not share the interpreter lock with the load.
+It runs in its own process, so that it does not share the interpreter lock with the load.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Marks the output of ``etcdtui diagnose --json`` against the fault that was made."""
+"""Scores the output of ``etcdtui diagnose --json`` against the injected fault."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from typing import Any
 
 from tests.bench.faults.cases import Fault
 
-LIMIT = 15.0  # seconds
+LIMIT = 15.0
 _BLAMELESS = ("nothing", "waits-for-member", "slow")
 Diagnosis = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """``said``: of the faulted member. ``wrong_and_sure``: of any member."""
+    """``diagnosis`` is about the affected member. ``confidently_wrong`` covers all members."""
 
     said: Diagnosis
     right: bool

@@ -1,4 +1,4 @@
-"""Finding processes, to end what was started."""
+"""Finding the processes that were started, in order to stop them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.waiting import GIVE_UP, HANGS, until
 
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="this system has no /proc")
 def test_they_are_found_without_ps(tmp_path, monkeypatch):
-    """Small images have none."""
+    """Small container images do not have ps."""
     mark = f"ETCDTUI_TEST={os.getpid()}"
     environment = {**os.environ, "ETCDTUI_TEST": str(os.getpid()), "HOME": "/a folder/home"}
     with subprocess.Popen(["sleep", str(HANGS)], env=environment) as child:

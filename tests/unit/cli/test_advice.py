@@ -19,12 +19,18 @@ from etcdtui.ui.commands import find_command_by_name
 
 PACKAGE = Path(__file__).parents[3] / "etcdtui"
 PRINTED = ("model", "procedures", "monitoring", "remote", "openshift", "stores", "config")
-FILES = [file for folder in PRINTED for file in sorted((PACKAGE / folder).rglob("*.py"))]
+FILES = [file for package in PRINTED for file in sorted((PACKAGE / package).rglob("*.py"))]
 # Only the dashboard plans a replacement.
-NOT_PRINTED = ("replace/plan.py", "replace/verdict.py", "replace/reasons.py", "guidance/write_keys.py")
+NOT_PRINTED = (
+    "replace/replace_plan.py",
+    "replace/machine_steps.py",
+    "replace/verdict.py",
+    "replace/reasons.py",
+)
 KEY = re.compile(
     r"(?:^|\(|: |\. |, or |, then |\b[Pp]ress |with )"
-    r"(?:[B-HJ-Zb-z]|enter|esc)(?:: |\)| on | in its(?! details in the dashboard)|\.(?: |$)|,|$| shows)"
+    r"(?:[B-HJ-Zb-z]|enter|esc)(?:: |\)| on | in its|\.(?: |$)|,|$| shows)"
+    r"|\b[Pp]ress (?:[A-Za-z]|[Ee]nter|[Ee]sc)\b"
     r"|(?<![\w/]):[a-z]{3,}\b(?! in the dashboard| and :)"
 )
 COMMAND = re.compile(rf"\betcdtui (?:{'|'.join(set(COMMANDS) - {'help', 'lab', 'demo'})})\b")
@@ -37,8 +43,10 @@ def fill_in(part: ast.expr) -> str:
 
 
 def list_sentences(file: Path) -> Iterator[str]:
-    """Strings of several words, with a node's name for what is filled in; no docstrings, patterns and
-    words for the dashboard."""
+    """Yield the strings of a file, with a node's name for each placeholder.
+
+    Docstrings, regular expressions and texts for the dashboard are left out.
+    """
     tree = ast.parse(file.read_text(encoding="utf-8"))
     skipped: set[ast.AST] = set()
     for node in ast.walk(tree):
@@ -46,7 +54,7 @@ def list_sentences(file: Path) -> Iterator[str]:
             skipped.add(node.value)
         if isinstance(node, ast.Call) and ast.unparse(node.func).startswith("re."):
             skipped.update(ast.walk(node))
-        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("pick", "name_key"):
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("choose_wording", "format_key_hint"):
             skipped.update(ast.walk(node.args[0]))
         if node in skipped:
             continue
@@ -70,12 +78,13 @@ def list_printed() -> set[str]:
 
 
 def test_sentences_name_keys_only_through_hints() -> None:
-    assert all(map(KEY.search, ("F on m2: start etcd.", "Wait (r).", "Stopped. :resume continues.")))
-    assert [sentence for sentence in list_printed() if KEY.search(sentence)] == []
+    assert all(map(KEY.search, ("Press F to start etcd.", "Wait (r).", "Stopped. :resume continues.")))
+    with_keys = [sentence for sentence in list_printed() if KEY.search(sentence)]
+    assert [sentence for sentence in with_keys if "its details in the dashboard" not in sentence] == []
 
 
 def test_sentences_name_commands_only_through_hints() -> None:
-    """Or the command would reach the default cluster."""
+    """Otherwise the suggested command would act on the default cluster."""
     assert {sentence for sentence in list_printed() if COMMAND.search(sentence)} == {
         "etcdtui restore",  # the first line of a script's output
     }
@@ -86,10 +95,10 @@ def name_argument(part: ast.expr) -> str:
 
 
 def list_named_commands(file: Path) -> Iterator[list[str]]:
-    """The words of each command that is named with literal words, with a node's name for each argument."""
+    """Yield the arguments of each literal command in a hint, with a node's name for each variable."""
     for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
-        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("name_command", "name_key"):
-            parts = node.args[1:] if ast.unparse(node.func) == "name_key" else node.args
+        if isinstance(node, ast.Call) and ast.unparse(node.func) in ("format_cli_command", "format_key_hint"):
+            parts = node.args[1:] if ast.unparse(node.func) == "format_key_hint" else node.args
             if parts and isinstance(parts[0], ast.Constant) and not fill_in(parts[0]).startswith(":"):
                 yield [*fill_in(parts[0]).split(), *map(name_argument, parts[1:])]
 
@@ -102,7 +111,10 @@ def test_named_commands_have_their_required_arguments() -> None:
 
 
 def test_no_hint_is_worded_on_import() -> None:
-    worded = re.compile(r"\{(?:Read|Write)Key\.|\b(?:pick|name_(?:key|command|page|diagnosis|repair))\(")
+    worded = re.compile(
+        r"\{(?:Read|Write)Key\."
+        r"|\b(?:choose_wording|format_(?:key|diagnosis|repair)_hint|format_(?:cli|help)_command)\("
+    )
     statements = [
         ast.unparse(statement)
         for file in FILES
@@ -130,33 +142,33 @@ def test_no_usual_step_names_a_key_on_the_command_line() -> None:
     [
         (
             lambda: advise_repair("start etcd", False, "m-1.example"),
-            "F on m-1.example: start etcd.",
-            "Start etcd: etcdtui fix m-1.example",
+            "Press F on m-1.example to start etcd.",
+            "To start etcd, run: etcdtui fix m-1.example",
         ),
         (
             lambda: advise_repair("start etcd", True, "m2"),
-            "enter on m2: how to start etcd.",
-            "How to start etcd: etcdtui diagnose m2",
+            "Press Enter on m2 to see how to start etcd.",
+            "To see how to start etcd, run: etcdtui diagnose m2",
         ),
         (
             lambda: advise_diagnosis("m2", "Do not remove it."),
-            "enter: diagnose m2. Do not remove it.",
-            "Do not remove it. See why: etcdtui diagnose m2",
+            "Press Enter to diagnose m2. Do not remove it.",
+            "Do not remove it. To see why, run: etcdtui diagnose m2",
         ),
         (
             lambda: advise_diagnosis("m2 (10.0.0.2)"),
-            "enter: diagnose m2 (10.0.0.2).",
-            "See why: etcdtui diagnose 'm2 (10.0.0.2)'",
+            "Press Enter to diagnose m2 (10.0.0.2).",
+            "To see why, run: etcdtui diagnose 'm2 (10.0.0.2)'",
         ),
         (
             lambda: WriteKey.BACKUP.format_instruction("take one", False),
-            "b: take one.",
-            "Take one: etcdtui backup",
+            "Press b to take one.",
+            "To take one, run: etcdtui backup",
         ),
         (
             lambda: WriteKey.BACKUP.format_instruction("take one", True),
-            ":help backup: how to take one.",
-            "How to take one: etcdtui help backup",
+            "Run :help backup to see how to take one.",
+            "To see how to take one, run: etcdtui help backup",
         ),
         (lambda: str(WriteKey.ABANDON), ":resume", ":resume in the dashboard"),
     ],
@@ -197,4 +209,4 @@ def test_advised_command_reaches_the_cluster_that_was_asked(advise, where: tuple
 def test_advice_of_a_command_carries_its_options(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["restore", "--cluster", "west"]) == 64
     said = capsys.readouterr().err
-    assert "etcdtui --cluster west restore --dry-run" in said and "etcdtui --cluster west," in said
+    assert "etcdtui --cluster west restore --dry-run" in said and "Start etcdtui --cluster west and" in said

@@ -1,4 +1,4 @@
-"""The command line without a cluster: refusals are sentences, and no bad argument looks like a verdict."""
+"""The command line without a cluster: errors are plain messages, with exit codes of their own."""
 
 from __future__ import annotations
 
@@ -46,22 +46,22 @@ def run(*words: str) -> int:
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("status", "--bogus"), "There is no option '--bogus'.\nAll options: etcdtui status --help"),
+        (("status", "--bogus"), "no option '--bogus'.\nTo see all options, run: etcdtui status --help"),
         (("status", "nonsense"), "usage: etcdtui status"),
         (("status", "nonsense"), "unrecognized arguments: nonsense"),
         (("status", "--timeout", "abc"), "'abc' is not a number of seconds"),
         (("status", "--timeout", "-1"), "is not a number of seconds"),
         (("status", "--config", "/does/not/exist"), "There is no configuration file /does/not/exist."),
-        (("status", "--config", "a", "--ssh", "b"), "--config and --ssh both say which cluster"),
-        (("status", "--config", "a", "--context", "b"), "--context is of a kubeconfig"),
+        (("status", "--config", "a", "--ssh", "b"), "--config and --ssh both select a cluster"),
+        (("status", "--config", "a", "--context", "b"), "cannot be used with --config"),
         (("status", "--config", "~nobody-here/x"), "There is no configuration file ~nobody-here/x."),
         (("fetch", "S", "--identity", "~nobody-here/x", "--config", "/no"), "no configuration file /no."),
-        (("status", "--ssh", "core@"), "names no host"),
-        (("status", "--ssh", "core@m1:99999"), "is no port"),
+        (("status", "--ssh", "core@"), "has no valid host name"),
+        (("status", "--ssh", "core@m1:99999"), "is not a valid port"),
         (("demo", "--drill", "member-dwon"), "There is no drill 'member-dwon'. Did you mean 'member-down'?"),
         (("demo", "--drill", "two-failed", "--nodes", "3"), "The drill two-failed has 5 nodes."),
         (("demo", "--drill", "two-failed"), "A drill needs a terminal."),
-        (("nonsense",), "There is no command 'nonsense'.\nAll commands: etcdtui --help"),
+        (("nonsense",), "There is no command 'nonsense'.\nTo see all commands, run: etcdtui --help"),
         (("lab", "do", "/does/not/exist", "stop", "masternode1"), "/does/not/exist"),
     ],
 )
@@ -89,7 +89,7 @@ def test_the_home_of_another_user_is_one_without_a_configuration(
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.setattr(os, "stat", denied)
     assert run("status") == 64
-    assert "There is no cluster to look at" in capsys.readouterr().err
+    assert "No cluster is configured" in capsys.readouterr().err
 
 
 def test_a_terminal_without_a_sign_in_the_help_shows_the_rest(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -124,7 +124,7 @@ def test_a_home_is_found_where_no_shell_put_it_in(
 def test_a_context_beside_a_host_is_one_of_the_kubeconfig() -> None:
     asked = main.build_parser().parse_args(["status", "--ssh", "core@m1", "--context", "admin"])
     chosen = load_cluster_config(asked)
-    assert (chosen.kubeconfig, chosen.context) == ("", "admin"), "it is looked for, not passed over"
+    assert (chosen.kubeconfig, chosen.context) == ("", "admin"), "the default kubeconfig is used"
     assert (
         load_cluster_config(main.build_parser().parse_args(["status", "--ssh", "core@m1"])).kubeconfig is None
     )
@@ -139,13 +139,13 @@ def test_the_help_says_whether_json_comes_line_by_line(
     command: str, events: bool, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(command, "--help") == 0
-    assert ("one object a line" in " ".join(capsys.readouterr().out.split())) is events
+    assert ("one object per line" in " ".join(capsys.readouterr().out.split())) is events
 
 
 def test_a_kubeconfig_that_is_not_there_is_a_bad_argument(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """No cluster was asked: the verdict “cannot tell” would mislead."""
+    """No cluster was queried, so the verdict UNKNOWN would be misleading."""
     assert run("status", "--kubeconfig", str(tmp_path / "none")) == 64
     assert "There is no kubeconfig" in capsys.readouterr().err
 
@@ -167,8 +167,8 @@ address = "127.0.0.1"
 @pytest.mark.parametrize(
     ("words", "code", "said"),
     [
-        (("backup", "--store", "nas"), 64, "There is no store nas: none is configured."),
-        (("prune",), 64, "prod has no rule for which backups to keep"),
+        (("backup", "--store", "nas"), 64, "There is no store nas. None is configured."),
+        (("prune",), 64, "prod has no retention rule"),
         (("verify", "n" * 256), 2, "File name too long"),
         (("backup",), 2, "cannot be"),
         (("prune", "--keep", "1"), 2, "cannot be"),
@@ -186,11 +186,11 @@ def test_what_could_not_be_done_is_no_bad_argument(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     (tmp_path / "clusters.toml").write_text(CONFIG.format(folder=tmp_path / "backups"))
-    (tmp_path / "state").write_text("a file where the folder of the state should be")
+    (tmp_path / "state").write_text("a file where the state directory should be")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     assert run(words[0], "--config", str(tmp_path / "clusters.toml"), *words[1:]) == code
     told = capsys.readouterr()
-    assert said in told.out + told.err and "defect" not in told.err
+    assert said in told.out + told.err and "This is a bug" not in told.err
 
 
 @pytest.mark.logs_exception("ZeroDivisionError")
@@ -203,7 +203,7 @@ def test_a_defect_is_told_as_one_and_is_no_verdict(
     monkeypatch.setattr("etcdtui.cli.status._run_status_command", broken)
     assert run("status") == 70
     told = capsys.readouterr().err
-    assert "a defect of it" in told and "\x1b" not in told
+    assert "This is a bug" in told and "\x1b" not in told
 
 
 def test_a_screen_that_broke_is_told_by_the_exit_code(
@@ -225,11 +225,11 @@ def test_what_cannot_be_printed_is_no_defect_and_no_verdict(tmp_path: Path, buff
     with open("/dev/full", "w") as full:
         done = subprocess.run(words, env=told, stdout=full, stderr=subprocess.PIPE, text=True, check=False)
     assert done.returncode == 70
-    assert done.stderr == "etcdtui: what it prints cannot be written: No space left on device.\n"
+    assert done.stderr == "etcdtui: cannot write to standard output: No space left on device.\n"
 
 
 def test_whoever_has_read_enough_ends_it_quietly(tmp_path: Path) -> None:
-    """As head does."""
+    """This happens when the output is piped to head."""
     reader, writer = os.pipe()
     os.close(reader)
     words = [sys.executable, "-m", "etcdtui", "journal"]
@@ -287,7 +287,7 @@ class TestStatus:
             )
         )
         lines = list(format_status(view, assess_cluster_health(view), ()))
-        assert lines[2] == "  Reached through the API alone: masternode2."
+        assert lines[2] == "  Reachable only through the API: masternode2."
         assert "API" not in "".join(format_status(healthy(), assess_cluster_health(healthy()), ()))
 
     def test_the_lines_hold_nothing_that_a_terminal_obeys(self) -> None:

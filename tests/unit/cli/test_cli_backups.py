@@ -1,4 +1,4 @@
-"""Backups without the screen: what the exit code says when a place is silent or a file cannot be written."""
+"""The backup commands: their exit codes when a location is unreachable or a file cannot be written."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ RULED = ClusterConfig("prod", backups=BackupsConfig(Path("/srv"), keep=Retention
 
 
 class Now:
-    """A cluster and its operations, as far as they are asked here."""
+    """Stands in for a cluster and its operations, as far as these commands use them."""
 
     def __init__(self, journal: Path, view: ClusterView, plan: Procedure | Exception) -> None:
         self.seen, self.made = view, plan
@@ -113,7 +113,7 @@ def test_a_silent_place_counts_where_it_could_change_the_answer(
 def test_the_list_says_what_is_foreign_forced_and_too_old(
     at: Callable[..., None], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Another identity of OpenShift decides, as everywhere else: a clone has the same members."""
+    """The OpenShift cluster ID decides, because a clone has the same members."""
     clone = placed(LOCAL_MACHINE, manifest(openshift_id="77aa"))
     stamp = "2026-09-20_020000"
     forced = placed(LOCAL_MACHINE, stamp=stamp, mark="__POSSIBLY_DIRTY__")
@@ -137,8 +137,8 @@ def test_what_could_not_be_listed_is_not_called_empty(
     at(LocationView(LOCAL_MACHINE, Reading()), hosts=())
     assert backups.list_backups(RULED, as_json=False, metrics_path=None) == 3
     assert capsys.readouterr().out.splitlines() == [
-        "No backup of prod in the places that could be listed.",
-        "here could not be listed: it has not answered yet.",
+        "No backup of prod was found in the locations that could be listed.",
+        "here could not be listed: it has not responded yet.",
     ]
 
 
@@ -159,7 +159,7 @@ def test_thinning_out_names_the_places_that_it_could_not_list(
         (lambda context, report: CheckResult(True, "3 removed."), False, 0),
         (lambda context, report: CheckResult(False, "The share is full of old ones."), True, 1),
     ],
-    ids=["thinned", "declined", "failed"],
+    ids=["pruned", "declined", "failed"],
 )
 def test_old_ones_that_could_not_be_removed_are_no_success(
     work: Work, yes: bool, code: int, at: Callable[..., None], tmp_path: Path
@@ -184,7 +184,7 @@ def test_a_copy_that_no_other_node_could_take_is_lacking(at: Callable[..., None]
 def test_metrics_that_cannot_be_written_change_nothing_about_how_it_went(
     name: str, at: Callable[..., None], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The name is empty where a variable in it is not set."""
+    """The name is empty when a script uses a variable that is not set."""
     at(PROVEN)
     assert backup(Path(name)) == 0
     assert f"{Path(name)} cannot be written" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""``extract``, and what ``verify`` says about encrypted values."""
+"""``extract``, and how ``verify`` reports encrypted values."""
 
 import json
 import subprocess
@@ -137,7 +137,7 @@ def test_route_is_opened_by_the_key_in_a_secret_that_the_archive_opens(extract, 
     snapshot, _ = write_backup(tmp_path, values, make_config({(cipher, "1"): ONE}))
     assert extract("route", "--with-secrets", backup=snapshot)[:2] == (0, [ROUTE])
     code, check = verify(snapshot)
-    assert (code, check["outcome"], check["details"]) == (0, "ok", [f"{cipher} key 1: 2 values, opened"])
+    assert (code, check["outcome"], check["details"]) == (0, "ok", [f"{cipher} key 1: 2 values, decrypted"])
 
 
 @pytest.mark.parametrize("cipher", ["aescbc", "aesgcm"])
@@ -146,7 +146,7 @@ def test_backup_without_its_key_is_not_called_good(extract, verify, tmp_path, ci
     config = make_config({(cipher, name): secret for name, secret in keys.items()}) if keys else None
     write_backup(tmp_path, {LOGIN: encrypt(LOGIN, encode_value(SECRET), cipher, "4", ONE)}, config)
     code, check = verify()
-    assert (code, check["details"]) == (2, [f"{cipher} key 4: 1 value, NOT opened"])
+    assert (code, check["details"]) == (2, [f"{cipher} key 4: 1 value, NOT decrypted"])
     code, objects, said = extract()
     assert (code, objects) == (1, []) and f"{cipher} key 4" in said
 
@@ -161,7 +161,7 @@ def test_snapshot_alone_stays_good_and_names_its_encryption(verify, tmp_path):
 def test_kms_is_named_and_does_not_spoil_the_backup(extract, verify, tmp_path):
     write_backup(tmp_path, {LOGIN: b"k8s:enc:kms:v2:vault:" + bytes(40)})
     code, check = verify()
-    assert (code, check["details"]) == (0, ["kms key vault: 1 value, NOT opened"])
+    assert (code, check["details"]) == (0, ["kms key vault: 1 value, NOT decrypted"])
     assert "KMS" in extract()[2]
 
 

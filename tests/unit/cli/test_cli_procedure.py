@@ -1,4 +1,4 @@
-"""Procedures from the command line: shown first, and told apart from what has nothing to do."""
+"""Procedures on the command line: the plan is shown first, and having nothing to do is not a failure."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def test_a_command_plans_its_kind_of_procedure(
 
 
 def test_a_member_is_found_by_all_that_status_shows_of_it() -> None:
-    """The name alone is that of the node; a former member of that name goes by its address."""
+    """The bare name means the current member. A former member of that name is found by its address."""
     found = [find_member(ONE_DEAD, name).hex_id for name in ("masternode3", "a9", "192.168.50.18:2380")]
     assert found == ["a3", "a9", "a9"]
     former = find_member(ONE_DEAD, "a9")

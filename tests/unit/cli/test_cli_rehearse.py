@@ -1,4 +1,4 @@
-"""Which backup a rehearsal takes, and what its metrics tell however it ends."""
+"""Which backup a rehearsal uses, and the metrics that it writes for each outcome."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ STAMP, LATER = "2026-11-23_020000", "2026-11-24_020000"
 
 
 def kept(root: Path, stamp: str, **changes: object) -> Path:
-    """A backup here; the manifest changed."""
+    """Write a local backup with these changes to its manifest."""
     copy = placed(root, stamp, VERSIONS[0])
     assert copy.manifest is not None
     manifest: Manifest = replace(copy.manifest, **changes)  # type: ignore[arg-type]
@@ -49,7 +49,7 @@ def newest(root: Path) -> Path:
 def test_the_last_one_is_the_newest_to_rely_on(tmp_path: Path, changes: dict[str, object]) -> None:
     good = kept(tmp_path, STAMP)
     _, told = manifests.load_manifest(good.parent)
-    if "taken" in changes:  # the clock of its host was wrong: its name says nothing
+    if "taken" in changes:  # its host's clock was wrong, so its name is misleading
         changes = {"taken_at": told.taken_at - timedelta(days=1)}
     forced, unreadable = "forced" in changes, "unreadable" in changes
     path = kept(tmp_path, LATER, **({} if forced or unreadable else changes))

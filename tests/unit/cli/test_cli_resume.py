@@ -1,4 +1,4 @@
-"""Going on without the screen: which run, and what is said when it is not clear."""
+"""``etcdtui resume``: which run it continues, and what it prints when that is ambiguous."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ SECOND = Interruption("prune-2", "“Thin out” was interrupted 2 h ago.", "")
 
 
 class Past:
-    """Operations, as far as they are asked here."""
+    """Stands in for the operations, as far as this command uses them."""
 
     def __init__(self, *found: Interruption) -> None:
         self.found = found
@@ -78,7 +78,6 @@ def test_one_that_cannot_be_gone_on_with(
 
 @pytest.mark.parametrize("may", [True, False])
 def test_work_that_failed_may_be_tried_again(tmp_path: Path, may: bool) -> None:
-    """Not so what was refused before it began."""
     checks = () if may else (lambda context: CheckResult(False, "Not now."),)
     step = work_step(lambda context, report: CheckResult(False, "The disk is full."), prechecks=checks)
     journal, made = Journal(tmp_path), procedure(step)

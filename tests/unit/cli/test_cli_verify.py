@@ -1,4 +1,4 @@
-"""Proving what lies on this machine: which files are meant, what they are compared with, how it ends."""
+"""``etcdtui verify``: which local files it selects, what it compares them with, and its exit codes."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def manifest_is_a_folder(folder: Path) -> None:
 
 
 def beside(folder: Path, *, bad: bool) -> None:
-    """A second backup in the same folder."""
+    """Add a second backup to the same directory."""
     there = Path(placed(folder.parent / "more", LATER, NEW).file_set.directory)
     for file in there.iterdir():
         shutil.copy(file, folder)
@@ -47,21 +47,21 @@ def beside(folder: Path, *, bad: bool) -> None:
         (lambda f: None, "", 0, "is good"),
         (lambda f: None, SNAPSHOT, 0, "is good"),
         (lambda f: (f / MANIFEST).unlink(), "", 0, "is good"),
-        (lambda f: (f / SNAPSHOT).write_bytes(REAL[NEW]), "", 1, "not the file that was verified then"),
-        (lambda f: (f / SNAPSHOT).write_bytes(REAL[NEW]), SNAPSHOT, 1, "not the file that was verified then"),
-        (other_archive, "", 1, "not the file that was verified then"),
-        (other_archive, PACKED, 1, "not the file that was verified then"),
-        (lambda f: (f / PACKED).unlink(), "", 1, "The second file of 2026-11-23_020000 is not there"),
-        (lambda f: (f / SNAPSHOT).unlink(), "", 1, "The snapshot of 2026-11-23_020000 is not there"),
+        (lambda f: (f / SNAPSHOT).write_bytes(REAL[NEW]), "", 1, "that was verified earlier"),
+        (lambda f: (f / SNAPSHOT).write_bytes(REAL[NEW]), SNAPSHOT, 1, "that was verified earlier"),
+        (other_archive, "", 1, "that was verified earlier"),
+        (other_archive, PACKED, 1, "that was verified earlier"),
+        (lambda f: (f / PACKED).unlink(), "", 1, "The resources file of 2026-11-23_020000 is missing"),
+        (lambda f: (f / SNAPSHOT).unlink(), "", 1, "The snapshot of 2026-11-23_020000 is missing"),
         (lambda f: (f / PACKED).unlink(), SNAPSHOT, 0, "is good"),
         (lambda f: beside(f, bad=False), "", 0, "is good"),
-        (lambda f: beside(f, bad=True), "", 1, "not the file that was verified then"),
-        (lambda f: (f / MANIFEST).write_text("[" * 200_000), "", 2, "is not JSON"),
-        (lambda f: (f / MANIFEST).write_bytes(b"\xff\x00"), "", 2, "is not JSON"),
-        (lambda f: (f / MANIFEST).write_text("{}"), "", 2, "is not valid"),
+        (lambda f: beside(f, bad=True), "", 1, "that was verified earlier"),
+        (lambda f: (f / MANIFEST).write_text("[" * 200_000), "", 2, "is not valid JSON"),
+        (lambda f: (f / MANIFEST).write_bytes(b"\xff\x00"), "", 2, "is not valid JSON"),
+        (lambda f: (f / MANIFEST).write_text("{}"), "", 2, "is not valid:"),
         (lambda f: (f / MANIFEST).write_text(" " * 300_000), "", 2, "too large for a manifest"),
         (manifest_is_a_folder, "", 2, "Is a directory"),
-        (lambda f: None, "none", 64, "is no file, no folder with a backup"),
+        (lambda f: None, "none", 64, "is not a file, a directory with a backup"),
         (lambda f: None, MANIFEST, 64, "is the manifest of a backup, not one of its files"),
     ],
 )
@@ -80,7 +80,7 @@ def test_how_it_ends(
     told = capsys.readouterr()
     assert sentence in told.out + told.err
     if code == 2 and asked == "":
-        assert f"{SNAPSHOT} is good" in told.out  # what was proven is told
+        assert f"{SNAPSHOT} is good" in told.out  # the good file is still reported
     if not told.err:
         assert main.main(["verify", "--json", str(folder / asked)]) == code
         assert json.loads(capsys.readouterr().out)["good"] is (code == 0)
@@ -88,16 +88,16 @@ def test_how_it_ends(
 
 def test_nobody_of_that_name(capsys: pytest.CaptureFixture[str]) -> None:
     assert main.main(["verify", "~nosuch/x"]) == 64
-    assert "nobody of that name" in capsys.readouterr().err
+    assert "that user has no home directory" in capsys.readouterr().err
 
 
 def test_an_empty_name_is_told_as_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """As a script gives it whose variable is not set."""
+    """A script passes this when its variable is not set."""
     monkeypatch.chdir(placed(tmp_path, STAMP, OLD).file_set.directory)
     assert main.main(["verify", ""]) == 64
-    assert "etcdtui: An empty name is no file, no folder" in capsys.readouterr().err
+    assert "etcdtui: An empty name is not a file" in capsys.readouterr().err
 
 
 def test_what_cannot_be_read_loses_no_proof(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -173,7 +173,7 @@ def test_of_a_packed_snapshot_nothing_is_found_out(
     for asked in (str(folder / f"{SNAPSHOT}.gz"), str(folder)):
         assert main.main(["verify", asked]) == 2
         told = capsys.readouterr().out
-        assert f"is packed with {kind}" in told and "NOT good" not in told
+        assert f"is compressed with {kind}" in told and "NOT good" not in told
 
 
 def test_a_stamp_is_found_without_a_cluster(
@@ -188,4 +188,4 @@ def test_a_stamp_is_found_without_a_cluster(
     assert main.main(["verify", STAMP]) == 0
     assert "is good" in capsys.readouterr().out
     assert main.main(["verify", "--cluster", "stage", STAMP]) == 64
-    assert "no cluster to look at" in capsys.readouterr().err
+    assert "No cluster is configured" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""One cluster has one name by every route, and two clusters never get the same records."""
+"""A cluster has the same name however it is selected, and two clusters never share records."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ from etcdtui.monitoring.saved_inventory import (
     save_inventory,
 )
 from tests.support.clusters.cluster_names import PROD, TEST, configure, write_kubeconfig
+from tests.support.clusters.cluster_names import home as home
 
 
 def embed_ca(text: str) -> dict[str, str]:

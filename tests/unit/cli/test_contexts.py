@@ -1,4 +1,4 @@
-"""Which clusters `:ctx` offers, and what of the command line holds for them."""
+"""Which clusters `:ctx` offers, and which command-line options apply to them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Commands without a connection take from a shared directory only the backups of the selected cluster."""
+"""Offline commands use only the selected cluster's backups from a shared directory."""
 
 import argparse
 

@@ -1,4 +1,4 @@
-"""The command line says the same of steps and gates as the screen."""
+"""The command line describes steps and gates in the same way as the screen."""
 
 import io
 

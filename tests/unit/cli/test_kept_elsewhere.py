@@ -1,4 +1,4 @@
-"""Backups as others keep them: on a volume, in an archive, or only as a copy of etcd's database file."""
+"""Backups made by other tools: on a volume, in an archive, or only as a copy of etcd's database file."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ Capture = pytest.CaptureFixture[str]
 
 @pytest.fixture(autouse=True)
 def scratch(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """Where archives are unpacked; no test leaves anything there."""
+    """The directory where archives are unpacked. No test may leave anything there."""
     folder = tmp_path_factory.mktemp("scratch")
     monkeypatch.setattr(tempfile, "tempdir", str(folder))
     yield folder
@@ -370,7 +370,7 @@ def test_a_copy_for_a_restore_overwrites_no_other_file(tmp_path: Path) -> None:
     _, folder = adopt_backup(str(night), view, tmp_path / "home")
     for other in (folder / SNAPSHOT, fill(tmp_path / "second", {}) / folder.name):
         other.write_bytes(b"other")
-        with pytest.raises(NotAllowed, match="not overwritten"):
+        with pytest.raises(NotAllowed, match="will not be overwritten"):
             adopt_backup(str(night), view, tmp_path / other.relative_to(tmp_path).parts[0])
         assert other.read_bytes() == b"other"
 

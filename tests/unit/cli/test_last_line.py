@@ -1,4 +1,4 @@
-"""The last line of a run without the screen says "done" only if every step was."""
+"""The last line of a headless run starts with "done" only if every step succeeded."""
 
 from __future__ import annotations
 

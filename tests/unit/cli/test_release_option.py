@@ -1,4 +1,4 @@
-"""``--release``, and ``--era`` as it was called."""
+"""``--release``, and its former name ``--era``."""
 
 import pytest
 

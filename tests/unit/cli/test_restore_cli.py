@@ -68,8 +68,8 @@ def test_a_plan_is_short_and_every_step_is_behind_an_option(
     said = capsys.readouterr().out
     command = "$ sudo -n env ETCD_ETCDCTL_RESTORE_ENABLE_BUMP=true /usr/local/bin/cluster-restore.sh"
     assert f"{command} /home/core/backup/restore-" in said
-    assert "Data of the members" in said and "masternode2" in said
-    assert "set -eu" not in said  # a script of ours is named, not printed
+    assert "Member data" in said and "masternode2" in said
+    assert "set -eu" not in said  # our scripts are named, not printed
 
 
 def test_what_has_to_be_typed_and_what_is_refused_have_codes_of_their_own(
@@ -96,12 +96,12 @@ def test_json_holds_the_same(
     assert told["plan"]["accept"][0]["phrase"] == "lose 100 revisions"
     assert dry_run(looked(placed()), monkeypatch, tmp_path, as_json=True, host="elsewhere") == 2
     told = json.loads(capsys.readouterr().out)
-    assert told["plan"] is None and "elsewhere is no host of prod" in told["refused"]
+    assert told["plan"] is None and "elsewhere is not a host of prod" in told["refused"]
 
 
 def test_the_restore_itself_is_not_run_without_the_screen(capsys: pytest.CaptureFixture[str]) -> None:
     assert main.main(["restore", "--ssh", "core@masternode1"]) == main.EXIT_USAGE
-    assert "runs on the screen only" in capsys.readouterr().err
+    assert "only runs in the dashboard" in capsys.readouterr().err
 
 
 def test_a_second_restore_waits_until_the_first_one_is_dealt_with(tmp_path: Path) -> None:
@@ -111,9 +111,9 @@ def test_a_second_restore_waits_until_the_first_one_is_dealt_with(tmp_path: Path
     made = operations.plan(RestoreRequest(stands()))
     record, _ = Journal(tmp_path / "journal").open_run(made, context.now())
     record.close()
-    with pytest.raises(NotAllowed, match="was begun and is not finished"):
+    with pytest.raises(NotAllowed, match="was started and has not finished"):
         operations.plan(RestoreRequest(stands()))
-    with pytest.raises(NotAllowed, match="is not finished, and holds"):
+    with pytest.raises(NotAllowed, match="has not finished, and holds"):
         operations.plan(UndoRequest(made.id))
     context.shown = replace(context.shown, read_only=True)
     with pytest.raises(NotAllowed, match="read-only"):
@@ -135,7 +135,7 @@ def test_a_quorum_restore_is_shown_without_a_backup(
     told = json.loads(capsys.readouterr().out)
     assert told["plan"]["backup"] is None and told["plan"]["accept"][0]["phrase"] == "lose 50 revisions"
     assert dry_run(looked(placed()), monkeypatch, tmp_path, quorum=True) == 2
-    assert "no quorum-restore.sh" in capsys.readouterr().out
+    assert "lacks quorum-restore.sh" in capsys.readouterr().out
 
 
 def test_a_quorum_restore_takes_no_backup(capsys: pytest.CaptureFixture[str]) -> None:

@@ -1,4 +1,4 @@
-"""A procedure with nobody in front of it: what is printed, what is answered, how a signal ends it."""
+"""Unattended procedures: what they print, how their gates are answered, and how signals stop them."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from tests.support.clusters.unattended import Terminal, begin
 from tests.support.procedures.engine_work import work_step
 from tests.waiting import GIVE_UP
 
-ON_SCREEN = "Only a person decides that: start etcdtui, and continue there."
+ON_SCREEN = "This needs your decision. Start etcdtui and continue there."
 
 
 def went(plan: Procedure, path: Path, **how: object) -> tuple[Finished, Console, str]:
@@ -78,12 +78,12 @@ def test_json_lines(tmp_path: Path) -> None:
 
 
 def test_what_fails_is_skipped_where_it_may_be(tmp_path: Path) -> None:
-    plan = procedure(work_step(down), check_step(prechecks=(yes("All else is well."),)))
+    plan = procedure(work_step(down), check_step(prechecks=(yes("The other checks passed."),)))
     finished, console, said = went(plan, tmp_path)
     assert finished.ending is Ending.DONE
     assert console.skipped == ["bring"]
     assert "failed    Bring it off: nexus is down." in said.splitlines(), "the step is named once"
-    assert "this run asks no questions" in said
+    assert "this run is not interactive" in said
 
 
 def test_what_may_not_be_skipped_ends_it(tmp_path: Path) -> None:
@@ -137,12 +137,12 @@ def test_what_people_decide_ends_at_its_first_question(tmp_path: Path, yes_: boo
 @pytest.mark.parametrize("as_json", [False, True], ids=["lines", "json"])
 def test_a_proof_that_failed_is_never_passed_over_where_people_decide(tmp_path: Path, as_json: bool) -> None:
     def other(context: StepContext, report: Reporter) -> CheckResult:
-        return CheckResult(False, "/a is another one: that is not the backup.")
+        return CheckResult(False, "/a does not match the backup.")
 
-    plan = of_people(procedure(work_step(other), check_step(prechecks=(yes("All else is well."),))))
+    plan = of_people(procedure(work_step(other), check_step(prechecks=(yes("The other checks passed."),))))
     finished, console, said = went(plan, tmp_path, yes=True, as_json=as_json)
     assert finished.ending is Ending.FAILED and console.skipped == []
-    assert "All else is well" not in said and ON_SCREEN in said.splitlines()[-1]
+    assert "The other checks passed" not in said and ON_SCREEN in said.splitlines()[-1]
 
 
 def test_where_nothing_is_asked_what_people_decided_is_followed_to_its_end(tmp_path: Path) -> None:
@@ -187,7 +187,7 @@ def test_ctrl_c_leaves_the_script_of_a_restore_alone(tmp_path: Path) -> None:
         return engine
 
     finished = run_headless(Console(of_people(procedure(job_step())), out=out), started)
-    assert finished.ending is Ending.STOPPED and "keeps running there" in finished.message
+    assert finished.ending is Ending.STOPPED and "is still running" in finished.message
     assert not jobs.cancelled
 
 

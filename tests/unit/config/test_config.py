@@ -1,4 +1,4 @@
-"""clusters.toml: what is wrong in it is said with file, key and the nearest right word."""
+"""clusters.toml: errors name the file, the key and the closest valid spelling."""
 
 from __future__ import annotations
 
@@ -80,26 +80,26 @@ def test_hosts_written_as_for_ssh(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("", "names no cluster"),
-        ("clusters = 3", "names no cluster"),
+        ("", "defines no cluster"),
+        ("clusters = 3", "defines no cluster"),
         ("[cluster.a]", "unknown key 'cluster' in the file. Did you mean 'clusters'?"),
         ("[clusters.a]\nhost = []", "unknown key 'host' in [clusters.a]. Did you mean 'hosts'?"),
         ("[clusters.a]\ncolor = 'red'", "Did you mean 'colour'?"),
         ("[clusters.a]\ncolour = 'rad'", "Did you mean 'red'?"),
         ("[clusters.a]\ncolour = 'zzz'", "not one of red, orange"),
-        ("[clusters.a]\nzzzzzz = 1", "Known: backups, colour"),
+        ("[clusters.a]\nzzzzzz = 1", "Choose from: backups, colour"),
         ("[clusters.a.ssh]\nidentiy = 'x'", "[clusters.a.ssh]. Did you mean 'identity'?"),
-        ("[clusters.a.ssh]\nport = 70000", "70000 is no port"),
-        ("[clusters.a.ssh]\nport = true", "True is no port"),
+        ("[clusters.a.ssh]\nport = 70000", "70000 is not a valid port"),
+        ("[clusters.a.ssh]\nport = true", "True is not a valid port"),
         ("[clusters.a]\nread_only = 'yes'", "must be true or false"),
         ("[clusters.a]\nhosts = 'm1'", "must be"),
         ("[clusters.a]\nhosts = [5]", "must be a table"),
-        ("[clusters.a]\nhosts = [{port = 22}]", "neither name nor address"),
-        ("[clusters.a]\nhosts = [{name = 5}]", "must be a text in quotes"),
-        ("[clusters.a]\nhosts = [{name = 'm', port = 'x'}]", "'x' is no port"),
+        ("[clusters.a]\nhosts = [{port = 22}]", "neither a name nor an address"),
+        ("[clusters.a]\nhosts = [{name = 5}]", "must be a quoted string"),
+        ("[clusters.a]\nhosts = [{name = 'm', port = 'x'}]", "'x' is not a valid port"),
         ("[clusters.a.layout]\nbackup = '/b'", "Did you mean 'backups'?"),
         ("[clusters.a.layout]\ndata = 'var/lib'", "must be an absolute path"),
-        ("[clusters.a.layout]\nsudo = 'sudo -n'", "must be a list of texts"),
+        ("[clusters.a.layout]\nsudo = 'sudo -n'", "must be a list of strings"),
         ('[clusters.a]\nkubeconfig = "/a\\u0000b"', "a NUL character in clusters.a.kubeconfig of"),
         ('[[clusters.a.stores]]\nkind = "directory"\npath = "/\\u0000"', "in clusters.a.stores.path of"),
         ('[clusters.a]\nhosts = ["m\\u00001"]', "in clusters.a.hosts of"),
@@ -108,10 +108,10 @@ def test_hosts_written_as_for_ssh(tmp_path: Path) -> None:
         ('[clusters."a\\u0000"]', "in a name in clusters of"),
         ("[clusters]\na = 5", "must be a table"),
         ("[clusters.a", "not valid TOML"),
-        ("[clusters.a]\ncolour\u00a0= 'red'", "Line 2 has a no-break space"),
-        ("[clusters.a]\ncolour = \u201cred\u201d", "Line 2 has a curly quotation mark"),
-        ("```toml\n[clusters.a]", "Line 1 has the mark of a code block"),
-        ("[clusters.a]\nhosts = ['core@m1:ssh']", "'ssh' is no port"),
+        ("[clusters.a]\ncolour\u00a0= 'red'", "Line 2 contains a no-break space"),
+        ("[clusters.a]\ncolour = \u201cred\u201d", "Line 2 contains a curly quotation mark"),
+        ("```toml\n[clusters.a]", "Line 1 contains a Markdown code fence"),
+        ("[clusters.a]\nhosts = ['core@m1:ssh']", "'ssh' is not a valid port"),
     ],
 )
 def test_errors(tmp_path: Path, text: str, words: str) -> None:
@@ -210,17 +210,17 @@ NAS = "[[clusters.a.stores]]\nname = 'nas'\nkind = 'directory'\npath = '/nas'\n"
         ("[clusters.a.backups]\nkeep = {count = 7}", "unknown key 'count' in keep in [clusters.a.backups]"),
         ("[clusters.a.backups]\nkeep = {week = 7}", "Did you mean 'weekly'?"),
         ("[clusters.a.backups]\nkeep = {last = 1.5}", "last = 1.5 in keep in [clusters.a.backups]"),
-        ("[clusters.a.backups]\nkeep = {last = true}", "must be a whole number, 0 or more"),
-        ("[clusters.a.backups]\nkeep_on_hosts = {days = -1}", "must be a number, 0 or more"),
-        ("[clusters.a.ssh]\nport = 22.7", "22.7 is no port"),
-        ("[clusters.a.backups]\nkeep = {days = inf}", "must be a number, 0 or more"),
+        ("[clusters.a.backups]\nkeep = {last = true}", "must be a whole number from 0 to"),
+        ("[clusters.a.backups]\nkeep_on_hosts = {days = -1}", "must be a number from 0 to"),
+        ("[clusters.a.ssh]\nport = 22.7", "22.7 is not a valid port"),
+        ("[clusters.a.backups]\nkeep = {days = inf}", "must be a number from 0 to"),
         ("[clusters.a.backups]\nmax_age = 0", "must be more than 0 hours"),
         ("[clusters.a.backups]\nmax_age = '24h'", "must be a number"),
         ("[clusters.a]\nstores = {nas = 1}", "must be [[clusters.a.stores]] tables"),
         ("[clusters.a]\nstores = [1]", "must be a table"),
         ("[[clusters.a.stores]]\nkind = 's3'", "has no name"),
-        ("[[clusters.a.stores]]\nname = '../x'", "cannot be the name of a store"),
-        ("[[clusters.a.stores]]\nname = 'here'", "cannot be the name of a store"),
+        ("[[clusters.a.stores]]\nname = '../x'", "is not a valid store name"),
+        ("[[clusters.a.stores]]\nname = 'here'", "is not a valid store name"),
         ("[[clusters.a.stores]]\nname = 'nas'", "[[clusters.a.stores]] nas of"),
         ("[[clusters.a.stores]]\nname = 'nas'\nkind = 'direktory'", "Did you mean 'directory'?"),
         ("[[clusters.a.stores]]\nname = 'nas'\nkind = 'directory'", "has no path. A store of kind directory"),
@@ -230,14 +230,14 @@ NAS = "[[clusters.a.stores]]\nname = 'nas'\nkind = 'directory'\npath = '/nas'\n"
         (NAS + "bucket = 'x'", "unknown key 'bucket' in [[clusters.a.stores]] nas"),
         (NAS + "mountd = true", "Did you mean 'mounted'?"),
         (NAS + "mounted = 'yes'", "must be an absolute path"),
-        (NAS + "mounted = 1", "must be true, false or the folder where it is mounted"),
-        (NAS + "mounted = '/'", "/ is always mounted"),
-        (NAS + "password = 'x'", "no secret belongs in this file. Name the environment variable"),
+        (NAS + "mounted = 1", "must be true, false or the directory where the share is mounted"),
+        (NAS + "mounted = '/'", "cannot be /"),
+        (NAS + "password = 'x'", "do not belong in this file. Set password_env"),
         (NAS + "secret_key = 'x'", "Use AWS_SECRET_ACCESS_KEY"),
         (NAS + "keep = {lst = 1}", "Did you mean 'last'?"),
-        (NAS + "age_recipients = 'age1x'", "must be a list of texts"),
-        (NAS + "age_recipients = []", "names no recipient"),
-        (NAS + "age_identity = 'x'", "names no recipient"),
+        (NAS + "age_recipients = 'age1x'", "must be a list of strings"),
+        (NAS + "age_recipients = []", "but no recipient"),
+        (NAS + "age_identity = 'x'", "but no recipient"),
         (NAS + NAS, "are called 'nas'"),
     ],
 )
@@ -246,8 +246,8 @@ def test_errors_in_stores_and_backups(tmp_path: Path, text: str, words: str) -> 
 
 
 NUMBERS = {
-    "a port of SSH": "[clusters.a.ssh]\nport = {}",
-    "a port of a host": "[clusters.a]\nhosts = [{{name = 'm', port = {}}}]",
+    "ssh port": "[clusters.a.ssh]\nport = {}",
+    "host port": "[clusters.a]\nhosts = [{{name = 'm', port = {}}}]",
     "max_age": "[clusters.a.backups]\nmax_age = {}",
     **{
         f"{key}.{part}": f"[clusters.a.backups]\n{key} = {{{{{part} = {{}}}}}}"
@@ -278,7 +278,7 @@ def test_a_number_that_cannot_be_is_told_in_a_sentence(
     test_errors(tmp_path_factory.getbasetemp(), text.format(number), "number")
     with pytest.raises(ConfigError) as caught:
         load(tmp_path_factory.getbasetemp(), text.format(number))
-    assert len(str(caught.value)) < 400, "the whole of a long number helps nobody"
+    assert len(str(caught.value)) < 400, "a long number is shortened"
 
 
 @given(st.integers(1, 65535), st.integers(1, 1_000_000), st.floats(0.001, 1_000_000))
@@ -399,5 +399,5 @@ def test_the_line_that_is_no_utf8_is_named(tmp_path: Path) -> None:
 def test_a_file_that_is_none_of_ours_is_not_read_whole(tmp_path: Path) -> None:
     with (tmp_path / "snapshot.db").open("wb") as large:
         large.truncate(8 << 30)
-    with pytest.raises(ConfigError, match="more than 4 MiB"):
+    with pytest.raises(ConfigError, match="larger than 4 MiB"):
         clusters.load_config(tmp_path / "snapshot.db")

@@ -1,4 +1,4 @@
-"""The manual's objects are what the Kubernetes API takes, and fit together."""
+"""The Kubernetes objects in the manual are valid, and consistent with each other."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def names(one: dict[str, Any]) -> str:
 @pytest.mark.parametrize("one", objects(), ids=names)
 def test_the_schema_knows_every_field(one: dict[str, Any]) -> None:
     model: Any = getattr(client, VERSIONS[one["apiVersion"]] + one["kind"])
-    # What it does not know it drops, and what is of another type it refuses.
+    # The model drops unknown fields, and rejects values of the wrong type.
     assert model.from_dict(one).model_dump(by_alias=True, exclude_none=True) == one
 
 

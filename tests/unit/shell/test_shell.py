@@ -1,4 +1,4 @@
-"""The scripts that run on hosts: what any shell takes, and what shellcheck has to say."""
+"""The scripts that run on hosts are valid in every shell, and pass shellcheck."""
 
 import re
 import shutil
@@ -27,7 +27,7 @@ def test_a_shell_takes_it(shell):
         pytest.skip(f"no {words[0]} on this machine")
     for file in WHOLE:
         text = load_script(str(file.relative_to(FOLDER).with_suffix("")))
-        assert text.strip() and not re.search(r"^\. \.", text, re.MULTILINE), "all of it is in one text"
+        assert text.strip() and not re.search(r"^\. \.", text, re.MULTILINE), "includes are inlined"
         told = subprocess.run([*words, "-n"], input=text, text=True, capture_output=True)
         assert (told.returncode, told.stderr) == (0, ""), file
 
