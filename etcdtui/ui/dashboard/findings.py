@@ -63,5 +63,5 @@ def render_worst_finding(findings: Sequence[Finding]) -> Line:
     worst, *other_findings = findings
     symbol, role = SEVERITY_SYMBOLS[worst.severity]
     more_count = sum(1 for finding in other_findings if finding.severity is worst.severity)
-    more_hint = f"  +{more_count} more (press 4)" if more_count else ""
+    more_hint = f"  +{more_count} (press 4)" if more_count else ""
     return (f"{symbol} ", role), (sanitize(worst.summary, 200), Role.PLAIN), (more_hint, Role.MUTED)

@@ -78,7 +78,7 @@ def render_conclusion(
         return paragraphs
     step_line: Line = (("  → ", Role.KEY), (sanitize(diagnosis.step, 1000), Role.PLAIN))
     if plan_key is not None and not read_only:
-        step_line += (("  Press ", Role.MUTED), (plan_key.key, Role.KEY), (" for the plan.", Role.MUTED))
+        step_line += ((" (press ", Role.MUTED), (plan_key.key, Role.KEY), (")", Role.MUTED))
     elif plan_key is not None and not diagnosis.command:
         step_line += (("  See ", Role.MUTED), (f":help {plan_key.page}", Role.KEY))
     paragraphs.append(Paragraph(step_line, 4))

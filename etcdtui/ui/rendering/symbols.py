@@ -67,7 +67,7 @@ def describe_member_state(row: MemberHealth, now: float) -> str:
 
 
 def describe_query_host(view: ClusterView) -> str:
-    """Describe how the members are queried, as in "via masternode1, 2 of 3 by etcdctl".
+    """Describe how the members are queried, as in "via masternode1, 2 of 3 using etcdctl".
 
     Return an empty string if there is no query host.
     """
@@ -86,8 +86,8 @@ def describe_query_host(view: ClusterView) -> str:
     if not etcdctl_count:
         return description
     if etcdctl_count == len(view.endpoints):
-        return f"{description}, by etcdctl"
-    return f"{description}, {etcdctl_count} of {len(view.endpoints)} by etcdctl"
+        return f"{description}, using etcdctl"
+    return f"{description}, {etcdctl_count} of {len(view.endpoints)} using etcdctl"
 
 
 def explain_etcdctl_fallback(view: ClusterView) -> str:

@@ -179,7 +179,7 @@ def format_restorability_cell(backup_offer: BackupOption) -> Span:
     if backup_offer.refusal is not None:
         is_foreign = not backup_offer.gap.comparable
         text, role = format_backup_status(backup_offer.backup, is_foreign)
-        return ("✗ not usable", Role.WARN) if role is Role.GOOD else (text, role)
+        return ("✗ not local", Role.WARN) if role is Role.GOOD else (text, role)
     if backup_offer.proposed:
         return "✓ proposed", Role.GOOD
     return ("▲ needs confirmation", Role.WARN) if backup_offer.risks else ("✓ verified", Role.GOOD)
