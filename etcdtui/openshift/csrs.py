@@ -17,8 +17,8 @@ from enum import StrEnum
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, NotFound
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.json_values import dict_at, dicts_at, parse_timestamp, text_at
 from etcdtui.text import format_duration, join_with_and, sanitize
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import AcceptableRisk, list_restart_risks
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, LabelledLines, Step, StepContext
 from etcdtui.procedures.states import GateKind

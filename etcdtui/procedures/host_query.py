@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.hostnames import is_same_host
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import ClusterAccess, StepContext
 from etcdtui.shell import load_script

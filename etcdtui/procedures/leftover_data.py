@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed, NothingToDo
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import StepChange

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.etcd_versions import find_defrag_defect
@@ -16,7 +17,6 @@ from etcdtui.model.cluster.health import (
     describe_member_state,
 )
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.text import format_number, format_size, sanitize
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.etcd_versions import parse_version
@@ -20,12 +21,7 @@ from etcdtui.model.cluster.health import (
     assess_cluster_health,
     describe_member_state,
 )
-from etcdtui.model.cluster.quorum import (
-    CheckResult,
-    check_member_removal,
-    compute_quorum,
-    describe_quorum_after_removal,
-)
+from etcdtui.model.cluster.quorum import check_member_removal, compute_quorum, describe_quorum_after_removal
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.membership.members import Member

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.health import (
     MemberHealth,
     MemberState,
@@ -10,7 +11,7 @@ from etcdtui.model.cluster.health import (
 )
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import ApiFacts
-from etcdtui.model.cluster.quorum import CheckResult, Quorum, compute_quorum
+from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.text import format_count, join_with_and
 

@@ -6,10 +6,10 @@ Learners do not vote. Members that never started count as voters (see the etcd F
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Collection
+from dataclasses import dataclass
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.membership.members import Member
 
@@ -39,19 +39,6 @@ class Quorum:
     def fault_tolerance(self) -> int:
         """How many more members can fail without losing quorum. It is 0 if quorum is already lost."""
         return max(0, self.healthy - self.needed) if self.voters else 0
-
-
-@dataclass(frozen=True, slots=True)
-class CheckResult:
-    """Whether an action is allowed, with a reason for the user in either case.
-
-    ``facts`` holds named, JSON-compatible values for code that uses the result later.
-    """
-
-    allowed: bool
-    reason: str
-    facts: Mapping[str, Any] = field(default_factory=dict)
-    code: Refusal = Refusal.UNSPECIFIED  # set when the action is refused
 
 
 def compute_quorum(members: Collection[Member], healthy_ids: Collection[int]) -> Quorum:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from etcdtui.etcd.stderr_causes import find_last_error_line
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import BackupSet
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
 from etcdtui.procedures.backup import host_selection, verify_on_host
 from etcdtui.procedures.backup.decision import BackupDecision

@@ -12,6 +12,7 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import lock_directory, translate_os_errors, write_file_atomically
@@ -22,7 +23,6 @@ from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.backups.time_taken import UNKNOWN_CLOCK, resolve_backup_time
 from etcdtui.model.backups.verification import describe_revision_lag
 from etcdtui.model.cluster.backup_inventory import get_cluster_identity
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.procedures.backup import manifests, verify_on_host

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from etcdtui import __version__
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import (
@@ -32,7 +33,6 @@ from etcdtui.model.backups.manifest_check import correct_cluster_identity
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.backups.verification import IDENTITY_CHECK, REHEARSAL_CHECK
 from etcdtui.model.cluster import backup_inventory
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.verify_download import verify_downloaded_files
 from etcdtui.procedures.engine.deferred import deferred_work

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PART_SUFFIX, PartialFile, lock_directory, sync_directory, translate_os_errors
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX, format_manifest_name
@@ -23,7 +24,6 @@ from etcdtui.model.backups.retention import (
     apply_retention_rule,
 )
 from etcdtui.model.cluster.backup_inventory import find_unavailable_locations, get_cluster_identity
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import Retention

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.local_files import lock_directory
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
 from etcdtui.model.backups.manifest import BadManifest, Manifest, ManifestFile, RecordedCopy
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupPaths
 from etcdtui.procedures.backup.download import BackupPathsResolver

@@ -8,13 +8,13 @@ from pathlib import Path
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed, NothingToDo
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
 from etcdtui.model.cluster.backup_inventory import find_pending_uploads
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupPaths
 from etcdtui.procedures.backup.prune_steps import LISTING_TIMEOUT

@@ -7,12 +7,12 @@ from hashlib import sha256
 from typing import Final
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import parse_stamp
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Location, LocationKind
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX, BadManifest, Manifest, ManifestFile, RecordedCopy
 from etcdtui.model.cluster.backup_inventory import find_unavailable_locations
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupDecision

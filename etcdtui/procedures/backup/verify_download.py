@@ -10,6 +10,7 @@ from pathlib import Path
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd.snapshot.resources_archive import verify_resources
 from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import TransferProgress, translate_os_errors
 from etcdtui.model.backups.file_names import format_manifest_name
@@ -22,7 +23,6 @@ from etcdtui.model.backups.verification import (
     ResourcesVerification,
     SnapshotVerification,
 )
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.engine.procedure import Reporter
 

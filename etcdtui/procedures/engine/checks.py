@@ -6,8 +6,8 @@ import time
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import (
     TEMPORARY_REFUSAL_FACT,

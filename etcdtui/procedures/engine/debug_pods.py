@@ -9,8 +9,8 @@ import time
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift.debug_pod import build_oc_debug_command
 from etcdtui.procedures.engine.changes import StepChange

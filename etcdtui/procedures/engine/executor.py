@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdtui.errors import ConnectionDropped, EtcdTuiError, KubeletUnreachable, PodMissing, Unreachable
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import StepHistory

@@ -5,8 +5,8 @@ from __future__ import annotations
 import threading
 
 from etcdtui.errors import Cancelled
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.local_files import TransferProgress
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import CancelRequested, LeftRunning, RunSession

@@ -9,10 +9,10 @@ from typing import ClassVar
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.commands import ClientAccess, make_move_leader_command
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
 from etcdtui.procedures.engine.changes import StepChange

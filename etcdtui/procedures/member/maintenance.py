@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import (
     check_member_recovered,
@@ -20,7 +21,6 @@ from etcdtui.model.advice.member_return import (
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
 from etcdtui.procedures.engine.deferred import precheck

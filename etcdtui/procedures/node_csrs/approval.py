@@ -12,9 +12,9 @@ from functools import partial
 
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import Cancelled, Conflict, EtcdTuiError, NotFound
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import csrs
 from etcdtui.openshift.csrs import CertificateRequest, CsrState
 from etcdtui.procedures.engine.changes import StepChange

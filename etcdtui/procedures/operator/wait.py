@@ -12,9 +12,9 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, describe_blocked_rollout, is_guard_blocking
 from etcdtui.model.cluster.health import assess_cluster_health
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift.api_objects import ETCD_PATH, parse_conditions
 from etcdtui.openshift.operator_activity import LEASE_PATH, LOG_COMMAND, parse_lease_renewal_time

@@ -8,11 +8,11 @@ from functools import partial
 from pathlib import Path
 
 from etcdtui.errors import Cancelled
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, compute_sha256
 from etcdtui.model.backups.contents import parse_object_name
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.objects.backup_objects import read_objects
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck

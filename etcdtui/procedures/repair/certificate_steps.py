@@ -7,12 +7,12 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.errors import ConfigError, NotAllowed, NotFound
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.next_step import NEW_CERTIFICATE_ADVICE
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.probe import MemberProbeResult, Port
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift import operators, quorum_guard
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, NAMESPACE, parse_version

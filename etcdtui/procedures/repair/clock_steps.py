@@ -6,9 +6,9 @@ from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.stderr_causes import find_last_error_line
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.diagnosis.report import describe_clock_problem
 from etcdtui.openshift.host import chrony
 from etcdtui.procedures.engine.changes import StepChange

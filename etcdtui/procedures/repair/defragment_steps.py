@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.commands import make_defrag_command
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.advice.defragmentation import (
     DatabaseSize,
     check_defragmentation,
@@ -15,7 +16,6 @@ from etcdtui.model.advice.defragmentation import (
 )
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.etcd_pod import has_exec_prefix
 from etcdtui.procedures.engine.changes import StepChange

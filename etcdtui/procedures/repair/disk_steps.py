@@ -6,11 +6,11 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.disk_forecast import forecast_disk_space
 from etcdtui.model.cluster.health import assess_cluster_health
 from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import diagnose_member

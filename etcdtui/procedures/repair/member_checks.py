@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import check_member_recovered
 from etcdtui.model.cluster.health import assess_cluster_health, describe_member_state
-from etcdtui.model.cluster.quorum import CheckResult, compute_quorum
+from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import diagnose_member

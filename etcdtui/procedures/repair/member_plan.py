@@ -6,12 +6,12 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.next_step import choose_next_step
 from etcdtui.model.advice.risks import list_restart_risks
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health, describe_member_state
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.diagnosis.report import DiagnosisReport, diagnose_member

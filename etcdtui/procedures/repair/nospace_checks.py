@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from etcdtui.etcd import stderr_causes
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
@@ -14,7 +15,6 @@ from etcdtui.model.advice.defragmentation import NOSPACE, get_database_size
 from etcdtui.model.advice.space_advice import TARGET_QUOTA_RATIO
 from etcdtui.model.cluster.etcd_versions import can_delete_over_quota
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
 from etcdtui.procedures.states import GateKind

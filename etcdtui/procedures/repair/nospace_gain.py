@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import Cancelled, EtcdTuiError
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.local_files import ProgressMeter
@@ -17,7 +18,6 @@ from etcdtui.model.advice.defragmentation import get_database_size
 from etcdtui.model.advice.space_advice import advise_deletions, describe_reclaimable_space, find_lowest_quota
 from etcdtui.model.cluster.database_usage import SpaceUsage
 from etcdtui.model.cluster.health import MemberHealth, assess_cluster_health
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import (

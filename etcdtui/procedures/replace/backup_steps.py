@@ -6,9 +6,9 @@ import time
 from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision

@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import stderr_causes
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import (
     choose_wording,
     format_cli_command,
@@ -21,7 +22,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import MAX_VIEW_AGE_SECONDS, assess_member_removal
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.health import assess_cluster_health
-from etcdtui.model.cluster.quorum import CheckResult, compute_quorum
+from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member

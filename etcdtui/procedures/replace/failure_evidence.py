@@ -9,6 +9,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import (
@@ -19,7 +20,6 @@ from etcdtui.model.cluster.health import (
 )
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault

@@ -6,8 +6,8 @@ import shlex
 from dataclasses import replace
 
 from etcdtui.errors import NotFound
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.machine_api import MACHINES_PATH, build_machine_path, format_yaml

@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from etcdtui.errors import Conflict, EtcdTuiError, NotFound
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import oc_command, operators, quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH, NAMESPACE
 from etcdtui.procedures.engine.changes import StepChange

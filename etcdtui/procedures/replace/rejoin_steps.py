@@ -8,6 +8,7 @@ from functools import partial
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.commands import make_member_promote_command
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import check_member_addition
 from etcdtui.model.advice.member_return import is_pod_ready
@@ -19,7 +20,6 @@ from etcdtui.model.cluster.health import (
 )
 from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck

@@ -12,13 +12,13 @@ from itertools import chain
 from typing import Any
 from urllib.parse import urlsplit
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.open_items import describe_blocked_rollout
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.hostnames import is_same_host
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.containers import ETCD_POD_FILTER

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import EndpointView
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Check, HostJob, LocalWork, Step

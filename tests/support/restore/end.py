@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import cast
 
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.procedure import Gate, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.steps import final_checks

@@ -18,9 +18,9 @@ from etcdtui.cli.backup.backups_text import format_backup_table
 from etcdtui.cli.backup.prometheus_metrics import MetricsFile
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
 from etcdtui.model.backups.retention import RetentionRule
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading

@@ -13,7 +13,7 @@ import pytest
 from etcdtui.cli import resume as cli_resume
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import NotAllowed
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.interruptions import Interruption, UnclearRun
 from etcdtui.procedures.journal.writer import Journal

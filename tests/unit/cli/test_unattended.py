@@ -17,8 +17,8 @@ import pytest
 
 from etcdtui.cli.runs.headless import Console, run_headless
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.local_files import TransferProgress
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Reporter, StepContext

@@ -11,9 +11,9 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.advice.surviving_data import Survivor
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.sources.problems import Problem
 from etcdtui.procedures.engine.procedure import Failure, Gate, Goal, JobStatus, Step, StepContext
 from etcdtui.procedures.engine.session import RunSession

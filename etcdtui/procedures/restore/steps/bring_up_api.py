@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.api_ready import build_ready_script, parse_ready
 from etcdtui.openshift.containers import ETCD_POD_FILTER

@@ -15,8 +15,8 @@ from etcdtui.etcd.commands import (
     ClientAccess,
     make_etcdctl_command,
 )
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.membership.members import EndpointStatus
 from etcdtui.openshift.host.host_output import make_script_error, parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script

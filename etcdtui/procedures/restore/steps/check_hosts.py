@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, Step, StepContext

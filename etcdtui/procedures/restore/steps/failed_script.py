@@ -7,7 +7,7 @@ the restored data as the old data. The following steps check whether that etcd h
 from __future__ import annotations
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Failure, FailureDiagnoser, StepContext

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from etcdtui.etcd.commands import ClientAccess
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_return import is_pod_ready
@@ -19,7 +20,6 @@ from etcdtui.model.advice.open_items import (
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
 from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (

@@ -6,8 +6,8 @@ import posixpath
 from collections.abc import Iterable
 
 from etcdtui.errors import Unreachable
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (

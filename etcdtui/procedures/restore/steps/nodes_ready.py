@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred

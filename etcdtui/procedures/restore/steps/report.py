@@ -8,8 +8,8 @@ from dataclasses import replace
 
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.health import assess_cluster_health
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.host_selection import RESERVE_BYTES

@@ -11,7 +11,7 @@ from functools import partial
 
 from etcdtui.errors import Conflict, EtcdTuiError, NotFound
 from etcdtui.etcd.commands import make_etcdctl_command
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import ovn
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.openshift.releases import OvnCleanup

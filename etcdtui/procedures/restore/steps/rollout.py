@@ -9,12 +9,12 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health, describe_member_state
 from etcdtui.model.cluster.platform import OperatorFacts
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.engine.changes import StepChange

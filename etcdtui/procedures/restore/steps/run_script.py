@@ -10,13 +10,13 @@ from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
 from etcdtui.etcd.snapshot.resources_archive import verify_resources
 from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import TransferProgress
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.time_taken import compute_backup_age
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
 from etcdtui.procedures.backup.manifests import correct_stored_manifest
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange

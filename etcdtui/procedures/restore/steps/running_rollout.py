@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from etcdtui.errors import Unreachable
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import assess_cluster_health
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout

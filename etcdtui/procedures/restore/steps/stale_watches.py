@@ -6,8 +6,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.backups.revision_bump import format_revision_count
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.deferred import deferred_work

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel, assess_cluster_health
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.move_aside import build_move_command, describe_mounted_data

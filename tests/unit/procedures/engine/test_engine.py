@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import AuthFailed, HostKeyChanged, TimedOut
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Progress, StepChanged, UserAnswer

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.job_follower import is_job_of_run, make_job

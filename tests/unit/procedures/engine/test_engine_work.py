@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import Cancelled, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import TransferProgress
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.events import Progress, UserAnswer
 from etcdtui.procedures.engine.procedure import (
     Gate,

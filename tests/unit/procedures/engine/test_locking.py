@@ -14,10 +14,10 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.config import clusters
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState

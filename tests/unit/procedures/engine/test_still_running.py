@@ -10,8 +10,8 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import AuthFailed, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.procedures.engine.events import Progress, UserAnswer
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.interruptions import Interruption

@@ -9,8 +9,8 @@ from unittest.mock import Mock
 import pytest
 
 from etcdtui.errors import DatabaseFull, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.key_hashes import HashResponse, compare_key_hashes
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading

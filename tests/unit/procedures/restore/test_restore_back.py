@@ -8,7 +8,7 @@ from typing import cast
 import pytest
 
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.operators import get_redeployment_reason
 from etcdtui.procedures.engine.procedure import StepContext

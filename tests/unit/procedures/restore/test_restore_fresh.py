@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import CommandFailed
-from etcdtui.model.cluster.quorum import CheckResult
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import UserAnswer

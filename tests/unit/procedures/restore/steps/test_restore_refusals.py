@@ -9,8 +9,8 @@ from typing import cast
 import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.backups.locations import BackupCopy
-from etcdtui.model.cluster.quorum import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
